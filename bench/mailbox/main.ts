@@ -52,7 +52,8 @@ function cellsOf(r: RungFigures): string[] {
   const ms = (value: number): string => (Number.isFinite(value) ? value.toFixed(1) : 'over the end')
   const percent = (share?: number): string => (share === undefined ? '-' : `${(100 * share).toFixed(1)} %`)
   const costs = [percent(r.cpuShare), r.cpuUs?.toFixed(1) ?? '-', percent(r.clientCpuShare)]
-  return [String(r.rate), percent(r.done), ms(r.p50Ms), ms(r.p99Ms), ...costs]
+  const appends = [r.appendP50Ms, r.appendP99Ms].map(value => (value === undefined ? '-' : ms(value)))
+  return [String(r.rate), percent(r.done), ms(r.p50Ms), ms(r.p99Ms), ...costs, ...appends]
 }
 
 async function run(options: Options, output: Output): Promise<void> {
@@ -87,6 +88,17 @@ export const benchmark: Benchmark<Options> = {
     option('--layout <name>', "Millrace's layout when unbatched").choices(['stream', 'buckets']).default('stream'),
     option('--each-second', 'also print the latency and the costs of each second'),
   ],
-  columns: ['server', 'messages/s', 'delivered', 'p50 ms', 'p99 ms', 'server CPU', 'CPU µs', 'client CPU'],
+  columns: [
+    'server',
+    'messages/s',
+    'delivered',
+    'p50 ms',
+    'p99 ms',
+    'server CPU',
+    'CPU µs',
+    'client CPU',
+    'append p50 ms',
+    'append p99 ms',
+  ],
   run,
 }

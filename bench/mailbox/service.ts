@@ -18,7 +18,7 @@ import {
   streamsMailbox,
   systemClock,
 } from '../../src/sdk/mailbox/index.js'
-import type { Mailbox } from '../../src/sdk/mailbox/index.js'
+import type { Dispatch, Mailbox } from '../../src/sdk/mailbox/index.js'
 import { EachSecond } from './each-second.js'
 import { percentiles } from '../harness/figures.js'
 import { PAYLOAD, SHARDS, userOf, USERS } from './load.js'
@@ -31,8 +31,8 @@ import { ownCpuSeconds } from '../harness/processes.js'
 import { Client } from '../harness/client.js'
 
 /**
- * With `isEndToEnd` the dispatch log is on the server too, and recipients pull with signed cursors. With
- * `usesCommands`, Millrace keeps the streams with its mailbox commands, which no peer has.
+ * With `isEndToEnd` the dispatch log is on the server too, and recipients have signed cursors. With `usesCommands`,
+ * Millrace keeps the streams with its mailbox commands, which no peer has.
  */
 const CASES = {
   'materializer-buckets': { layout: 'buckets', isEndToEnd: false, usesCommands: false },
@@ -52,8 +52,8 @@ export interface ServiceLoad {
   readonly onEachSecond?: (table: string) => void
 }
 
-/** `cpuUs` is the server's, per delivered message. */
-export type ServiceFigures = MailboxFigures & Record<'cpuUs' | 'clientCpuShare', number>
+/** `cpuUs` is the server's, per delivered message. An append counts from when it was due until it is answered. */
+export type ServiceFigures = MailboxFigures & Record<'cpuUs' | 'clientCpuShare' | 'appendP50Ms' | 'appendP99Ms', number>
 
 /** Told that message `n` is at `offset`. Resolves when the recipient has nothing more to fetch for it. */
 type Recipient = (n: number, epoch: number, offset: number) => Promise<void>
@@ -61,6 +61,7 @@ type Recipient = (n: number, epoch: number, offset: number) => Promise<void>
 type OnMessage = (text: string) => void
 
 const PULL_LIMIT = 100
+const TOKEN_EVERY_MS = 1000
 /** Beyond this many undelivered messages the next is dropped, so that an overloaded client has bounded memory. */
 const BACKLOG_MAX = 100_000
 const MESSAGE_ID = /message-(\d+)/
@@ -79,9 +80,32 @@ function rangeReader(client: Client, keys: MailboxKeys, layout: Layout, day: num
   }
 }
 
+function newReader(mailbox: Mailbox): MailboxReader {
+  return new MailboxReader(mailbox, new CursorSigner([Buffer.alloc(32, 'key')]))
+}
+
+/** One gateway follows all users. Returns a function that closes it. Each user's token is signed once a second. */
+async function followAll(mailbox: Mailbox, onMessage: OnMessage, onError: (error: unknown) => void) {
+  const reader = newReader(mailbox)
+  const gateway = reader.gateway({ onRetry: onError })
+  for (let n = 0; n < USERS; n++) {
+    let signAtMs = 0
+    gateway.follow(userOf(n), await reader.begin(userOf(n), n % SHARDS), {
+      onEvents(events, token) {
+        for (const { messageId } of events) onMessage(messageId)
+        if (performance.now() < signAtMs) return
+        signAtMs = performance.now() + TOKEN_EVERY_MS
+        token()
+      },
+      onError,
+    })
+  }
+  return () => gateway.close()
+}
+
 /** A user has one pull under way at most. The messages announced meanwhile share the next. */
 async function cursorReader(mailbox: Mailbox, onMessage: OnMessage): Promise<Recipient> {
-  const reader = new MailboxReader(mailbox, new CursorSigner([Buffer.alloc(32, 'key')]))
+  const reader = newReader(mailbox)
   const tokens = await Promise.all(Array.from({ length: USERS }, (_, n) => reader.begin(userOf(n), n % SHARDS)))
   const states = new Map(tokens.map((token, n) => [userOf(n), { token, isPulling: false, isBehind: false }]))
   return async n => {
@@ -101,13 +125,74 @@ async function cursorReader(mailbox: Mailbox, onMessage: OnMessage): Promise<Rec
   }
 }
 
-async function offer(peer: Peer, name: ServiceCase, keyPrefix: string, load: ServiceLoad): Promise<ServiceFigures> {
+/** Starts the owners and the recipients. */
+async function startService(
+  peer: Peer,
+  name: ServiceCase,
+  keyPrefix: string,
+  day: number,
+  onMessage: OnMessage,
+  onFailure: (error: unknown) => void,
+) {
   const { layout, isEndToEnd, usesCommands } = CASES[name]
+  const connections: Redis[] = []
+  const connect = (): Redis => {
+    const redis = new Redis(peer.port, peer.host, { retryStrategy: () => null })
+    connections.push(redis.on('error', onFailure))
+    return redis
+  }
+  const options = { clock: systemClock, retentionS: 7 * DAY_S, keyPrefix, durability: 'trusted' } as const
+  const scripted = layout === 'stream' ? streamsMailbox : redisMailbox
+  const backEnd = usesCommands && peer.name === 'millrace' ? millraceMailbox : scripted
+  // A gateway on another server would poll all users, so there the recipients are told of each message.
+  const hasGateway = isEndToEnd && backEnd === millraceMailbox
+  const log = isEndToEnd ? new StreamDispatchLog(connect(), keyPrefix) : new MemoryDispatchLog()
+  /** For each shard, the messages that have not been announced, in the order of its log. */
+  const unannounced = Array.from({ length: SHARDS }, (): number[] => [])
+  const owners = unannounced.map((waiting, shard) => {
+    let next = isEndToEnd ? 1 : 0
+    const announce = (): void => {
+      for (const n of waiting.splice(0, (owner.position ?? -1) + 1 - next)) {
+        recipient!(n, owner.ownership!.epoch, next++).catch(onFailure)
+      }
+      if (log instanceof MemoryDispatchLog) log.trimBefore(shard, next)
+    }
+    // The position moves when this callback has returned.
+    const onStep = hasGateway ? undefined : (step: string): void => void (step === 'fast' && setImmediate(announce))
+    const redis = connect()
+    const ownLog = isEndToEnd ? new StreamDispatchLog(redis, keyPrefix) : log
+    const settings = { shard, owner: 'bench', clock: systemClock, onStep }
+    const owner: Materializer = new Materializer(backEnd(redis, options), ownLog, settings)
+    return owner
+  })
+  for (const owner of owners) await owner.open()
+  const closeGateway = hasGateway ? await followAll(backEnd(connect(), options), onMessage, onFailure) : undefined
+  let recipient: Recipient | undefined
+  if (!isEndToEnd)
+    recipient = rangeReader(await Client.connect(peer.port), new MailboxKeys(keyPrefix), layout, day, onMessage)
+  else if (!hasGateway) recipient = await cursorReader(backEnd(connect(), options), onMessage)
+  const stop = new AbortController()
+  const running = owners.map(owner => owner.run(stop.signal).catch(onFailure))
+  return {
+    append(n: number, dispatch: Dispatch): Promise<number> {
+      if (!hasGateway) unannounced[n % SHARDS].push(n)
+      return log.append({ partition: n % SHARDS }, dispatch)
+    },
+    async stop(): Promise<void> {
+      stop.abort()
+      closeGateway?.()
+      await Promise.all(running)
+      for (const redis of connections) redis.disconnect()
+    },
+  }
+}
+
+async function offer(peer: Peer, name: ServiceCase, keyPrefix: string, load: ServiceLoad): Promise<ServiceFigures> {
   const { rate, seconds, graceMs = GRACE_MS, onEachSecond } = load
   const total = Math.ceil(rate * seconds)
   const [dueMs, latenciesMs] = [new Float64Array(total), new Float64Array(total).fill(Infinity)]
+  const appendsMs = new Float64Array(total).fill(Infinity)
   const committedAtMs = Date.now()
-  const stop = new AbortController()
   let [sent, delivered, deadlineMs] = [0, 0, Infinity]
   let failure: unknown
   const onFailure = (error: unknown): void => void (failure ??= error)
@@ -119,51 +204,15 @@ async function offer(peer: Peer, name: ServiceCase, keyPrefix: string, load: Ser
     delivered++
   }
 
-  const connections: Redis[] = []
-  const connect = (): Redis => {
-    const redis = new Redis(peer.port, peer.host, { retryStrategy: () => null })
-    connections.push(redis.on('error', onFailure))
-    return redis
-  }
-  const options = { clock: systemClock, retentionS: 7 * DAY_S, keyPrefix, durability: 'trusted' } as const
-  const scripted = layout === 'stream' ? streamsMailbox : redisMailbox
-  const backEnd = usesCommands && peer.name === 'millrace' ? millraceMailbox : scripted
-  const openMailbox = (): Mailbox => backEnd(connect(), options)
-  const log = isEndToEnd ? new StreamDispatchLog(connect(), keyPrefix) : new MemoryDispatchLog()
-  /** For each shard, the messages that have not been announced, in the order of its log. */
-  const unannounced = Array.from({ length: SHARDS }, (): number[] => [])
-  const owners = unannounced.map((waiting, shard) => {
-    let next = isEndToEnd ? 1 : 0
-    const announce = (): void => {
-      for (const n of waiting.splice(0, (owner.position ?? -1) + 1 - next)) {
-        recipient(n, owner.ownership!.epoch, next++).catch(onFailure)
-      }
-      if (log instanceof MemoryDispatchLog) log.trimBefore(shard, next)
-    }
-    // The position moves when this callback has returned.
-    const onStep = (step: string): void => void (step === 'fast' && setImmediate(announce))
-    const owner: Materializer = new Materializer(openMailbox(), log, {
-      shard,
-      owner: 'bench',
-      clock: systemClock,
-      onStep,
-    })
-    return owner
-  })
-  for (const owner of owners) await owner.open()
-  const recipient = isEndToEnd
-    ? await cursorReader(openMailbox(), onMessage)
-    : rangeReader(await Client.connect(peer.port), new MailboxKeys(keyPrefix), layout, dayOf(committedAtMs), onMessage)
-  const running = owners.map(owner => owner.run(stop.signal).catch(onFailure))
-
+  const service = await startService(peer, name, keyPrefix, dayOf(committedAtMs), onMessage, onFailure)
   const send = (n: number, atMs: number): void => {
     if (failure !== undefined) throw failure
     if (sent - delivered >= BACKLOG_MAX) return
     sent++
     dueMs[n] = atMs
-    unannounced[n % SHARDS].push(n)
     const recipients = [{ user: userOf(n), events: [{ ordinal: 0, messageId: `message-${n}`, payload: PAYLOAD }] }]
-    log.append({ partition: n % SHARDS }, { dispatchId: `dispatch-${n}`, committedAtMs, recipients }).catch(onFailure)
+    const dispatch = { dispatchId: `dispatch-${n}`, committedAtMs, recipients }
+    service.append(n, dispatch).then(() => (appendsMs[n] = performance.now() - atMs), onFailure)
   }
   const [serverCpu, clientCpu, startMs] = [peer.cpuSeconds(), ownCpuSeconds(), performance.now()]
   deadlineMs = startMs + seconds * 1000 + graceMs
@@ -178,11 +227,10 @@ async function offer(peer: Peer, name: ServiceCase, keyPrefix: string, load: Ser
   const clientCpuShare = (ownCpuSeconds() - clientCpu) / elapsed
   eachSecond?.stop()
   onEachSecond?.(eachSecond!.table(latenciesMs, rate))
-  stop.abort()
-  await Promise.all(running)
-  for (const redis of connections) redis.disconnect()
+  await service.stop()
+  const { p50Ms: appendP50Ms, p99Ms: appendP99Ms } = percentiles(appendsMs)
   const cpu = { cpuShare: cpuSeconds / elapsed, cpuUs: (cpuSeconds * 1e6) / delivered, clientCpuShare }
-  return { rate, done: delivered / total, ...cpu, ...percentiles(latenciesMs) }
+  return { rate, done: delivered / total, ...cpu, appendP50Ms, appendP99Ms, ...percentiles(latenciesMs) }
 }
 
 export async function measureMailboxService(peer: Peer, name: ServiceCase, load: ServiceLoad): Promise<ServiceFigures> {

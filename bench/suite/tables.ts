@@ -87,7 +87,11 @@ function workloads(steps: readonly StepResult[]): string[] {
 
 function latency(steps: readonly StepResult[]): string[] {
   const rates = [figure('Offered/s', 'rate'), figure('Delivered/s', 'perS')]
-  const cpu = [figure('CPU, µs', 'cpuUs'), share('Client CPU', 'clientCpuShare')]
+  const cpu = [
+    figure('CPU, µs', 'cpuUs'),
+    share('Client CPU', 'clientCpuShare'),
+    figure('Append p99, ms', 'appendP99Ms'),
+  ]
   return [tabulate(steps, [SERVER_AND_SHARE, ...rates, ...LATENCY, ...cpu])]
 }
 

@@ -36,6 +36,12 @@ export class Watermarks {
     for (let at = 0; at < blob.length; at += LANE.BYTES) this.#offsets.push(offsetAt(blob, at))
   }
 
+  /** @throws ReplyError unless the shard is in this epoch */
+  requireEpoch(epoch: number): void {
+    if (this.epoch > epoch) throw new ReplyError(`MBXFENCED epoch ${epoch} is over, the shard is in ${this.epoch}`)
+    if (this.epoch < epoch) throw new ReplyError(`MBXNOTOPEN epoch ${epoch} is not open, the shard is in ${this.epoch}`)
+  }
+
   /** NO_OFFSET for an empty lane. */
   offsetOf(lane: number): number {
     return this.#offsets[this.#offsets.length === 1 ? 0 : lane]

@@ -1,6 +1,7 @@
 // MBAPPEND: writes event groups into mailboxes. Each group that changes something is journaled as one MBAPPEND of its
 // own, so corrupt data at replay cost only that mailbox. Replay runs these rules again, so they must not change.
 
+import type { EncodedArguments } from '../../base/bulk.js'
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import type { Reply } from '../../resp/reply.js'
@@ -19,8 +20,8 @@ export const APPEND_COMMAND = 'MBAPPEND'
 /** The same command under another name, for a group that took the place of another. Only the journal has it. */
 export const REPLACE_COMMAND = 'MBREPLACED'
 
-const GROUPS_MAX = 1024
-const EVENTS_MAX = 1024
+export const GROUPS_MAX = 1024
+export const EVENTS_MAX = 1024
 const ORDINAL_MAX = 2 ** 32 - 1
 const DAY_MAX = 2 ** 31
 const FUTURE_DAYS_MAX = 30
@@ -40,9 +41,8 @@ export interface Group extends Place {
   readonly offset: number
   readonly day: number
   readonly entries: readonly EventEntry[]
-  /** Its arguments in the request. */
-  readonly from: number
-  readonly to: number
+  /** Its arguments of MBAPPEND. */
+  readonly words: EncodedArguments
 }
 
 export interface Groups {
@@ -55,10 +55,14 @@ export interface Append extends Groups {
   readonly stopsAtRefusal: boolean
 }
 
-/** Takes `numkeys` and the keys: `leading` keys (an even number), then a state and a stream for each group. */
+/** Takes `numkeys` and the keys: `leading` keys, then a state and a stream for each group. */
 export function takeKeys(a: Args, leading: number): string[] {
   const count = takeBetween(a, 'numkeys', leading + 2, leading + 2 * GROUPS_MAX)
-  if (count % 2 === 1) throw new ReplyError('ERR numkeys must be even: each group has a state and a stream')
+  if ((count - leading) % 2 === 1) {
+    throw new ReplyError(
+      `ERR numkeys must be ${leading % 2 === 0 ? 'even' : 'odd'}: each group has a state and a stream`,
+    )
+  }
   const keys: string[] = []
   while (keys.length < count) keys.push(a.key())
   return keys
@@ -100,7 +104,7 @@ export function parseGroup(a: Args, stateKey: string, streamKey: string, epoch: 
     const to = request.starts[body] + request.lengths[body] + 2
     entries.push({ id: eventId(epoch, offset, ordinal), bytes: request.buffer, from: fieldAt, to })
   }
-  return { stateKey, streamKey, epoch, offset, day, entries, from, to: a.at }
+  return { stateKey, streamKey, epoch, offset, day, entries, words: request.encoded(from, a.at) }
 }
 
 /** @throws ReplyError before any change, when the mailbox refuses the group */
@@ -185,9 +189,9 @@ export function writeGroup(ctx: CommandContext, batch: Groups, group: Group): Ou
   }
   if (outcome === 'replayed' || outcome === 'trimmed') return outcome
   const name = outcome === 'replaced' ? REPLACE_COMMAND : APPEND_COMMAND
-  const { stateKey, streamKey, epoch, from, to } = group
+  const { stateKey, streamKey, epoch, words } = group
   const ahead = batch.aheadS === 0 ? NO_ARGUMENTS : ['AHEAD', batch.aheadS]
-  ctx.effect(name, 2, stateKey, streamKey, epoch, batch.retentionS, ahead, 'GROUPS', ctx.request.encoded(from, to))
+  ctx.effect(name, 2, stateKey, streamKey, epoch, batch.retentionS, ahead, 'GROUPS', words)
   return outcome
 }
 

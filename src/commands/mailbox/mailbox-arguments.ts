@@ -30,6 +30,10 @@ export function takeBetween(a: Args, name: string, min: number, max: number): nu
   return value
 }
 
+export function takeOffset(a: Args, name: string): number {
+  return takeBetween(a, name, NO_OFFSET, OFFSET_MAX)
+}
+
 export function takeEpoch(a: Args): number {
   return takeBetween(a, 'epoch', 1, EPOCH_MAX)
 }

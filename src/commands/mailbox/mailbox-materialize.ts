@@ -22,19 +22,22 @@ import {
   writeOutcomes,
 } from './mailbox-append.js'
 import type { Group, Groups } from './mailbox-append.js'
-import { COMMON, NO_OFFSET, OFFSET_MAX, takeAhead, takeBetween, takeEpoch } from './mailbox-arguments.js'
+import { COMMON, NO_OFFSET, takeAhead, takeEpoch, takeOffset } from './mailbox-arguments.js'
 import { setShardFields } from './shard-fields.js'
 
-const SHARD_KEYS = 6
+export const SHARD_KEYS = 6
 /** The number of fields in the layout that only `millrace mailbox convert` reads. */
 const LEGACY_FIELDS = 192
 
-interface Batch extends Groups {
+export interface Owner {
   readonly watermarksKey: string
   readonly dispatchKeys: DispatchKeys
   readonly epoch: number
   /** The watermark that the first record expects. Each later record expects the offset of its predecessor. */
   readonly previous: number
+}
+
+interface Batch extends Groups, Owner {
   /** The dispatch id of each group. */
   readonly dispatchIds: readonly string[]
 }
@@ -45,7 +48,7 @@ function parse(a: Args): Batch {
     if (keys.includes(keys[i], i + 1)) throw new ReplyError('MBXMALFORMED a key of the shard is named twice')
   }
   const epoch = takeEpoch(a)
-  const previous = takeBetween(a, 'previous', NO_OFFSET, OFFSET_MAX)
+  const previous = takeOffset(a, 'previous')
   const retentionS = takeRetention(a)
   const aheadS = takeAhead(a)
   if (!a.take('RECORDS')) throw new ReplyError(replyErrors.syntax)
@@ -56,17 +59,22 @@ function parse(a: Args): Batch {
     groups.push(parseGroup(a, keys[i], keys[i + 1], epoch))
   }
   a.end()
+  const { watermarksKey, dispatchKeys } = ownerKeysOf(keys)
+  return { watermarksKey, dispatchKeys, epoch, previous, retentionS, aheadS, dispatchIds, groups }
+}
+
+/** From the first SHARD_KEYS keys of a request. */
+export function ownerKeysOf(keys: readonly string[]): Pick<Owner, 'watermarksKey' | 'dispatchKeys'> {
   const dispatchKeys = { claims: keys[1], earlier: keys[2], periods: keys[3], ids: [keys[4], keys[5]] } as const
-  return { watermarksKey: keys[0], dispatchKeys, epoch, previous, retentionS, aheadS, dispatchIds, groups }
+  return { watermarksKey: keys[0], dispatchKeys }
 }
 
 /** @throws ReplyError unless the shard is in the owner's epoch */
-function fencedWatermarks(ctx: CommandContext, { watermarksKey, epoch }: Batch): Watermarks {
+export function fencedWatermarks(ctx: CommandContext, { watermarksKey, epoch }: Owner): Watermarks {
   const hash = hashToWrite(ctx, watermarksKey)
   if (hash?.count === LEGACY_FIELDS) throw new ReplyError('MBXLEGACY the watermarks are in the layout of 192 fields')
   const marks = new Watermarks(hash)
-  if (marks.epoch > epoch) throw new ReplyError(`MBXFENCED epoch ${epoch} is over, the shard is in ${marks.epoch}`)
-  if (marks.epoch < epoch) throw new ReplyError(`MBXNOTOPEN epoch ${epoch} is not open, the shard is in ${marks.epoch}`)
+  marks.requireEpoch(epoch)
   return marks
 }
 

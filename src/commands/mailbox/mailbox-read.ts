@@ -18,12 +18,11 @@ import {
   COMMON,
   eventId,
   lastIdOf,
-  NO_OFFSET,
-  OFFSET_MAX,
   offsetOf,
   takeAhead,
   takeBetween,
   takeEpoch,
+  takeOffset,
   takePlace,
 } from './mailbox-arguments.js'
 import type { Place } from './mailbox-arguments.js'
@@ -52,16 +51,16 @@ interface Page {
   readonly events: number
 }
 
-function takeOffset(a: Args, name: string): number {
-  return takeBetween(a, name, NO_OFFSET, OFFSET_MAX)
-}
-
 function takeCount(a: Args): number {
   return a.take('COUNT') ? takeBetween(a, 'COUNT', 1, COUNT_MAX) : COUNT_DEFAULT
 }
 
 /** The first `count` events up to `upTo`, but whole groups and at least one. @throws ReplyError MBXEXPIRED */
-function pageOf({ state, stream, nowS }: Mailbox, { place, after, count }: Scan, upTo: number): Page {
+export function pageOf(
+  { state, stream, nowS }: Mailbox,
+  { place, after, count }: Omit<Scan, 'aheadS'>,
+  upTo: number,
+): Page {
   if (upTo <= after) return { covered: after, events: 0 }
   const lost = Math.max(state.gapAt(nowS), state.trim)
   if (after < lost) throw new ReplyError(`MBXEXPIRED ${lost} events up to this offset may be gone`)

@@ -89,16 +89,22 @@ function hasRepeats<Item>(items: readonly Item[], keyOf: (item: Item) => unknown
 }
 
 export function encodeRecipients(recipients: readonly Recipient[]): Buffer {
-  const parts: Buffer[] = [uint(recipients.length, 4)]
+  let bytes = 4
   for (const { user, events } of recipients) {
-    const name = Buffer.from(user)
-    parts.push(uint(name.length, 2), name, uint(events.length, 2))
+    bytes += 4 + Buffer.byteLength(user)
+    for (const { messageId, payload } of events) bytes += 9 + Buffer.byteLength(messageId) + payload.length
+  }
+  const body = Buffer.allocUnsafe(bytes)
+  let at = body.writeUInt32BE(recipients.length)
+  for (const { user, events } of recipients) {
+    at = body.writeUInt16BE(events.length, putText(body, at, user, 2))
     for (const { ordinal, messageId, payload } of events) {
-      const id = Buffer.from(messageId)
-      parts.push(uint(ordinal, 4), uint(id.length, 1), id, uint(payload.length, 4), payload)
+      at = body.writeUInt32BE(payload.length, putText(body, body.writeUInt32BE(ordinal, at), messageId, 1))
+      body.set(payload, at)
+      at += payload.length
     }
   }
-  return Buffer.concat(parts)
+  return body
 }
 
 /** @throws CorruptEntry when it is cut or has bytes behind its end; `place` names the record */
@@ -128,8 +134,8 @@ export function decodeRecipients(body: Buffer, place: string): Recipient[] {
   return recipients
 }
 
-function uint(value: number, bytes: number): Buffer {
-  const out = Buffer.allocUnsafe(bytes)
-  out.writeUIntBE(value, 0, bytes)
-  return out
+/** Writes the text behind its length, and returns where it ends. */
+function putText(body: Buffer, at: number, text: string, lengthBytes: number): number {
+  const length = body.write(text, at + lengthBytes)
+  return body.writeUIntBE(length, at, lengthBytes) + length
 }

@@ -18,6 +18,7 @@ export type { LaneWatermark } from './lane.js'
 export { memoryMailbox, millraceMailbox, redisMailbox, streamsMailbox } from './mailbox-backend.js'
 export type { Mailbox, MemoryMailboxOptions, ServerMailboxOptions } from './mailbox-backend.js'
 export * from './mailbox-error.js'
+export type { Following, GatewayOptions, MailboxGateway, MailboxListener } from './mailbox-gateway.js'
 export { MailboxKeys } from './mailbox-keys.js'
 export { MailboxReader } from './mailbox-reader.js'
 export type { Pull } from './mailbox-reader.js'
@@ -35,10 +36,16 @@ export {
 export type { MailboxSeq } from './mailbox-seq.js'
 export type {
   AppendOutcome,
+  Drained,
+  DrainRequest,
+  Feed,
+  FeedListener,
+  FeedMember,
   FreshOutcome,
   FreshRecord,
   LanePage,
   LaneRequest,
+  LogDrain,
   MailboxPlace,
   MailboxStore,
   PullWait,
@@ -59,4 +66,6 @@ export type { Resolution } from './resolve-cursor.js'
 export type { Ownership, RaiseOptions, ShardRegistry, ShardState, SplitRequest } from './shard-registry.js'
 export { StreamDispatchLog } from './stream-dispatch-log.js'
 export type { StreamsMailboxStore } from './streams-store.js'
+export { sweepIdleUsers } from './sweep.js'
+export type { SweepOptions } from './sweep.js'
 export type { Advance, Claim, LaneMove, ShardWatermarks, Watermarks } from './watermarks.js'

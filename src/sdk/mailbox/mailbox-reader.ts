@@ -8,6 +8,8 @@ import type { CursorSigner, Cursor } from './cursor.js'
 import { laneOf } from './lane.js'
 import { CursorExpired, CursorRebased, Malformed, Rebuilding, ShardNotOpen } from './mailbox-error.js'
 import type { Mailbox } from './mailbox-backend.js'
+import { Gateway } from './mailbox-gateway.js'
+import type { GatewayOptions, MailboxGateway, Page } from './mailbox-gateway.js'
 import { beforeEpoch, mailboxSeq } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
 import { SCAN_LIMIT_MAX } from './mailbox-store.js'
@@ -15,6 +17,7 @@ import type { PullWait, ScannedEvent } from './mailbox-store.js'
 import { RegressionCount } from './regression-count.js'
 import { historyOf, placeOf, positionEpoch, resolveCursor, segmentsOf } from './resolve-cursor.js'
 import type { Resolution, Segment, ShardHistory } from './resolve-cursor.js'
+import type { ShardWatermarks } from './watermarks.js'
 
 /** How often a waiting pull looks again when the server cannot wait for it. */
 const POLL_MS = 50
@@ -70,8 +73,22 @@ export class MailboxReader {
   async pull(user: string, token: string, limit: number, wait?: PullWait): Promise<Pull> {
     if (!(limit >= 1)) throw new Malformed(`the limit of a pull is at least 1, not ${limit}`)
     if (wait !== undefined) return this.#pullWaiting(user, token, limit, wait)
-    const cursor = this.#signer.verify(user, token)
+    return this.#signed(user, await this.#page(user, this.#signer.verify(user, token), limit))
+  }
+
+  /** Follows many users at once. With `millraceMailbox` it opens one connection to each server, and needs no polling. */
+  gateway(options: GatewayOptions = {}): MailboxGateway {
+    const page = this.#page.bind(this)
+    const watermarks = async (shard: number) => (await this.#visible(shard, 0)).marks
+    return new Gateway({ store: this.#mailbox.store, signer: this.#signer, page, watermarks }, options)
+  }
+
+  async #page(user: string, cursor: Cursor, limit: number): Promise<Page> {
     return (await this.#pullLane(user, cursor, limit)) ?? this.#pullSegments(user, cursor, limit)
+  }
+
+  #signed(user: string, { events, cursor, isCaughtUp }: Page): Pull {
+    return { events, token: this.#signer.sign(user, cursor), isCaughtUp }
   }
 
   async #pullWaiting(user: string, token: string, limit: number, { blockMs, client }: PullWait): Promise<Pull> {
@@ -80,45 +97,37 @@ export class MailboxReader {
     }
     const endUs = systemClock.monotonicUs() + blockMs * 1000
     const leftMs = (): number => Math.ceil((endUs - systemClock.monotonicUs()) / 1000)
-    for (let from = token, polls = 0; ;) {
-      const cursor = this.#signer.verify(user, from)
+    for (let cursor = this.#signer.verify(user, token), polls = 0; ;) {
       const waited = await this.#pullLane(user, cursor, limit, { blockMs: Math.max(leftMs(), 1), client })
       const pull = waited ?? (await this.#pullSegments(user, cursor, limit))
-      if (pull.events.length > 0 || !pull.isCaughtUp || leftMs() <= 0) return pull
+      if (pull.events.length > 0 || !pull.isCaughtUp || leftMs() <= 0) return this.#signed(user, pull)
       // The first such pull may only have brought the cursor to where the server can wait.
       if (waited === undefined && polls++ > 0) await sleep(Math.min(POLL_MS, Math.max(leftMs(), 0)))
-      from = pull.token
+      cursor = pull.cursor
     }
   }
 
   /** One round trip, if the store can do that and the cursor stands in the shard's current epoch. */
-  async #pullLane(user: string, cursor: Cursor, limit: number, wait?: PullWait): Promise<Pull | undefined> {
+  async #pullLane(user: string, cursor: Cursor, limit: number, wait?: PullWait): Promise<Page | undefined> {
     const { store } = this.#mailbox
     const { shard, shardEpoch: epoch, lastApplied } = cursor
     const history = this.#histories.get(shard)
     if (store.readLane === undefined || !Number.isInteger(limit) || limit > SCAN_LIMIT_MAX) return undefined
     if (history?.epoch !== epoch || positionEpoch(lastApplied) !== epoch) return undefined
     if (placeOf(history, user, cursor).code !== 'CURRENT') return undefined
-    const observe = this.regressions.beforeRead(`${shard}:${laneOf(user)}`)
+    const observe = this.#beforeRead(shard, laneOf(user))
     const page = await store.readLane({ shard, user, epoch, afterSeq: lastApplied, limit, wait })
     if (page === undefined) return undefined
     const { events, covered, watermark = covered } = page
     if (page.watermark !== undefined) observe(page.watermark)
     if (covered === lastApplied && watermark > covered) throw unfinishedRebuild(shard, user)
-    this.regressions.observePage(
-      lastApplied,
-      events.map(({ seq }) => seq),
-    )
-    return {
-      events,
-      token: this.#signer.sign(user, { ...cursor, lastApplied: covered }),
-      isCaughtUp: covered >= watermark,
-    }
+    this.#observePage(cursor, events)
+    return { events, cursor: { ...cursor, lastApplied: covered }, isCaughtUp: covered >= watermark }
   }
 
-  async #pullSegments(user: string, cursor: Cursor, limit: number): Promise<Pull> {
-    const watermark = await this.#visible(cursor.shard, user)
-    const history = await this.#history(cursor.shard, watermark.epoch)
+  async #pullSegments(user: string, cursor: Cursor, limit: number): Promise<Page> {
+    const watermark = await this.#visible(cursor.shard, laneOf(user))
+    const history = await this.#history(cursor.shard, watermark.marks.epoch)
     const resolution = placeOf(history, user, cursor)
     if (resolution.code === 'CURSOR_REBASED' && resolution.readFirst.length === 0) {
       await this.#checkExpired(user, cursor)
@@ -135,7 +144,7 @@ export class MailboxReader {
     segments: readonly Segment[],
     visible: MailboxSeq,
     limit: number,
-  ): Promise<Pull> {
+  ): Promise<Page> {
     const { shard } = cursor
     const events: ScannedEvent[] = []
     let { lastApplied } = cursor
@@ -158,24 +167,38 @@ export class MailboxReader {
       }
       if (i < segments.length - 1) lastApplied = beforeEpoch(segments[i + 1].epoch)
     }
-    this.regressions.observePage(
-      cursor.lastApplied,
-      events.map(({ seq }) => seq),
-    )
+    this.#observePage(cursor, events)
     // On the way to a split a cursor passes epochs that it was not made for.
     const shardEpoch = Math.max(cursor.shardEpoch, positionEpoch(lastApplied))
-    return { events, token: this.#signer.sign(user, { shard, shardEpoch, lastApplied }), isCaughtUp }
+    return { events, cursor: { shard, shardEpoch, lastApplied }, isCaughtUp }
   }
 
-  /** Up to where the user's lane is whole, in the epoch of the shard. */
-  async #visible(shard: number, user: string): Promise<{ epoch: number; upTo: MailboxSeq }> {
-    const lane = laneOf(user)
-    const observe = this.regressions.beforeRead(`${shard}:${lane}`)
-    const { epoch, lanes } = await this.#mailbox.watermarks.read(shard)
+  /** Up to where a lane is whole, in the epoch of the shard. */
+  async #visible(shard: number, lane: number): Promise<{ marks: ShardWatermarks; upTo: MailboxSeq }> {
+    const observe = this.#beforeRead(shard, lane)
+    const marks = await this.#mailbox.watermarks.read(shard)
+    const { epoch, lanes } = marks
     const w = lanes[lane]?.w
     const upTo = w === undefined ? beforeEpoch(epoch) : mailboxSeq(epoch, w)
     observe(upTo)
-    return { epoch, upTo }
+    return { marks, upTo }
+  }
+
+  #beforeRead(shard: number, lane: number): (watermark: MailboxSeq) => void {
+    const observe = this.regressions.beforeRead(`${shard}:${lane}`)
+    return watermark => this.#reporting(shard, () => observe(watermark))
+  }
+
+  #observePage({ shard, lastApplied }: Cursor, events: readonly ScannedEvent[]): void {
+    const seqs = events.map(({ seq }) => seq)
+    this.#reporting(shard, () => this.regressions.observePage(lastApplied, seqs))
+  }
+
+  /** Tells the server of a regression that `observe` counts. */
+  #reporting(shard: number, observe: () => void): void {
+    const before = this.regressions.value
+    observe()
+    if (this.regressions.value > before) void this.#mailbox.registry.noteRegression?.(shard)
   }
 
   async #checkExpired(user: string, cursor: Cursor): Promise<void> {

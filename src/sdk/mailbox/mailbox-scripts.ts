@@ -9,7 +9,7 @@ export type MailboxScript =
   | 'advance_log_watermark'
   | 'advance_log_watermarks'
   | 'append_batch'
-  | 'append_dispatch'
+  | 'append_dispatches'
   | 'append_event_group'
   | 'begin_rebuild'
   | 'claim_dispatch'
@@ -58,6 +58,11 @@ export class MailboxScripts {
   static text(script: MailboxScript): string {
     return MailboxScripts.#scripts.text(script)
   }
+}
+
+/** An earlier server lacks a command, and a user's ACL may predate it. */
+export function isUnavailable(reply: unknown): boolean {
+  return reply instanceof Error && /^(ERR unknown command|NOPERM)/.test(reply.message)
 }
 
 /** A bulk string or status of a script as text. */

@@ -44,6 +44,11 @@ export function beforeEpoch(epoch: number): MailboxSeq {
   return (mailboxSeq(epoch, 0) - 1n) as MailboxSeq
 }
 
+/** The offset of a position, for a server's commands. They take -1 for the position before an epoch. */
+export function offsetIn(epoch: number, position: MailboxSeq): number {
+  return position === beforeEpoch(epoch) ? -1 : logOffsetOf(position)
+}
+
 /** The greatest number of an epoch. */
 export function endOfEpoch(epoch: number): MailboxSeq {
   return mailboxSeq(epoch, LOG_OFFSET_MAX)

@@ -1,6 +1,8 @@
 // The mailboxes themselves: what every backend offers. The contract is test/client/mailbox/contract.
 
 import type { RedisClient } from '../client/redis-client.js'
+import type { Cursor } from './cursor.js'
+import type { DispatchLog } from './dispatch-log.js'
 import type { EventGroup, MailboxEvent } from './event-group.js'
 import { CursorExpired, ForeignEpoch, Malformed } from './mailbox-error.js'
 import type { MailboxError } from './mailbox-error.js'
@@ -79,6 +81,57 @@ export interface LanePage extends RangePage {
   readonly watermark: MailboxSeq | undefined
 }
 
+export interface DrainRequest {
+  readonly log: DispatchLog
+  readonly shard: number
+  readonly epoch: number
+  /** The lanes whose users a split has moved away. */
+  readonly movedLanes: readonly number[]
+}
+
+export interface Drained {
+  /** 'end': the log has no further record. 'stuck': the owner must handle the next record itself. */
+  readonly stop: 'end' | 'more' | 'stuck'
+  /** The records that the watermark has passed. Their offsets are consecutive, and begin at `first`. */
+  readonly records: number
+  readonly first: number
+  readonly groups: number
+  readonly duplicates: number
+  readonly expired: number
+  readonly replayed: number
+}
+
+/** Has a server materialize a log that lies on it. */
+export interface LogDrain {
+  /** Undefined if the server has refused the call. */
+  step(position: number | undefined, count: number): Promise<Drained | undefined>
+  /** Waits at most `ms` for a record after `position`, on a connection of its own. False if it could not wait. */
+  wait(position: number | undefined, ms: number): Promise<boolean>
+  /** Ends a wait and closes its connection. A later wait opens another. */
+  close(): void
+}
+
+export interface FeedMember {
+  readonly user: string
+  readonly cursor: Cursor
+}
+
+export interface FeedListener<Member> {
+  /** Whole groups up to the watermark. The listener moves the member's cursor past them, or deletes the member. */
+  onEvents(member: Member, events: readonly ScannedEvent[]): void
+  /** The feed no longer has the member. A pull finds out why. */
+  onDropped(member: Member): void
+  onError(error: unknown): void
+}
+
+/** The events of many mailboxes, as they become visible. */
+export interface Feed<Member> {
+  /** False if the feed cannot serve this member now. */
+  add(member: Member): boolean
+  delete(member: Member): void
+  close(): void
+}
+
 /** A read that lies between Promote and its repetition; tests put an expiry there. */
 export type BetweenReads = () => void | Promise<void>
 
@@ -92,6 +145,8 @@ export interface MailboxStore {
    * makes those behind it answer 'gap'.
    */
   materializeFresh(records: readonly FreshRecord[]): Promise<(FreshOutcome | MailboxError)[]>
+  /** Undefined if the server cannot read this log. */
+  openDrain?(request: DrainRequest): LogDrain | undefined
   /** @throws ForeignEpoch, CursorExpired, CorruptEntry, UnknownFormat */
   rangeScan(request: RangeRequest): Promise<RangePage>
   /**
@@ -99,8 +154,11 @@ export interface MailboxStore {
    * when reading the watermarks and calling rangeScan would throw or needs another layout.
    */
   readLane?(request: LaneRequest): Promise<LanePage | undefined>
+  openFeed?<Member extends FeedMember>(listener: FeedListener<Member>): Feed<Member>
   /** Folds what has expired into the gap boundary. @throws CorruptEntry, UnknownFormat; then nothing is half done */
   promote(place: MailboxPlace): Promise<Retention>
+  /** The mailboxes of all shards that keep expired days until promote() is called, a few at a time. */
+  placesToSweep?(): AsyncIterable<MailboxPlace[]>
   /** Removes events below `before`, as far as the user has any. Answers the trim watermark. */
   truncateBefore(place: MailboxPlace, before: MailboxSeq): Promise<MailboxSeq | undefined>
   /**

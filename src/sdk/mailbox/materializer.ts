@@ -1,5 +1,6 @@
 // Turns one partition of a dispatch log into mailboxes: the owner's loop.
 //
+// A server that holds the log materializes it by itself, and the owner takes only the records that the server leaves.
 // Records are taken in the order of the log. One with a single recipient goes the fast path: one script appends it and
 // moves the watermark of all lanes; many are sent in one pipeline, each expecting its predecessor's offset, so that a
 // refusal stops those behind it. Any other goes the general path: claim, the groups in chunks over the lanes, and only
@@ -21,6 +22,7 @@ import type { LaneWatermark } from './lane.js'
 import { Fenced, MailboxError, Malformed, ShardNotOpen, WatermarkGap, WrongShard } from './mailbox-error.js'
 import type { Mailbox } from './mailbox-backend.js'
 import { mailboxSeq } from './mailbox-seq.js'
+import type { LogDrain } from './mailbox-store.js'
 import { DedupWindow } from './dedup-window.js'
 import { RetryCounts } from './retry-counts.js'
 import type { Ownership } from './shard-registry.js'
@@ -67,6 +69,8 @@ export interface MaterializerCounts {
 
 const DAY_MS = 86_400_000
 const IDLE_LOOK_US = 500_000
+/** Short enough for an idle owner to notice a fence within a second. */
+const WAIT_MS = 260
 
 export class Materializer {
   readonly #mailbox: Mailbox
@@ -79,6 +83,9 @@ export class Materializer {
   /** All records up to this offset are whole. */
   #position: number | undefined
   #isHome: (user: string) => boolean = () => true
+  #drain: LogDrain | undefined
+  /** The last step has found the end of the log. */
+  #isAtEnd = false
   #sinceCollection = 0
   #collectedUpTo: number | undefined
 
@@ -106,9 +113,14 @@ export class Materializer {
   async open(): Promise<Ownership> {
     const { shard, owner, isHome } = this.#options
     this.#ownership = await this.#mailbox.registry.takeOver(shard, owner)
+    this.#position = undefined
     await this.#lookAgain()
     const moved = new Set((await this.#mailbox.registry.splits(shard)).flatMap(({ lanes }) => lanes))
     this.#isHome = isHome ?? (user => moved.size === 0 || !moved.has(laneOf(user)))
+    this.#drain?.close()
+    // Only this process can evaluate `isHome`.
+    const request = { log: this.#log, shard, epoch: this.#epoch, movedLanes: [...moved] }
+    this.#drain = isHome === undefined ? this.#mailbox.store.openDrain?.(request) : undefined
     checkRetained(shard, await this.#log.bounds(shard), this.#position)
     this.#window.restore(await this.#mailbox.registry.boundaries(shard), this.#options.clock.nowMs())
     return this.#ownership
@@ -123,14 +135,41 @@ export class Materializer {
   async #step(checksWhenIdle: boolean): Promise<number> {
     const { shard, batch = 256 } = this.#options
     if (this.#ownership === undefined) throw new ShardNotOpen(`shard ${shard}: open() comes first`)
-    const after = this.#position
-    const records = await readPastCorruption(this.#log, shard, after, batch)
-    await this.#at('read')
-    if (records.length === 0 ? checksWhenIdle : !areConsecutive(records, after)) await this.#checkLog(after)
-    if (records.length === 0) {
-      if (checksWhenIdle) await this.#collectWhenIdle()
-      return 0
+    const done = (await this.#stepOnServer(batch)) ?? (await this.#stepHere(batch))
+    if (done === 0 && checksWhenIdle && this.#isAtEnd) {
+      await this.#checkLog(this.#position)
+      await this.#collectWhenIdle()
     }
+    this.counts.records += done
+    this.#sinceCollection += done
+    if (done > 0 && this.#sinceCollection >= (this.#options.collectEvery ?? 10_000)) await this.collect()
+    return done
+  }
+
+  /** Undefined if the server has left the next record to the owner. */
+  async #stepOnServer(batch: number): Promise<number | undefined> {
+    const drained = this.#isUniform ? await this.#drain?.step(this.#position, batch) : undefined
+    if (drained === undefined) return undefined
+    const { stop, first, records } = drained
+    for (const name of ['groups', 'duplicates', 'expired', 'replayed'] as const) this.counts[name] += drained[name]
+    if (records === 0 && stop === 'stuck') return undefined
+    this.#isAtEnd = stop === 'end'
+    await this.#at('read')
+    if (records === 0) return 0
+    await this.#at('fast')
+    this.#passedAll(first)
+    this.#passedAll(first + records - 1)
+    this.#window.note(first + records - 1, this.#options.clock.nowMs())
+    return records
+  }
+
+  async #stepHere(batch: number): Promise<number> {
+    const after = this.#position
+    const records = await readPastCorruption(this.#log, this.#options.shard, after, batch)
+    await this.#at('read')
+    this.#isAtEnd = records.length === 0
+    if (this.#isAtEnd) return 0
+    if (!areConsecutive(records, after)) await this.#checkLog(after)
     this.#window.note(records[records.length - 1].logOffset, this.#options.clock.nowMs())
     let done = 0
     while (done < records.length) {
@@ -141,32 +180,41 @@ export class Materializer {
       // A server that lost writes has moved the watermark back: the rest of the batch no longer follows it.
       if (this.#position !== records[done - 1].logOffset) break
     }
-    this.counts.records += done
-    this.#sinceCollection += done
-    if (this.#sinceCollection >= (this.#options.collectEvery ?? 10_000)) await this.collect()
     return done
   }
 
   /**
-   * Steps until `signal`; waits `idleMs` when there is nothing. Broken connections are tried again.
+   * Steps until `signal`. When there is nothing to do, it waits in the server on a connection of its own, or else
+   * sleeps for `idleMs`. Broken connections are tried again.
    * @throws Fenced, within a second also when there is nothing to write; the errors of refused records
    */
   async run(signal: AbortSignal, idleMs = 5): Promise<void> {
+    const endWait = (): void => this.#drain?.close()
+    signal.addEventListener('abort', endWait)
+    try {
+      await this.#run(signal, idleMs)
+    } finally {
+      signal.removeEventListener('abort', endWait)
+      endWait()
+    }
+  }
+
+  async #run(signal: AbortSignal, idleMs: number): Promise<void> {
     const { retriesMax, retryMs = 100, clock } = this.#options
     const retries = new RetryCounts(retriesMax)
     let lookedUs = clock.monotonicUs()
     while (!signal.aborted) {
       try {
         const isLookDue = clock.monotonicUs() - lookedUs > IDLE_LOOK_US
-        if ((await this.#step(isLookDue)) === 0) {
-          await sleep(idleMs)
-          // Whoever writes nothing is refused nothing: it has to look whether it still is the owner.
-          if (isLookDue) {
-            await this.#lookAgain()
-            lookedUs = clock.monotonicUs()
-          }
+        const done = await this.#step(isLookDue)
+        // Whoever writes nothing is refused nothing: it has to look whether it still is the owner.
+        if (done === 0 && isLookDue) {
+          await this.#lookAgain()
+          lookedUs = clock.monotonicUs()
         }
         retries.reset()
+        const hasWaited = this.#isAtEnd && !signal.aborted && (await this.#drain?.wait(this.#position, WAIT_MS))
+        if (done === 0 && !hasWaited && !signal.aborted) await sleep(idleMs)
       } catch (error) {
         if (error instanceof MailboxError || !retries.allows(error, this.#position)) throw error
         await sleep(retryMs)
@@ -354,6 +402,8 @@ export class Materializer {
   async #lookAgain(): Promise<void> {
     const { shard } = this.#options
     const state = await this.#mailbox.watermarks.read(shard)
+    const isBack = state.epoch === this.#epoch && (lowestOf(state.lanes) ?? -1) < (this.#position ?? -1)
+    if (isBack || state.epoch < this.#epoch) await this.#mailbox.registry.noteRegression?.(shard)
     if (state.epoch !== this.#epoch) throw new Fenced(`shard ${shard}: epoch ${this.#epoch} is over`)
     this.#lanes = [...state.lanes]
     this.#position = lowestOf(state.lanes)

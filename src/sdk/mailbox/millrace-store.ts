@@ -12,16 +12,21 @@ import type { EventGroup } from './event-group.js'
 import { laneOf } from './lane.js'
 import { CursorExpired, errorFromReply, MailboxError, UnknownFormat } from './mailbox-error.js'
 import { MailboxKeys } from './mailbox-keys.js'
-import { MailboxScripts, outcomesOf } from './mailbox-scripts.js'
-import { beforeEpoch, logOffsetOf, mailboxSeq, seqAt } from './mailbox-seq.js'
+import { isUnavailable, MailboxScripts, outcomesOf } from './mailbox-scripts.js'
+import { beforeEpoch, logOffsetOf, mailboxSeq, offsetIn, seqAt } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
 import { checkTruncation, isEmptyRange, placeName } from './mailbox-store.js'
 import type {
   AppendOutcome,
+  DrainRequest,
+  Feed,
+  FeedListener,
+  FeedMember,
   FreshOutcome,
   FreshRecord,
   LanePage,
   LaneRequest,
+  LogDrain,
   MailboxPlace,
   MailboxStore,
   RangePage,
@@ -33,21 +38,21 @@ import { RedisMailboxStore } from './redis-store.js'
 import { startRebuild } from './script-rebuild.js'
 import { checkedRetention } from './script-store.js'
 import type { StoreOptions } from './script-store.js'
+import { ServerDrain } from './server-drain.js'
+import { ServerFeed } from './server-feed.js'
+import { keyOnServer } from './stream-dispatch-log.js'
 import { eventOf, StreamsMailboxStore } from './streams-store.js'
 import type { Entry } from './streams-store.js'
 
 type ReadReply = [epoch: number, watermark: number, covered: number, entries: Entry[]] | null
 type RetentionReply = [gap: number, trim: number, highest: number, days: number[]]
 
-/** An earlier server lacks MBMATERIALIZE, and a user's ACL may predate that command. */
-const UNAVAILABLE = /^(ERR unknown command|NOPERM)/
-
 export class MillraceMailboxStore implements MailboxStore {
   readonly #connection: Connection
   readonly #scripts: MailboxScripts
   readonly #keys: MailboxKeys
   readonly #options: StoreOptions
-  readonly #streams: MailboxStore
+  readonly #streams: StreamsMailboxStore
   readonly #buckets: MailboxStore
   #hasMaterialize = true
 
@@ -75,11 +80,23 @@ export class MillraceMailboxStore implements MailboxStore {
     if (this.#hasMaterialize) {
       const batches = freshBatches(records, this.#settings, true)
       const replies = await Promise.all(this.#connection.pipelined(() => batches.map(one => this.#materialize(one))))
-      const isUnavailable = replies.some(reply => reply instanceof Error && UNAVAILABLE.test(reply.message))
-      if (!isUnavailable) return outcomesOfBatches(batches, replies, 'mailbox')
+      if (!replies.some(isUnavailable)) return outcomesOfBatches(batches, replies, 'mailbox')
       this.#hasMaterialize = false
     }
     return this.#run(freshBatches(records, this.#settings, false), 'mailbox')
+  }
+
+  openDrain({ log, shard, epoch, movedLanes }: DrainRequest): LogDrain | undefined {
+    const logKey = keyOnServer(log, shard, this.#connection.client)
+    if (logKey === undefined) return undefined
+    const keys = this.#keys
+    const ids = [keys.dispatches(shard), keys.earlierDispatches(shard), ...keys.dispatchPeriods(shard)]
+    const names = [keys.watermarks(shard), ...ids, logKey, ...this.#keysOf({ shard, epoch, user: '' })]
+    const moved = movedLanes.length === 0 ? [] : ['MOVED', movedLanes.length, ...movedLanes]
+    return new ServerDrain(this.#connection, logKey, (previous, count) => {
+      const args = [epoch, previous, this.#options.retentionS, 'COUNT', count]
+      return this.#connection.sendWithKeys('MBDRAIN', names, args, moved, this.#ahead)
+    })
   }
 
   async rangeScan(request: RangeRequest): Promise<RangePage> {
@@ -117,6 +134,10 @@ export class MillraceMailboxStore implements MailboxStore {
     return { events, covered: positionIn(epoch, covered), watermark: positionIn(epoch, watermark) }
   }
 
+  openFeed<Member extends FeedMember>(listener: FeedListener<Member>): Feed<Member> {
+    return new ServerFeed({ connection: this.#connection, keys: this.#keys, ahead: () => this.#ahead, listener })
+  }
+
   async promote(place: MailboxPlace): Promise<Retention> {
     try {
       const [gap, trim, , activeDays] = await this.#send<RetentionReply>('MBTRIM', place, [])
@@ -124,6 +145,11 @@ export class MillraceMailboxStore implements MailboxStore {
     } catch (error) {
       return (await this.#earlierStore(error, place)).promote(place)
     }
+  }
+
+  /** Only the mailboxes of earlier back ends need it: here a stream expires by itself. */
+  placesToSweep(): AsyncIterable<MailboxPlace[]> {
+    return this.#streams.placesToSweep()
   }
 
   async truncateBefore(place: MailboxPlace, before: MailboxSeq): Promise<MailboxSeq | undefined> {
@@ -210,11 +236,6 @@ function typedError(error: unknown, place: MailboxPlace): unknown {
   const expired = error instanceof Error ? /^MBXEXPIRED (\d+)/.exec(error.message) : null
   if (expired === null) return errorFromReply(error, placeName(place))
   return new CursorExpired(mailboxSeq(place.epoch, Number(expired[1])))
-}
-
-/** The commands take -1 for the position before an epoch. */
-function offsetIn(epoch: number, position: MailboxSeq): number {
-  return position === beforeEpoch(epoch) ? -1 : logOffsetOf(position)
 }
 
 function positionIn(epoch: number, offset: number): MailboxSeq {

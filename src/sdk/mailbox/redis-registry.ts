@@ -97,6 +97,11 @@ export class RedisRegistry implements ShardRegistry {
     return { shard, epoch: Number(epoch ?? 0), owner: owner ?? '', isWaiting: waiting === '1' }
   }
 
+  async noteRegression(shard: number): Promise<void> {
+    // The caller's own work must go on, also without the right to count.
+    await this.#connection.send('HINCRBY', this.#keys.registry(shard), 'regressions', 1).catch(() => undefined)
+  }
+
   async boundaries(shard: number): Promise<readonly EpochBoundary[]> {
     const stored = await this.#connection.text<string[]>('HGETALL', this.#keys.boundaries(shard))
     return pairsOf(stored)

@@ -29,6 +29,8 @@ import type {
 } from './mailbox-store.js'
 import { startRebuild } from './script-rebuild.js'
 
+const SCAN_COUNT = 250
+
 export interface StoreOptions {
   readonly keys?: MailboxKeys
   /** Seconds from the beginning of the UTC day of created_at until its bucket expires; 1 to 31 days' worth. */
@@ -123,6 +125,24 @@ export abstract class ScriptStore implements MailboxStore {
   async promote(place: MailboxPlace): Promise<Retention> {
     const { days, gapBoundary, trimWatermark } = await this.#promote(place)
     return { gapBoundary, trimWatermark, activeDays: days.map(({ day }) => day).sort((a, b) => a - b) }
+  }
+
+  async *placesToSweep(): AsyncIterable<MailboxPlace[]> {
+    // A mailbox without an active day has no such key.
+    const head = `${this.connection.keyPrefix}${this.keys.prefix}mbdays:`
+    const match = ['MATCH', `${head.replace(/[*?[\]\\]/g, '\\$&')}*`, 'COUNT', SCAN_COUNT]
+    // A cluster knows its nodes only once it has answered.
+    await this.connection.send('EXISTS', this.keys.registry(0))
+    for (const node of this.connection.primaries()) {
+      for (let cursor: string | undefined; cursor !== '0';) {
+        const [next, keys] = await node.text<[string, string[]]>('SCAN', cursor ?? 0, match)
+        cursor = next
+        yield keys.flatMap(key => {
+          const found = /^\{(\d+)\}:(\d+):(.+)$/s.exec(key.slice(head.length))
+          return found === null ? [] : { shard: Number(found[1]), epoch: Number(found[2]), user: found[3] }
+        })
+      }
+    }
   }
 
   async truncateBefore(place: MailboxPlace, before: MailboxSeq): Promise<MailboxSeq | undefined> {

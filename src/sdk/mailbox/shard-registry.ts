@@ -56,6 +56,8 @@ export interface ShardRegistry {
   /** E2 on both shards, first the new one. @throws NotDrained, Malformed (a lane has passed the split), Fenced */
   split(request: SplitRequest, options?: RaiseOptions): Promise<ShardSplitBoundary>
   state(shard: number): Promise<ShardState>
+  /** Counts a step backwards of the shard's sequence where the server's metrics find it. Never rejects. */
+  noteRegression?(shard: number): Promise<void>
   /** Ascending by epoch. */
   boundaries(shard: number): Promise<readonly EpochBoundary[]>
   /** Splits that moved users away from this shard, oldest first. */

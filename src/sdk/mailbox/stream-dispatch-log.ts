@@ -8,34 +8,42 @@ import { checkedPartition, CorruptLogEntry } from './dispatch-log.js'
 import type { Destination, DispatchLog, LogBounds } from './dispatch-log.js'
 import { checkedDispatch, decodeRecipients, encodeRecipients } from './dispatch-record.js'
 import type { Dispatch, DispatchRecord } from './dispatch-record.js'
+import { LogAppends } from './log-appends.js'
 import { CorruptEntry } from './mailbox-error.js'
-import { MailboxScripts } from './mailbox-scripts.js'
 
 type Entry = readonly [id: Buffer, fields: readonly Buffer[]]
 
 const ORIGIN = 1
 
+const clients = new WeakMap<DispatchLog, RedisClient>()
+
+/** The key of a partition, if the server behind `client` can read it in place of `log.read`. */
+export function keyOnServer(log: DispatchLog, partition: number, client: RedisClient): string | undefined {
+  const isPlain = clients.get(log) === client && log.read === StreamDispatchLog.prototype.read
+  return isPlain ? (log as StreamDispatchLog).streamKey(partition) : undefined
+}
+
 export class StreamDispatchLog implements DispatchLog {
   readonly #connection: Connection
-  readonly #scripts: MailboxScripts
+  readonly #appends: LogAppends
   constructor(
     client: RedisClient,
     readonly keyPrefix = '',
   ) {
     this.#connection = Connection.borrow(client)
-    this.#scripts = new MailboxScripts(client)
+    clients.set(this, client)
+    this.#appends = new LogAppends(client, partition => this.streamKey(partition))
   }
 
+  /** The appends of one event-loop iteration share a call for each partition. */
   async append(destination: Destination, dispatch: Dispatch): Promise<number> {
     const partition = checkedPartition(destination)
     const { dispatchId, committedAtMs, recipients } = checkedDispatch(dispatch)
-    const key = this.streamKey(partition)
-    const args = [dispatchId, committedAtMs, encodeRecipients(recipients)]
-    const call = { script: 'append_dispatch', keys: [key, `${key}:end`], args } as const
-    return (await this.#scripts.run(call, `partition ${partition}`)) as number
+    return this.#appends.add(partition, dispatchId, committedAtMs, encodeRecipients(recipients))
   }
 
   async read(partition: number, afterOffset: number | undefined, count: number): Promise<DispatchRecord[]> {
+    this.#appends.flush()
     const from = `${(afterOffset ?? ORIGIN - 1) + 1}-0`
     const reply = await this.#connection.send('XRANGE', this.streamKey(partition), from, '+', 'COUNT', count)
     return recordsOf(reply as Entry[], partition)
@@ -45,6 +53,7 @@ export class StreamDispatchLog implements DispatchLog {
    * As read(), but waits up to `blockMs` for the first record. The client is busy meanwhile: give it one of its own.
    */
   async readWaiting(partition: number, afterOffset: number | undefined, count: number, blockMs: number) {
+    this.#appends.flush()
     const key = this.streamKey(partition)
     const id = `${afterOffset ?? ORIGIN - 1}-0`
     // A wait longer than the client's commandTimeout is made of several shorter ones.
@@ -59,6 +68,7 @@ export class StreamDispatchLog implements DispatchLog {
   }
 
   async bounds(partition: number): Promise<LogBounds> {
+    this.#appends.flush()
     const key = this.streamKey(partition)
     if ((await this.#connection.send('EXISTS', key)) === 0) return { origin: ORIGIN, oldest: ORIGIN, next: ORIGIN }
     const reply = await this.#connection.send<unknown[]>('XINFO', 'STREAM', key)
@@ -72,6 +82,7 @@ export class StreamDispatchLog implements DispatchLog {
 
   /** Forgets records below an offset: never above what is materialized. */
   async trimBefore(partition: number, offset: number): Promise<number> {
+    this.#appends.flush()
     return Number(await this.#connection.send('XTRIM', this.streamKey(partition), 'MINID', `${offset}-0`))
   }
 

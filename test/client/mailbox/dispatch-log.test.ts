@@ -9,6 +9,7 @@ import { StreamDispatchLog } from '../../../src/sdk/mailbox/stream-dispatch-log.
 import { startRedisServer } from '../../support/redis-server.js'
 import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
+import { callsDuring } from './contract/service.js'
 
 const event = { ordinal: 1, messageId: 'm', payload: Buffer.from([0, 255, 13]) }
 const dispatch = (n: number) => ({
@@ -97,6 +98,24 @@ for (const { name, start } of [
         offsets.toSorted((a, b) => a - b),
         Array.from({ length: 50 }, (_, n) => n + 1),
       )
+    })
+    await t.test('the appends of one iteration share a call for each partition, and each has its outcome', async t => {
+      const future = { ...dispatch(2), committedAtMs: Date.now() + 40 * 86_400_000 }
+      await client.set('x:mblog:{12}', 'another type')
+      const calls = await callsDuring(client, async () => {
+        const appends = [log.append({ partition: 10 }, dispatch(0)), log.append({ partition: 11 }, dispatch(1))]
+        await new Promise(resolve => process.nextTick(resolve))
+        appends.push(log.append({ partition: 10 }, future), log.append({ partition: 12 }, dispatch(3)))
+        appends.push(log.append({ partition: 10 }, dispatch(4)))
+        const outcomes = await Promise.all(appends.map(one => one.catch(({ code }) => code)))
+        t.same(outcomes, [1, 1, 'FUTURE_WINDOW', 'CORRUPT_ENTRY', 2])
+      })
+      t.equal(calls.evalsha, 3)
+    })
+    await t.test('a long burst keeps its order, and a read finds the appends before it', async t => {
+      const appends = Array.from({ length: 600 }, (_, n) => log.append({ partition: 13 }, dispatch(n)))
+      t.same(await log.read(13, 599, 9), [{ ...dispatch(599), logOffset: 600 }])
+      t.ok((await Promise.all(appends)).every((offset, n) => offset === n + 1))
     })
     await t.test('a reader waits for the next record', async t => {
       const waiting = client.duplicate()

@@ -1,26 +1,37 @@
 // Random days of a mailbox service against an obvious model: producers (with retries), a materializer that crashes at
 // every step, takeovers, logs that begin anew, a split, expiries, truncations, and clients that read meanwhile. In the
 // end every client has every message of its user, each once, or was told that it had to be rebuilt; no sequence was
-// ever seen to step back. MODEL_OPS is the number of operations per backend; SEED repeats a run.
+// ever seen to step back. Every second client follows through a gateway. In the last case the server materializes its
+// own log, and is killed meanwhile. MODEL_OPS is the number of operations per backend; SEED repeats a run.
 
+import { Redis } from 'ioredis'
 import t from 'tap'
+import type { Test } from 'tap'
 import { CursorSigner } from '../../../src/sdk/mailbox/cursor.js'
 import { laneOf } from '../../../src/sdk/mailbox/lane.js'
 import { CursorExpired, CursorRebased } from '../../../src/sdk/mailbox/mailbox-error.js'
+import type { MailboxGateway } from '../../../src/sdk/mailbox/mailbox-gateway.js'
 import { MailboxReader } from '../../../src/sdk/mailbox/mailbox-reader.js'
 import { mailboxSeq } from '../../../src/sdk/mailbox/mailbox-seq.js'
 import type { MailboxSeq } from '../../../src/sdk/mailbox/mailbox-seq.js'
+import type { ScannedEvent } from '../../../src/sdk/mailbox/mailbox-store.js'
 import { Materializer } from '../../../src/sdk/mailbox/materializer.js'
 import { MemoryDispatchLog } from '../../../src/sdk/mailbox/memory-dispatch-log.js'
+import { StreamDispatchLog } from '../../../src/sdk/mailbox/stream-dispatch-log.js'
 import { lowestOf } from '../../../src/sdk/mailbox/watermarks.js'
+import { Proxy } from '../../server/replication/harness.js'
 import { Seeded, seeded } from '../../support/seeded.js'
 import '../../support/slow-setup.js'
-import { allBackends } from './contract/harness.js'
+import { startServer } from '../../support/start-server.js'
+import { tempDir } from '../../support/temp-dir.js'
+import { until } from '../../support/until.js'
+import { allBackends, serverBackend } from './contract/harness.js'
 import type { World } from './contract/harness.js'
 
 const OPS = Number(process.env.MODEL_OPS ?? 250)
 const USERS = Array.from({ length: 10 }, (_, i) => `user:${i}`)
 const MOVING = new Set(USERS.filter((_, i) => i % 2 === 0).map(laneOf))
+const KILLS = 3
 const OLD = 7
 const NEW = 8
 const DAY_MS = 86_400_000
@@ -41,17 +52,20 @@ interface Client {
   readonly user: string
   token: string
   readonly seen: Set<string>
+  readonly usesGateway: boolean
+  /** While it is online. `error` has ended the following, and is yet to be handled. */
+  following?: { close(): void; token(): string; error?: unknown } | undefined
 }
 
 class Service {
-  readonly log = new MemoryDispatchLog()
   readonly sent: Sent[] = []
   readonly reader: MailboxReader
+  readonly gateway: MailboxGateway
+  /** Where clients have seen each message. */
+  readonly sightings: [id: string, seq: MailboxSeq][] = []
   readonly clients: Client[] = []
-  readonly counts = { crashes: 0, takeovers: 0, rebases: 0, rebuilds: 0, repeats: 0, truncations: 0, logs: 0 }
+  readonly counts = { crashes: 0, takeovers: 0, rebases: 0, rebuilds: 0, repeats: 0, truncations: 0, logs: 0, kills: 0 }
   readonly #signer = new CursorSigner([Buffer.alloc(32, 3)])
-  /** By shard: the records of its log, by offset. */
-  readonly #logged = new Map<number, Sent[]>()
   readonly #owners = new Map<number, Materializer>()
   hasSplit = false
   mayCrash = true
@@ -59,12 +73,16 @@ class Service {
   constructor(
     readonly w: World,
     readonly rng: Seeded,
+    readonly log: MemoryDispatchLog | StreamDispatchLog,
   ) {
     this.reader = new MailboxReader(w.mailbox, this.#signer)
+    this.gateway = this.reader.gateway()
   }
 
   async begin(): Promise<void> {
-    for (const user of USERS) this.clients.push({ user, token: await this.reader.begin(user, OLD), seen: new Set() })
+    for (const [i, user] of USERS.entries()) {
+      this.clients.push({ user, token: await this.reader.begin(user, OLD), seen: new Set(), usesGateway: i % 4 < 2 })
+    }
   }
 
   shardOf(user: string): number {
@@ -91,10 +109,13 @@ class Service {
     const { shard, dispatchId, users, committedAtMs } = sent
     const payload = Buffer.from(dispatchId)
     const recipients = users.map(user => ({ user, events: [{ ordinal: 0, messageId: dispatchId, payload }] }))
-    const offset = await this.log.append({ partition: shard }, { dispatchId, committedAtMs, recipients })
-    const logged = this.#logged.get(shard) ?? []
-    logged[offset] = sent
-    this.#logged.set(shard, logged)
+    await this.log.append({ partition: shard }, { dispatchId, committedAtMs, recipients })
+  }
+
+  /** The records of the shard's log, with their offsets. A request that was sent again after a kill is there twice. */
+  async #logged(shard: number): Promise<[offset: number, sent: Sent][]> {
+    const records = await this.log.read(shard, undefined, 1_000_000)
+    return records.map(({ logOffset, dispatchId }) => [logOffset, this.sent[Number(dispatchId.slice(1))]])
   }
 
   async takeOver(shard: number): Promise<Materializer> {
@@ -134,23 +155,23 @@ class Service {
     const state = await this.w.mailbox.watermarks.read(shard).catch(() => undefined)
     const w = state && lowestOf(state.lanes)
     if (state === undefined || w === undefined) return
-    for (const [offset, sent] of (this.#logged.get(shard) ?? []).entries()) {
-      if (offset <= w && sent !== undefined) sent.wholeAt ??= mailboxSeq(state.epoch, offset)
+    for (const [offset, sent] of await this.#logged(shard)) {
+      if (offset <= w) sent.wholeAt ??= mailboxSeq(state.epoch, offset)
     }
   }
 
   async drain(shard: number): Promise<void> {
-    const { next } = await this.log.bounds(shard)
-    while ((this.#owners.get(shard)?.position ?? -1) < next - 1) await this.step(shard)
+    const { origin, next } = await this.log.bounds(shard)
+    while ((this.#owners.get(shard)?.position ?? origin - 1) < next - 1) await this.step(shard)
   }
 
   /** E3 or E4: the log is gone, the producers append again what they do not know to be whole, and some of the rest. */
   async newLog(shard: number): Promise<void> {
     if (!this.#owners.has(shard)) return
     await this.#note(shard)
-    const old = [...new Set(this.#logged.get(shard) ?? [])].filter(sent => sent !== undefined)
-    this.log.recreate(shard)
-    this.#logged.set(shard, [])
+    const old = new Set((await this.#logged(shard)).map(([, sent]) => sent))
+    if (this.log instanceof MemoryDispatchLog) this.log.recreate(shard)
+    else await this.w.client!.del(this.log.streamKey(shard), `${this.log.streamKey(shard)}:end`)
     await this.w.mailbox.registry.raise(shard, this.rng.pick(['E3', 'E4'] as const))
     this.counts.logs++
     await this.takeOver(shard)
@@ -166,9 +187,9 @@ class Service {
   async split(): Promise<void> {
     this.hasSplit = true
     await this.drain(OLD)
-    const { next } = await this.log.bounds(OLD)
+    const splitAtOffset = (this.#owners.get(OLD)?.position ?? -1) + 1
     const lanes = [...MOVING]
-    await this.w.mailbox.registry.split({ oldShard: OLD, newShard: NEW, lanes, splitAtOffset: next })
+    await this.w.mailbox.registry.split({ oldShard: OLD, newShard: NEW, lanes, splitAtOffset })
     await this.takeOver(OLD)
     await this.takeOver(NEW)
   }
@@ -184,14 +205,47 @@ class Service {
     this.counts.truncations++
   }
 
-  /** One pull; answers whether more may come. */
+  #see(client: Client, events: readonly ScannedEvent[]): void {
+    for (const { messageId, seq } of events) {
+      if (client.seen.has(messageId)) this.counts.repeats++
+      client.seen.add(messageId)
+      this.sightings.push([messageId, seq])
+    }
+  }
+
+  /** Goes offline, and throws the error that has ended the following. */
+  #leave(client: Client): void {
+    const { following } = client
+    if (following === undefined) return
+    following.close()
+    client.token = following.token()
+    client.following = undefined
+    if (following.error !== undefined) throw following.error
+  }
+
+  #follow(client: Client): void {
+    const { close } = this.gateway.follow(client.user, client.token, {
+      onEvents: (events, token) => {
+        this.#see(client, events)
+        following.token = token
+        return events[0].seq % 3n === 0n ? new Promise(resolve => setImmediate(resolve)) : undefined
+      },
+      onError: error => (following.error = error),
+    })
+    const following: Client['following'] & {} = { close, token: () => client.token }
+    client.following = following
+  }
+
+  /** One pull, or a client of the gateway comes online again; answers whether more may come. */
   async read(client: Client): Promise<boolean> {
     try {
-      const { events, token, isCaughtUp } = await this.reader.pull(client.user, client.token, 3)
-      for (const { messageId } of events) {
-        if (client.seen.has(messageId)) this.counts.repeats++
-        client.seen.add(messageId)
+      if (client.usesGateway) {
+        this.#leave(client)
+        this.#follow(client)
+        return false
       }
+      const { events, token, isCaughtUp } = await this.reader.pull(client.user, client.token, 3)
+      this.#see(client, events)
       client.token = token
       return !isCaughtUp
     } catch (error) {
@@ -214,10 +268,17 @@ class Service {
   }
 }
 
-async function live(service: Service, w: World, rng: Seeded): Promise<void> {
+type Kill = () => Promise<void>
+
+async function live(service: Service, w: World, rng: Seeded, kill?: Kill): Promise<void> {
   for (let op = 0; op < OPS; op++) {
     const die = rng.fraction()
     if (op === Math.floor(OPS / 2)) await service.split()
+    if (kill !== undefined && op % Math.ceil(OPS / KILLS) === 20) {
+      // The kill comes while these are under way. Its own wait for the server lets them go on for a moment.
+      await Promise.all([service.produce().then(() => service.step(OLD)), service.read(service.clients[0]), kill()])
+      service.counts.kills++
+    }
     if (die < 0.4) await service.produce()
     else if (die < 0.66) await service.step(service.hasSplit && rng.chance(0.5) ? NEW : OLD)
     else if (die < 0.9) await service.read(rng.pick(service.clients))
@@ -228,25 +289,54 @@ async function live(service: Service, w: World, rng: Seeded): Promise<void> {
   }
 }
 
-for (const backend of await allBackends(t)) {
-  t.test(backend.name, async t => {
-    const { seed } = seeded()
-    t.comment(`SEED=${seed}`)
-    const rng = new Seeded(seed)
-    const w = await backend.world()
-    const service = new Service(w, rng)
-    await service.begin()
-    await live(service, w, rng)
-    service.mayCrash = false
-    for (const shard of [OLD, NEW]) await service.drain(shard)
-    for (const client of service.clients) while (await service.read(client));
-    for (const { user, seen } of service.clients) {
-      const owed = service.sent.filter(({ users }) => users.includes(user)).map(({ dispatchId }) => dispatchId)
-      t.same([...seen].sort(), owed.sort(), `${user} has all its messages`)
-    }
-    t.equal(service.counts.repeats, 0, 'no second copy')
-    t.equal(service.reader.mailboxSeqRegressionCount, 0, 'no step back')
-    t.comment(JSON.stringify({ sent: service.sent.length, ...service.counts }))
-    t.ok(service.counts.crashes > 0 && service.counts.rebases > 0 && service.counts.rebuilds > 0, 'it was eventful')
-  })
+async function check(t: Test, w: World, log: Service['log'], kill?: Kill): Promise<void> {
+  const { seed } = seeded()
+  t.comment(`SEED=${seed}`)
+  const rng = new Seeded(seed)
+  const service = new Service(w, rng, log)
+  t.teardown(() => service.gateway.close())
+  await service.begin()
+  await live(service, w, rng, kill)
+  service.mayCrash = false
+  for (const shard of [OLD, NEW]) await service.drain(shard)
+  for (const client of service.clients) {
+    const { user, seen, usesGateway } = client
+    const owed = service.sent.filter(({ users }) => users.includes(user)).map(({ dispatchId }) => dispatchId)
+    await until(`${user} has caught up`, async () => {
+      // A client that is online must get the rest without following again.
+      if (client.following === undefined || client.following.error !== undefined) while (await service.read(client));
+      return !usesGateway || seen.size >= owed.length
+    })
+    t.same([...seen].sort(), owed.sort(), `${user} has all its messages`)
+  }
+  const isEarly = ([id, seq]: [string, MailboxSeq]): boolean => service.sent[Number(id.slice(1))].wholeAt !== seq
+  t.same(service.sightings.filter(isEarly), [], 'no event was seen above a watermark')
+  t.equal(service.counts.repeats, 0, 'no second copy')
+  t.equal(service.reader.mailboxSeqRegressionCount, 0, 'no step back')
+  t.comment(JSON.stringify({ sent: service.sent.length, ...service.counts }))
+  t.ok(service.counts.crashes > 0 && service.counts.rebases > 0 && service.counts.rebuilds > 0, 'it was eventful')
 }
+
+for (const backend of await allBackends(t)) {
+  t.test(backend.name, async t => check(t, await backend.world(), new MemoryDispatchLog()))
+}
+
+t.test('Millrace with its commands and its own log, through kills', async t => {
+  const dir = tempDir(t)
+  let server = await startServer({ dir })
+  const proxy = await Proxy.start(t, server.port)
+  const client = new Redis(proxy.port, '127.0.0.1', { maxRetriesPerRequest: null }).on('error', () => undefined)
+  t.teardown(async () => {
+    client.disconnect()
+    await server.stop()
+  })
+  const w = await serverBackend('commands', client, 'commands').world()
+  await check(t, w, new StreamDispatchLog(client, w.keys.prefix), async () => {
+    await client.ping()
+    proxy.target = undefined
+    await server.kill9()
+    server = await startServer({ dir })
+    proxy.cut(server.port)
+  })
+  t.match(await client.info('commandstats'), /cmdstat_mbdrain.*cmdstat_mbfollow|cmdstat_mbfollow.*cmdstat_mbdrain/s)
+})

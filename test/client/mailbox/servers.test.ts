@@ -17,10 +17,11 @@ import {
   streamsMailbox,
   systemClock,
 } from '../../../src/sdk/mailbox/index.js'
-import type { StreamsMailboxStore } from '../../../src/sdk/mailbox/index.js'
+import type { Materializer, StreamsMailboxStore } from '../../../src/sdk/mailbox/index.js'
 import { CLIENT_VARIANTS, onEachDeployment } from '../../support/deployments.js'
 import type { Deployment } from '../../support/deployments.js'
 import { documentedRights, restrictedClient } from '../../support/restricted-client.js'
+import { until } from '../../support/until.js'
 import { BYTES, drain, serviceOf } from './contract/service.js'
 
 const PLACE = { shard: 0, user: 'u', epoch: 1 }
@@ -39,6 +40,24 @@ function open(client: Redis, layout = LAYOUTS[1], keyPrefix = `mail:${++serial}:
   return { ...serviceOf(mailbox, log, clock), clock, put, keys: new MailboxKeys(keyPrefix) }
 }
 
+/** What a gateway gives `v`, while the owner runs. */
+async function followed(s: ReturnType<typeof open>, owner: Materializer): Promise<string> {
+  const [gateway, stop] = [s.reader.gateway({ onRetry: error => (ids += error) }), new AbortController()]
+  const running = owner.run(stop.signal)
+  let ids = ''
+  gateway.follow('v', await s.reader.begin('v', 0), {
+    onEvents: events => (ids += events.map(({ messageId }) => messageId).join('')),
+    onError: error => (ids += error),
+  })
+  await until('it has caught up', () => ids !== '')
+  await s.send('w', ['v'])
+  await until('it has the new event', () => ids.length > 1 && owner.position === 4)
+  gateway.close()
+  stop.abort()
+  await running
+  return ids
+}
+
 async function useEverything(t: Test, { name }: Deployment, client: Redis, admin = client): Promise<void> {
   for (const layout of LAYOUTS) {
     if (layout === millraceMailbox && !name.startsWith('millrace')) continue
@@ -47,15 +66,16 @@ async function useEverything(t: Test, { name }: Deployment, client: Redis, admin
     const owner = await s.own()
     await s.put(1, 'A')
     const seen: unknown[] = [await s.sync(), (await s.log.readWaiting(0, 2, 9, 1))[0].logOffset]
+    t.equal(await followed(s, owner), 'bw', 'a gateway gets an earlier event and a new one')
     await rebuildUser(s, s.log, owner.ownership!, 'u')
     seen.push(await s.sync(), await s.store.truncateBefore(PLACE, mailboxSeq(1, 3)))
     const devices = s.store as StreamsMailboxStore
     if (layout === redisMailbox) seen.push(Number(await admin.zcard(s.keys.bucket(0, 1, dayOf(NOW_MS), 'u'))))
     else if (layout === millraceMailbox) seen.push(Number(await admin.xlen(s.keys.stream(0, 1, 'u'))))
     else seen.push(await devices.ackDevice(PLACE, 'phone', await devices.readDevice(PLACE, 'phone', 9)))
-    await s.registry.split({ oldShard: 0, newShard: 1, lanes: [laneOf('v')], splitAtOffset: 4 })
+    await s.registry.split({ oldShard: 0, newShard: 1, lanes: [laneOf('v')], splitAtOffset: 5 })
     seen.push(await s.sync('v'), await s.log.trimBefore(0, 3), await s.registry.raise(0, 'E3'))
-    t.strictSame(seen, ['Abc', 3, 'abc', mailboxSeq(1, 2), 1, 'b', 2, 3], layout.name)
+    t.strictSame(seen, ['Abc', 3, 'abc', mailboxSeq(1, 2), 1, 'bw', 2, 3], layout.name)
   }
 }
 
@@ -101,7 +121,7 @@ await onEachDeployment(t, 'mailboxes', async (t, deployment) => {
   await t.test('the documented rights suffice', async t => {
     await deployment.onEveryNode('SCRIPT', 'FLUSH')
     const rights = documentedRights('docs/guides/mailbox.md')
-    const known = rights.filter(right => deployment.name.startsWith('millrace') || !right.startsWith('+mb'))
+    const known = rights.filter(right => deployment.name.startsWith('millrace') || !/^\+mb|follow/.test(right))
     await useEverything(t, deployment, await restrictedClient(deployment, known), admin)
   })
   await t.test('a refused script writes nothing', t => failsWithoutWriting(t, deployment, admin))

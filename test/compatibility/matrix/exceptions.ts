@@ -33,7 +33,7 @@ export const UNSENT: ReadonlyMap<string, string> = new Map([
     name => [name, 'the reference has no such command; test/server/prefix proves it'] as const,
   ),
   ...['xprefixapply', 'xprefixadopted', 'xprefixload'].map(name => [name, 'internal: unknown to clients'] as const),
-  ...['mbappend', 'mbmaterialize', 'mbrange', 'mbread', 'mbtrim', 'mbinfo'].map(
+  ...['mbappend', 'mbdrain', 'mbfollow', 'mbmaterialize', 'mbrange', 'mbread', 'mbtrim', 'mbinfo', 'mbwait'].map(
     name => [name, 'no row of the reference takes keys of two types; test/unit/commands/mailbox proves it'] as const,
   ),
   ...['mqstore', 'mqfetch'].map(

@@ -14,6 +14,17 @@ const MATERIALIZE =
   'MBMATERIALIZE 8 marks zset0 zset1 periods ids0 ids1 $mailbox 1 -1 259200 $ahead ' +
   'RECORDS $member $logOffset 1 0 $day $value'
 
+/** One event for the mailbox `hash3 stream3`, as the recipients of a log record. */
+const RECIPIENTS = '\0\0\0\x01\0\x013\0\x01\0\0\0\0\x01m\0\0\0\x01p'
+const DRAIN =
+  `HSET marks wm_layout packed-v2 wm_epoch 1 wm_blob ${'\0'.repeat(19)} & DEL log hash3 stream3 & ` +
+  `XADD log 1-0 d $member t $soonMs|1 b ${RECIPIENTS} & XADD log 2-0 d $member t $soonMs b ${RECIPIENTS}|$value & ` +
+  'MBDRAIN marks zset0 zset1 periods ids0 ids1 log hash stream 1 -1 259200 $ahead & MBWAIT log 0 1'
+
+const FOLLOW =
+  'HSET marks wm_layout packed-v2 wm_epoch 1 wm_blob $lanes & ' +
+  'MBFOLLOW 3 marks hash3 stream3 1 $ahead POSITIONS 0 $logOffset & XREADFOLLOWED & XUNFOLLOW STREAMS marks stream3'
+
 const FETCH = 'MQFETCH 7 mqMeta mqQueues hash0 zset0 mqHeld zset1 hash1 q'
 const LATE_US = 4e15
 
@@ -114,6 +125,8 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       3x MBRANGE $mailbox 1 -1|$logOffset 1000000 |COUNT,$count $ahead; MBINFO $mailbox 1 $ahead
       2x MBTRIM $mailbox 1 |BEFORE,$logOffset $ahead; DEL $mailbox
       HSET marks wm_layout packed-v2 wm_epoch 1 wm_blob ${'\0'.repeat(19)} & ${MATERIALIZE}
+      ${DRAIN}
+      ${FOLLOW}
       HSET marks wm_layout packed-v2 wm_epoch 1 wm_blob $lanes & MBREAD $mailbox marks registry 1 0 $logOffset $ahead`,
   },
   // Other commands damage the hash and the sorted sets. A receipt is a time, so only a planted one can be confirmed.

@@ -10,7 +10,8 @@ const HANDLED_APART = 'xcfgrestore xschedule xunschedule xclaimed xgroupstate xp
 /** Their requests never reach the translation: they name other effects, or frame a long argument in the journal. */
 const NOT_EFFECTS = `delifeq hexpire hpexpire hexpireat hgetex xextend xreadprefix xredrive xredriveprefix xtenant
   xcancel xdelletters xreadgroup lmovem blmovem increx zmove zmovemember bzmove mbmaterialize stage staged
-  xjobadd xjobdone xjobcancel xjobremove xjobretry xjobpromote xjobrevoke xjobabandoned xmack xmnack mqstore mqfetch`
+  xjobadd xjobdone xjobcancel xjobremove xjobretry xjobpromote xjobrevoke xjobabandoned xmack xmnack mqstore mqfetch
+  mbdrain`
 
 t.test('each write command that Redis 7.0 lacks is translated, or is known not to be an effect', async t => {
   const known = new Set(`${HANDLED_APART} ${NOT_EFFECTS}`.split(/\s+/))

@@ -32,6 +32,11 @@ export abstract class Follow {
     readonly key: string,
   ) {}
 
+  /** Of all the names that it keeps. */
+  get nameBytes(): number {
+    return this.key.length
+  }
+
   /**
    * Whatever the key holds is about to be removed or replaced. Must not read the store.
    * @param entry the key's stream; undefined if it has none, or if the follow is not Behind
@@ -97,14 +102,14 @@ export class FollowSet {
     assert(follow.set === this, 'a follow joins its own set')
     this.#listOf(follow).push(follow)
     this.size++
-    this.nameBytes += follow.key.length
+    this.nameBytes += follow.nameBytes
   }
 
   /** For Followers. */
   delete(follow: Follow): void {
     this.#listOf(follow).delete(follow)
     this.size--
-    this.nameBytes -= follow.key.length
+    this.nameBytes -= follow.nameBytes
   }
 
   /** One that is ready already keeps its turn. It wakes no reader. */

@@ -72,7 +72,7 @@ export class Followers {
     }
     set.add(follow)
     this.size++
-    this.#bytes += FOLLOW_BYTES + key.length
+    this.#bytes += FOLLOW_BYTES + follow.nameBytes
   }
 
   delete(follow: Follow): void {
@@ -88,7 +88,7 @@ export class Followers {
     } else assert(table.delete(key), 'the first follow of a key is in the table')
     set.delete(follow)
     this.size--
-    this.#bytes -= FOLLOW_BYTES + key.length
+    this.#bytes -= FOLLOW_BYTES + follow.nameBytes
   }
 
   /** After a command has changed the set, which may be another client's. */

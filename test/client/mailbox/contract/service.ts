@@ -1,5 +1,6 @@
 // A producer, an owner and a client around one mailbox backend, on shard 0.
 
+import type { Redis } from 'ioredis'
 import {
   CursorRebased,
   CursorSigner,
@@ -14,6 +15,14 @@ export const BYTES = Buffer.from(Array.from({ length: 256 }, (_, i) => i))
 export async function drain(owner: Materializer): Promise<Materializer> {
   while ((await owner.step()) > 0);
   return owner
+}
+
+/** How often the server has run each command. */
+export async function callsDuring(redis: Redis, work: () => Promise<unknown>): Promise<Record<string, number>> {
+  await redis.config('RESETSTAT')
+  await work()
+  const stats = (await redis.info('commandstats')).matchAll(/cmdstat_(\w+):calls=(\d+)/g)
+  return Object.fromEntries(Array.from(stats, ([, name, count]) => [name, Number(count)]))
 }
 
 export function serviceOf<Log extends DispatchLog>(mailbox: Mailbox, log: Log, clock = systemClock) {
