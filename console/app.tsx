@@ -20,6 +20,7 @@ import { EntryView } from './views/entries.js'
 import { GroupView } from './views/group.js'
 import { JobSearchBox, JobSearchView, JobView } from './views/job.js'
 import { LoginView } from './views/login.js'
+import { MailboxesView } from './views/mailboxes.js'
 import { OverviewView } from './views/overview.js'
 import { PrefixView } from './views/prefix.js'
 import { PrefixesView } from './views/prefixes.js'
@@ -34,6 +35,7 @@ const SECTIONS = {
   Queues: ['queues', 'queue', 'jobs', 'job'],
   Streams: ['streams', 'stream', 'group', 'entry'],
   Prefixes: ['prefixes', 'prefix'],
+  Mailboxes: ['mailboxes'],
   Cluster: ['cluster'],
 }
 
@@ -51,6 +53,7 @@ function viewOf({ view, params }: Route, session: SessionInfo): ReactNode {
   // A host adds up the figures of its shards.
   const isOneShard = session.clusterEnabled && session.hostShards === undefined
   if (view === 'queues') return <QueuesView clustered={isOneShard} />
+  if (view === 'mailboxes') return <MailboxesView clustered={isOneShard} />
   if (view === 'prefixes') return <PrefixesView clustered={isOneShard} />
   if (view === 'prefix' && prefix !== undefined)
     return <PrefixView target={{ db, prefix, group }} clustered={isOneShard} />

@@ -71,6 +71,24 @@ groups:
         labels: { severity: info }
         annotations:
           summary: '{{ $labels.instance }} has more groups than it exports.'
+  - name: millrace-mailboxes
+    rules:
+      - alert: MillraceMailboxStalled
+        expr: millrace_mailbox_stalled == 1 unless on (job, instance, shard) millrace_info{role="replica"}
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'Mailbox shard {{ $labels.prefix }}{{ $labels.mailbox_shard }} makes no progress. Check its owner.'
+      # A server forgets its observations at a restart, so the gauges are checked too: they show a restored backup.
+      - alert: MillraceMailboxSeqRegressed
+        expr: >-
+          (increase(millrace_mailbox_seq_regressions_total[1h]) > 0
+          or resets(millrace_mailbox_epoch[1h]) > 0
+          or resets(millrace_mailbox_watermark[5m]) > 0 and changes(millrace_mailbox_epoch[5m]) == 0)
+          unless on (job, instance, shard) millrace_info{role="replica"}
+        labels: { severity: critical }
+        annotations:
+          summary: 'The sequence of mailbox shard {{ $labels.prefix }}{{ $labels.mailbox_shard }} has gone backwards.'
   - name: millrace-server
     rules:
       - alert: MillraceDown

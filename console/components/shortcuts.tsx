@@ -23,6 +23,7 @@ const SHORTCUTS: readonly (readonly [key: string, description: string, run: () =
   ['q', 'Queues', () => navigate(href('queues'))],
   ['s', 'Streams', () => navigate(href('streams'))],
   ['p', 'Prefixes', () => navigate(href('prefixes'))],
+  ['m', 'Mailboxes', () => navigate(href('mailboxes'))],
   ['c', 'Cluster', () => navigate(href('cluster'))],
   ['/', 'Search streams', search],
   ['j', 'Next row', () => moveRow(1)],

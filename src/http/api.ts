@@ -304,6 +304,35 @@ export interface PrefixList {
   readonly scanning: boolean
 }
 
+export interface MailboxShard {
+  readonly db: number
+  /** In front of the shard's keys. */
+  readonly prefix: Name
+  readonly shard: number
+  readonly epoch: number
+  /** Empty while the epoch waits for an owner. */
+  readonly owner: Name
+  /** That of the lowest lane: -1 if the lane is empty, and null if the watermarks cannot be read. */
+  readonly watermark: number | null
+  /** The log's records above the watermark. Null without a watermark, or without a log under the same prefix. */
+  readonly lag: number | null
+  /** For how long the watermark has been seen to stand still while records wait. */
+  readonly stalledMs: number
+  readonly isStalled: boolean
+  /** The steps backwards that this server has seen, and those that clients have reported. */
+  readonly regressions: number
+  readonly severity: Severity
+  readonly reasons: readonly string[]
+}
+
+export interface MailboxList {
+  /** Worst first. */
+  readonly shards: readonly MailboxShard[]
+  readonly truncated: boolean
+  /** The first search for shards has not ended. */
+  readonly scanning: boolean
+}
+
 export interface PrefixQueueDetail extends PrefixQueue {
   readonly policy: GroupPolicy
   /** Up to 50 streams with unfinished work. */
@@ -510,6 +539,8 @@ export interface GetRoutes {
   '/api/cluster': Route<Empty, ClusterView>
   /** Covers all databases. `queues` keeps only the groups of job queues, or only the others. */
   '/api/groups': Route<{ count?: number; queues?: boolean }, GroupRanking>
+  /** Covers all databases. Needs XINFO GROUPS, and leaves out the shards whose keys the user may not read. */
+  '/api/mailboxes': Route<{ count?: number }, MailboxList>
   /** Covers all databases. Needs XPREFIXGET, and leaves out the prefixes of which the user may not read every key. */
   '/api/prefixes': Route<{ count?: number }, PrefixList>
   /** The default is its first group. */

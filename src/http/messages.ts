@@ -7,6 +7,7 @@ import type {
   GetRoutes,
   GroupHealth,
   Health,
+  MailboxList,
   Name,
   PostRoutes,
   PrefixQueue,
@@ -83,6 +84,7 @@ export interface MetricsSnapshot {
   readonly server: ServerFigures | undefined
   readonly series: GroupSeries | undefined
   readonly prefixes: PrefixSeries | undefined
+  readonly mailboxes: MailboxList | undefined
 }
 
 /** By shard. A shard that did not answer has no snapshot. */

@@ -17,6 +17,7 @@ import type { ClientHost } from './http-client.js'
 import { jobHandlers } from './job-routes.js'
 import { letterHandlers } from './letter-routes.js'
 import { Logins } from './logins.js'
+import { mailboxHandlers } from './mailbox-routes.js'
 import { prefixHandlers } from './prefix-routes.js'
 import { queueHandlers } from './queue-routes.js'
 import { Sampler } from './sampler.js'
@@ -27,6 +28,7 @@ const HANDLERS: Handlers = {
   ...serverHandlers,
   ...streamHandlers,
   ...prefixHandlers,
+  ...mailboxHandlers,
   ...entryHandlers,
   ...letterHandlers,
   ...jobHandlers,

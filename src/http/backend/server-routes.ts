@@ -9,6 +9,7 @@ import type { ServerFigures } from '../messages.js'
 import { fromName } from '../names.js'
 import { PAGE_ITEMS } from './context.js'
 import type { Handlers } from './context.js'
+import { listMailboxShards } from './mailbox-routes.js'
 import { GET_PREFIX, prefixSeries } from './prefix-routes.js'
 import { LIST_GROUPS, rankGroups } from './rankings.js'
 import { commandFigures } from './sampler.js'
@@ -108,6 +109,7 @@ export const serverHandlers = {
       server: figures,
       series: tracker && seesGroups ? await rankGroups(ctx, tracker, count, { patterns }) : undefined,
       prefixes: tracker && seesPrefixes ? await reader.run(prefixSeries(ctx, tracker, count, patterns)) : undefined,
+      mailboxes: tracker && seesGroups ? await listMailboxShards(ctx, count) : undefined,
     }
   },
 } satisfies Partial<Handlers>

@@ -6,11 +6,12 @@ import type { Server } from '../../commands/table/server.js'
 import { HttpError } from '../http-error.js'
 import { sharedClockMs } from '../messages.js'
 import { GroupTracker } from './group-tracker.js'
+import { MailboxShards } from './mailbox-shards.js'
 import { cancel } from './stream-reader.js'
 import type { StreamReader, Task } from './stream-reader.js'
 
 interface Schedule {
-  task(tracker: GroupTracker): Task<void>
+  task(tracker: GroupTracker, mailboxes: MailboxShards): Task<unknown>
   /** Of the main thread's time, under load and without. */
   readonly busyShare: number
   readonly idleShare: number
@@ -27,6 +28,8 @@ const SCHEDULES: readonly Schedule[] = [
   { task: tracker => tracker.readLarge(), busyShare: 0.02, idleShare: 0.1, delayMs: 2000 },
   { task: tracker => tracker.refill(), busyShare: 0.01, idleShare: 0.1, delayMs: 2000 },
   { task: tracker => tracker.refreshIndexed(), busyShare: 0.005, idleShare: 0.02, delayMs: 5000 },
+  { task: (_, mailboxes) => mailboxes.search(), busyShare: 0.005, idleShare: 0.02, delayMs: 10_000 },
+  { task: (_, mailboxes) => mailboxes.observe(), busyShare: 0.005, idleShare: 0.02, delayMs: 5000 },
 ]
 
 const BUSY_COMMANDS_PER_S = 1000
@@ -45,6 +48,7 @@ const REQUEST_MS_MAX = 100
 const REUSE_MS_PER_STEP = 2
 
 export class HealthMonitor {
+  readonly mailboxes: MailboxShards
   readonly #reader: StreamReader
   readonly #server: Server
   readonly #log: Log
@@ -57,6 +61,7 @@ export class HealthMonitor {
   constructor(reader: StreamReader, log: Log) {
     this.#log = log
     this.#reader = reader
+    this.mailboxes = new MailboxShards(reader)
     this.#server = reader.executor.server
   }
 
@@ -84,6 +89,11 @@ export class HealthMonitor {
     return done
   }
 
+  /** Searches a small server for mailbox shards. A large one is searched in the background. */
+  async findMailboxes(): Promise<void> {
+    if (keyCount(this.#reader) <= SMALL_KEYS_MAX) await this.#reader.run(this.mailboxes.search())
+  }
+
   *#refresh(): Task<GroupTracker> {
     const { tracker } = this
     if (sharedClockMs() < this.#reuseUntilMs) return tracker
@@ -107,7 +117,7 @@ export class HealthMonitor {
         owedMs = 0
       }
       try {
-        await this.#reader.run(schedule.task(this.tracker), pause)
+        await this.#reader.run(schedule.task(this.tracker, this.mailboxes), pause)
       } catch (error) {
         if (error instanceof HttpError) continue
         this.#log.warning(`The scan of consumer groups failed: ${(error as Error).stack}`)
@@ -130,7 +140,7 @@ export class HealthMonitor {
   }
 }
 
-function keyCount({ keyspace }: GroupTracker): number {
+function keyCount({ keyspace }: GroupTracker | StreamReader): number {
   return keyspace.databases.reduce((sum, db) => sum + db.size, 0)
 }
 

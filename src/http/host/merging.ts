@@ -1,7 +1,16 @@
 // Combines the answers of a host's shards into the answer that one server with all their streams would give.
 
-import type { ClusterView, GroupHealth, GroupRanking, PrefixDetail, PrefixList, PrefixQueue } from '../api.js'
+import type {
+  ClusterView,
+  GroupHealth,
+  GroupRanking,
+  MailboxList,
+  PrefixDetail,
+  PrefixList,
+  PrefixQueue,
+} from '../api.js'
 import { SEVERITIES } from '../health/diagnosis.js'
+import { worstShardFirst } from '../health/mailbox-shards.js'
 import { worstQueueFirst } from '../health/queue-diagnosis.js'
 
 export interface Answer<T> {
@@ -33,6 +42,16 @@ export function mergeRankings(answers: readonly Answer<GroupRanking>[], count: n
     groups: groups.slice(0, count),
     truncated: groups.length > count || rankings.some(({ truncated }) => truncated),
     scanning: rankings.some(({ scanning }) => scanning),
+  }
+}
+
+export function mergeMailboxLists(answers: readonly Answer<MailboxList>[], count: number): MailboxList {
+  const lists = answers.map(({ output }) => output)
+  const shards = lists.flatMap(list => list.shards).sort(worstShardFirst)
+  return {
+    shards: shards.slice(0, count),
+    truncated: shards.length > count || lists.some(({ truncated }) => truncated),
+    scanning: lists.some(({ scanning }) => scanning),
   }
 }
 

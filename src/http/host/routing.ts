@@ -6,7 +6,7 @@ import { HttpError } from '../http-error.js'
 import { sharedClockMs } from '../messages.js'
 import type { Call, Calls, HostMetrics, Input, MetricsSnapshot, Output } from '../messages.js'
 import { fromName } from '../names.js'
-import { mergeClusterViews, mergePrefixDetails, mergePrefixLists, mergeRankings } from './merging.js'
+import { mergeClusterViews, mergeMailboxLists, mergePrefixDetails, mergePrefixLists, mergeRankings } from './merging.js'
 import type { Answer } from './merging.js'
 import type { Caller, ShardLink } from './shard-link.js'
 
@@ -101,6 +101,9 @@ const HANDLERS: Handlers = {
 
   '/api/groups': async (shards, caller, { count = PAGE_ITEMS, queues }) =>
     mergeRankings(await gather(serving(shards), '/api/groups', caller, { count, queues }), count),
+
+  '/api/mailboxes': async (shards, caller, { count = PAGE_ITEMS }) =>
+    mergeMailboxLists(await gather(serving(shards), '/api/mailboxes', caller, { count }), count),
 
   /** Asks for the full lists: a queue's total also needs the shards on which the queue is not among the worst. */
   '/api/prefixes': async (shards, caller, { count = PAGE_ITEMS }) =>

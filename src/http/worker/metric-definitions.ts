@@ -1,6 +1,6 @@
 // The metrics that are one field of INFO, a group or a queue. Names lack millrace_; those ending in _total count up.
 
-import type { GroupHealth, PrefixQueue } from '../api.js'
+import type { GroupHealth, MailboxShard, PrefixQueue } from '../api.js'
 
 export const INFO_METRICS: readonly (readonly [name: string, field: string, help: string, divisor?: number])[] = [
   ['uptime_seconds', 'uptime_in_seconds', 'Time since startup.'],
@@ -95,6 +95,18 @@ export const GROUP_METRICS: readonly (readonly [
     ({ queue }) => (queue ? (queue.oldestOpenMs ?? 0) / 1000 : null),
   ],
   ['queue_paused', '1 while the job queue is paused.', ({ queue }) => (queue ? Number(queue.counts.isPaused) : null)],
+]
+
+export const MAILBOX_METRICS: readonly (readonly [
+  name: string,
+  help: string,
+  value: (shard: MailboxShard) => number | null,
+])[] = [
+  ['mailbox_epoch', "The shard's epoch.", shard => shard.epoch],
+  ['mailbox_watermark', 'The log offset up to which all lanes are materialized, or -1.', shard => shard.watermark],
+  ['mailbox_lag', 'Records of the log above the watermark.', shard => shard.lag],
+  ['mailbox_stalled', '1 if the watermark is damaged, or stands still behind the log.', one => Number(one.isStalled)],
+  ['mailbox_seq_regressions_total', 'Times that the sequence was seen to go backwards.', shard => shard.regressions],
 ]
 
 export const PREFIX_METRICS: readonly (readonly [

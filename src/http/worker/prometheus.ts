@@ -3,7 +3,7 @@
 import { Registry } from 'prom-client'
 import type { Metric } from 'prom-client'
 import { COLD_READ_BOUNDS_US } from '../../storage/lmdb/cold-read-stats.js'
-import type { ClusterView, ServerState } from '../api.js'
+import type { ClusterView, MailboxList, MailboxShard, ServerState } from '../api.js'
 import { LATENCY_BOUNDS_US } from '../messages.js'
 import type {
   CommandFigures,
@@ -15,7 +15,7 @@ import type {
   ServerFigures,
 } from '../messages.js'
 import { JOB_STATES } from '../queue-api.js'
-import { GROUP_METRICS, INFO_METRICS, PREFIX_METRICS } from './metric-definitions.js'
+import { GROUP_METRICS, INFO_METRICS, MAILBOX_METRICS, PREFIX_METRICS } from './metric-definitions.js'
 
 const STATES: readonly ServerState[] = [
   'ready',
@@ -110,7 +110,7 @@ function addHost(scrape: Scrape, { shards }: HostMetrics): void {
   }
 }
 
-function addSnapshot(scrape: Scrape, { health, server, series, prefixes }: MetricsSnapshot): void {
+function addSnapshot(scrape: Scrape, { health, server, series, prefixes, mailboxes }: MetricsSnapshot): void {
   scrape.per(STATES, state => ({ state }))('state', '1 for the current state.', state => state === health.state)
   if (server !== undefined) {
     addServer(scrape, server)
@@ -120,6 +120,7 @@ function addSnapshot(scrape: Scrape, { health, server, series, prefixes }: Metri
   }
   if (series !== undefined) addGroups(scrape, series)
   if (prefixes !== undefined) addPrefixes(scrape, prefixes)
+  if (mailboxes !== undefined) addMailboxes(scrape, mailboxes)
 }
 
 function addServer(scrape: Scrape, { fields, databases, replicas, cluster }: ServerFigures): void {
@@ -224,6 +225,16 @@ function addGroups(scrape: Scrape, { groups, omitted, scanning, oldestObservatio
   scrape.one('groups_omitted', 'Estimated groups whose series are left out; 0 if none is.', omitted)
   scrape.one('groups_scan_complete', '1 once the work that was unfinished at startup has been ranked.', !scanning)
   scrape.one('groups_observation_age_seconds', 'Age of the oldest group figures here.', oldestObservationMs / 1000)
+}
+
+/** On a host, the label `shard` is taken. */
+function addMailboxes(scrape: Scrape, { shards, truncated }: MailboxList): void {
+  const labelsOf = ({ db, prefix, shard }: MailboxShard): Labels => ({ db, prefix, mailbox_shard: shard })
+  const perShard = scrape.per(shards, labelsOf)
+  for (const [name, help, valueOf] of MAILBOX_METRICS) perShard(name, help, valueOf)
+  const perOwner = scrape.per(shards, shard => ({ ...labelsOf(shard), owner: shard.owner }))
+  perOwner('mailbox_owner', '1 for the owner of the epoch, or 0 while it waits for one.', ({ owner }) => owner !== '')
+  scrape.one('mailbox_shards_truncated', '1 if the series of some mailbox shards are left out.', truncated)
 }
 
 function addPrefixes(scrape: Scrape, { queues, worst, omitted }: PrefixSeries): void {

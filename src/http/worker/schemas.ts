@@ -66,6 +66,7 @@ export const GET_SCHEMAS: Record<keyof GetRoutes, Schema> = {
   '/api/overview': object({}, { sinceMs: { type: 'number' }, shard: whole }),
   '/api/cluster': object(),
   '/api/groups': object({}, { count: integer(1, 1000), queues: flag }),
+  '/api/mailboxes': object({}, { count: integer(1, 1000) }),
   '/api/prefixes': object({}, { count: integer(1, 1000) }),
   '/api/prefix': object({ db: whole, prefix: name }, { group: name }),
   '/api/streams': object({ db: whole }, { ...paging, cursor: { ...text, pattern: '^\\d{1,12}$' }, search: name }),

@@ -93,3 +93,28 @@ t.test('a large share of failures is an alert, and so is a job that hangs beside
     scrapes({ sync_age_seconds: '2x12' }, []),
   ])
 })
+
+t.test('a stalled mailbox shard is an alert, and so is any step backwards of its sequence', needs('promtool'), t => {
+  const scrapes = (series: Record<string, string>, alerts: string[]) => ({
+    interval: '1m',
+    input_series: [
+      { series: 'up{job="millrace"}', values: '1x4' },
+      ...Object.entries(series).map(([name, values]) => ({ series: `millrace_mailbox_${name}{prefix="m:"}`, values })),
+    ],
+    promql_expr_test: [
+      {
+        expr: 'sum by (alertname) (ALERTS{alertstate="firing"})',
+        eval_time: '4m',
+        exp_samples: alerts.map(name => ({ labels: `{alertname="MillraceMailbox${name}"}`, value: 1 })),
+      },
+    ],
+  })
+  checkRules(t, [
+    scrapes({ stalled: '0 1x3' }, ['Stalled']),
+    scrapes({ stalled: '0x3 1', seq_regressions_total: '0x4' }, []),
+    scrapes({ seq_regressions_total: '0 1x3' }, ['SeqRegressed']),
+    scrapes({ epoch: '2 2 _ 1 1' }, ['SeqRegressed']),
+    scrapes({ epoch: '2x4', watermark: '7 8 _ 5 9' }, ['SeqRegressed']),
+    scrapes({ epoch: '2 2 2 3 3', watermark: '7 8 9 -1 4' }, []),
+  ])
+})

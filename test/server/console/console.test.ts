@@ -6,6 +6,8 @@ import t from 'tap'
 import type { Test } from 'tap'
 import type { ClusterView, Overview } from '../../../src/http/api.js'
 import { getGroupPolicy, getStreamPolicy, nack, schedule, setGroupPolicy } from '../../../src/sdk/delivery/index.js'
+import { DAY_S, millraceMailbox, StreamDispatchLog, systemClock } from '../../../src/sdk/mailbox/index.js'
+import { serviceOf } from '../../client/mailbox/contract/service.js'
 import { SLOW } from '../../support/slow.js'
 import { onFreePort } from '../http/fixture.js'
 import { startServer } from '../../support/start-server.js'
@@ -278,6 +280,23 @@ t.test('the console', { ...SLOW, skip: CHROMIUM === undefined && 'chromium is no
     await sees(t, '1,000 entries indexed, 3,000 to go')
     t.equal(await page.getByRole('progressbar').getAttribute('max'), '4000')
     await page.unrouteAll({ behavior: 'wait' })
+  })
+
+  await t.test('a mailbox shard shows its owner and its progress, and leads to its log', async t => {
+    const keyPrefix = '<b>mail</b>:'
+    const mailbox = millraceMailbox(redis, { clock: systemClock, retentionS: 7 * DAY_S, keyPrefix })
+    const service = serviceOf(mailbox, new StreamDispatchLog(redis, keyPrefix))
+    await service.send('a')
+    await service.own({ owner: '<b>ann</b>' })
+    for (const id of 'bcd') await service.send(id)
+    await link('Mailboxes').click()
+    await sees(t, firstRow(/<b>mail<\/b>: 0.*<b>ann<\/b>.*1130$/))
+    t.equal(await page.locator('b').count(), 0)
+    await rows.getByRole('link', { name: '3' }).click()
+    await sees(t, page.getByRole('heading', { name: `${keyPrefix}mblog:{0}` }))
+    await open('mailboxes')
+    await redis.del(await redis.keys(`${keyPrefix}*`))
+    await sees(t, 'No mailbox shards to show')
   })
 
   await t.test('a prefix is one queue, whose worst stream leads to its group', async t => {

@@ -1,0 +1,69 @@
+// The mailbox shards of all databases, each with its owner and its progress through its log.
+
+import type { ReactNode } from 'react'
+import type { MailboxShard } from '../../src/http/api.js'
+import { Reasons, SeverityBadge } from '../components/group-table.js'
+import { Card, Heading, Name } from '../components/layout.js'
+import { Empty, Loaded, Notice } from '../components/status.js'
+import { Table } from '../components/table.js'
+import type { Column } from '../components/table.js'
+import { count } from '../lib/format.js'
+import { useGet } from '../lib/query.js'
+import { streamHref } from '../lib/route.js'
+
+const NONE = <span className="muted">none</span>
+const UNKNOWN = <span className="muted">unknown</span>
+
+const logHref = ({ db, prefix, shard }: MailboxShard): string => streamHref({ db, stream: `${prefix}mblog:{${shard}}` })
+
+const COLUMNS: readonly Column<MailboxShard>[] = [
+  { label: 'Status', kind: 'compact', cell: row => <SeverityBadge severity={row.severity} /> },
+  {
+    label: 'Shard',
+    kind: 'name',
+    cell: row => (
+      <>
+        {row.prefix !== '' && <Name value={row.prefix} />} {row.shard}
+        {row.db !== 0 && <small>database {row.db}</small>}
+      </>
+    ),
+  },
+  { label: 'Owner', kind: 'name', cell: row => (row.owner === '' ? NONE : <Name value={row.owner} />) },
+  { label: 'Reason', kind: 'wide', cell: row => <Reasons reasons={row.reasons} /> },
+  { label: 'Epoch', kind: 'number', cell: row => row.epoch },
+  {
+    label: 'Watermark',
+    kind: 'number',
+    cell: ({ watermark }) => (watermark === null ? UNKNOWN : watermark < 0 ? NONE : watermark),
+  },
+  {
+    label: 'Lag',
+    kind: 'number',
+    cell: row => (row.lag === null ? UNKNOWN : <a href={logHref(row)}>{count(row.lag)}</a>),
+  },
+  { label: 'Regressions', kind: 'number', cell: row => count(row.regressions) },
+]
+
+export function MailboxesView({ clustered }: { clustered: boolean }): ReactNode {
+  const query = useGet('/api/mailboxes', { count: 1000 })
+  const empty = (
+    <Empty title="No mailbox shards to show">
+      A shard appears after its first owner has opened it. Your user needs to read the shard’s keys.
+    </Empty>
+  )
+  return (
+    <>
+      <Heading title="Mailboxes" />
+      {clustered && <Notice tone="neutral">These are the mailbox shards in this node’s slots.</Notice>}
+      <Loaded query={query}>
+        {({ shards, truncated, scanning }) => (
+          <Card title="Shards">
+            <Table rows={shards} columns={COLUMNS} rowKey={logHref} empty={empty} />
+            {scanning && <footer className="muted">The server is still searching its keys for shards.</footer>}
+            {truncated && <footer className="muted">There are more. These need attention most.</footer>}
+          </Card>
+        )}
+      </Loaded>
+    </>
+  )
+}
