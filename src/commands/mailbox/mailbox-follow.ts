@@ -1,5 +1,5 @@
-// MBFOLLOW: adds mailboxes to the keys that a connection follows, so that XREADFOLLOWED gives what MBREAD would give for
-// each. The shard's watermarks are followed too: they release the events above a watermark, and report a new epoch.
+// MBFOLLOW: adds mailboxes to the keys that a connection follows, so that XREADFOLLOWED gives what MBREAD would give
+// for each. The shard's watermarks are followed too: they release the events above a watermark, and report a new epoch.
 //
 // Invariant: an idle mailbox that has an event above its position is among the `held` of its shard's follow.
 

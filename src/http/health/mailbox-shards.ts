@@ -1,4 +1,4 @@
-// Finds the mailbox shards among the keys, by the names of their registries (docs/format/mailbox.md), and observes them.
+// Finds the mailbox shards by the names of their registries (docs/format/mailbox.md), and observes them.
 // A stall and a step backwards show only between two observations, so the last one is kept for each shard.
 
 import { CorruptionError, ReplyError } from '../../base/errors.js'

@@ -1,6 +1,6 @@
 // Follows the mailboxes of many users, and hands each user's events to a listener.
 //
-// A follower is in one of three states. It is *fed*: the server pushes its events through the store's feed. It is *idle*:
+// A follower is in one of three states. It is *fed*: its events come through the store's feed. It is *idle*:
 // a poll of its shard's watermarks finds when it is behind. Or it is *pulling*, after which it is offered to the feed
 // again. Whatever the feed cannot serve becomes idle, so the pull decides every error, and is the only fallback.
 //

@@ -76,7 +76,7 @@ export class MailboxReader {
     return this.#signed(user, await this.#page(user, this.#signer.verify(user, token), limit))
   }
 
-  /** Follows many users at once. With `millraceMailbox` it opens one connection to each server, and needs no polling. */
+  /** Follows many users at once. With `millraceMailbox` it opens one connection to each server. */
   gateway(options: GatewayOptions = {}): MailboxGateway {
     const page = this.#page.bind(this)
     const watermarks = async (shard: number) => (await this.#visible(shard, 0)).marks

@@ -1,5 +1,6 @@
 // All that commands use of types/stream. Values in, values out: no client, no reply, no argv.
 
+export { WireCursor } from '../../storage/pages/wire-cursor.js'
 export type { Count } from './count.js'
 export type { WireSlice } from './entries/entry-run.js'
 export type { NodeLimits } from './trim/node-rules.js'
