@@ -1,5 +1,6 @@
 // The workloads of plain consumer groups, with no policy and no library. Each one throws if a count is wrong.
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import { Client } from '../harness/client.js'
 import type { Figures } from '../harness/figures.js'
 import { check, connectAll, metered, payload, saturate, scaled, withProbe } from '../harness/load-generator.js'
@@ -24,6 +25,12 @@ const LIVE_SECONDS = 10
 const ENTRY_BYTES = 200
 const BATCH = 100
 const BLOCKING_READ = ['COUNT', BATCH, 'BLOCK', 2000, 'STREAMS']
+const GATEWAYS = 10
+const GATEWAY_RATE = 2000
+const FOLLOWED_PER_CALL = 1000
+/** A prime, so that consecutive entries go to distant streams. */
+const SCATTER = 1_000_003
+const PURGE_MS = 500
 const STALLED_CONSUMERS = 100
 const STALLED_READ_COUNT = 10
 const REREADING_CONSUMERS = 10
@@ -78,16 +85,20 @@ export async function oneByOne(context: Context, bytes: number, count: number): 
 /** Waits for the next entries of one reader. It resolves with none if the wait times out. */
 type Follower = () => Promise<Entry[]>
 
-/** Adds `rate` entries a second to `keys` in turn. Each follower must get all entries of one key. */
-async function deliverLive(context: Context, rate: number, keys: string[], followers: Follower[]): Promise<Figures> {
-  const perKey = scaled((rate * LIVE_SECONDS) / keys.length, context)
+/** Gives the key of a feed's nth entry. */
+type Feed = (n: number) => string
+
+/** Adds `rate` entries a second to `feeds` in turn. Each follower must get all entries of one feed. */
+async function deliverLive(context: Context, rate: number, feeds: Feed[], followers: Follower[]): Promise<Figures> {
+  const perFeed = scaled((rate * LIVE_SECONDS) / feeds.length, context)
   const producer = await Client.connect(context.peer.port)
   let isProduced = false
   const produce = async (): Promise<void> => {
     let failure: unknown
-    await atRate(rate, perKey * keys.length, i => {
+    await atRate(rate, perFeed * feeds.length, i => {
+      const key = feeds[i % feeds.length](Math.floor(i / feeds.length))
       producer
-        .call('XADD', keys[i % keys.length], 'MAXLEN', '~', 10_000, '*', 'b', payload(i, ENTRY_BYTES))
+        .call('XADD', key, 'MAXLEN', '~', 10_000, '*', 'b', payload(i, ENTRY_BYTES))
         .catch(error => (failure ??= error))
     })
     await producer.call('PING')
@@ -96,16 +107,16 @@ async function deliverLive(context: Context, rate: number, keys: string[], follo
   }
   const follow = async (next: Follower): Promise<number> => {
     let received = 0
-    while (received < perKey) {
+    while (received < perFeed) {
       const wasProduced = isProduced
       const { length } = await next()
       if (length === 0 && wasProduced) break
       received += length
     }
-    check('the number of entries of a reader', received, perKey)
+    check('the number of entries of a reader', received, perFeed)
     return received
   }
-  return measure(context, perKey * followers.length, async () => {
+  return measure(context, perFeed * followers.length, async () => {
     const [counts] = await Promise.all([Promise.all(followers.map(follow)), produce()])
     return sum(counts)
   })
@@ -113,7 +124,7 @@ async function deliverLive(context: Context, rate: number, keys: string[], follo
 
 /** A light load in which each entry wakes a reader: ten connections follow one stream each with XREAD. */
 export async function gatewayFloor(context: Context): Promise<Figures> {
-  const readers = await connectAll(context.peer, 10)
+  const readers = await connectAll(context.peer, GATEWAYS)
   const keys = readers.map((_, i) => `s${i}`)
   const followers = readers.map((client, i): Follower => {
     let lastId = '0'
@@ -123,7 +134,50 @@ export async function gatewayFloor(context: Context): Promise<Figures> {
       return entries
     }
   })
-  return deliverLive(context, 2000, keys, followers)
+  const feeds = keys.map(key => () => key)
+  return deliverLive(context, GATEWAY_RATE, feeds, followers)
+}
+
+/** The JavaScript heap and the clients' memory, after a garbage collection. */
+async function heapBytes(client: Client): Promise<number> {
+  await client.call('MEMORY', 'PURGE')
+  await sleep(PURGE_MS)
+  const info = await client.call<string>('INFO', 'memory')
+  return sum(Array.from(info.matchAll(/^anon_(?:javascript|clients):(\d+)/gm), ([, bytes]) => Number(bytes)))
+}
+
+/** Returns the bytes that a followed stream takes beside its name. */
+async function followAll(readers: readonly Client[], keysOf: readonly string[][]): Promise<number> {
+  const before = await heapBytes(readers[0])
+  for (const [i, keys] of keysOf.entries()) {
+    for (let from = 0; from < keys.length; from += FOLLOWED_PER_CALL) {
+      const some = keys.slice(from, from + FOLLOWED_PER_CALL)
+      check('XFOLLOW', await readers[i].call('XFOLLOW', 'STREAMS', ...some, ...some.map(() => 0)), from + some.length)
+    }
+  }
+  const keys = keysOf.flat()
+  return ((await heapBytes(readers[0])) - before - sum(keys.map(key => key.length))) / keys.length
+}
+
+/** As gatewayFloor(), with `streams` on each connection. Millrace is told them once, and Redis with every XREAD. */
+export async function gatewayFollowed(context: Context, streams: number): Promise<Figures> {
+  const readers = await connectAll(context.peer, GATEWAYS)
+  const keysOf = readers.map((_, i) => Array.from({ length: streams }, (_, n) => `s${i * streams + n}`))
+  const followedBytes = context.peer.name === 'millrace' ? await followAll(readers, keysOf) : NaN
+  const followers = readers.map((client, i): Follower => {
+    if (context.peer.name === 'millrace') {
+      const command = ['XREADFOLLOWED', ...BLOCKING_READ.slice(0, -1)]
+      return async () => ((await client.call<ReadReply>(...command)) ?? []).flatMap(([, entries]) => entries)
+    }
+    const lastIds = new Map(keysOf[i].map(key => [key, '0']))
+    return async () => {
+      const reply = (await client.call<ReadReply>('XREAD', ...BLOCKING_READ, ...keysOf[i], ...lastIds.values())) ?? []
+      for (const [key, entries] of reply) lastIds.set(key, entries.at(-1)![0])
+      return reply.flatMap(([, entries]) => entries)
+    }
+  })
+  const feeds = keysOf.map(keys => (n: number) => keys[(n * SCATTER) % streams])
+  return { ...(await deliverLive(context, GATEWAY_RATE, feeds, followers)), followedBytes }
 }
 
 /** 200 groups follow one stream. A reader sends its next read without waiting for the reply to its XACK. */
@@ -136,7 +190,7 @@ export async function manyGroups(context: Context): Promise<Figures> {
     if (entries.length > 0) acknowledge(client, 's', `g${i}`, idsOf(entries)).catch(error => (failure ??= error))
     return entries
   })
-  const figures = await deliverLive(context, 100, ['s'], followers)
+  const figures = await deliverLive(context, 100, [() => 's'], followers)
   await Promise.all(readers.map(client => client.call('PING')))
   if (failure !== undefined) throw failure
   return figures

@@ -14,12 +14,13 @@ import { Peer } from '../harness/peer.js'
 import { findProgram, referenceProgram } from '../harness/programs.js'
 import { describeConditions, findServers, isValkey } from '../suite/setup.js'
 import type { Server } from '../suite/setup.js'
-import { gatewayFloor, manyGroups, oneByOne, PENDING_STEP, reread, takeOver } from './cases.js'
+import { gatewayFloor, gatewayFollowed, manyGroups, oneByOne, PENDING_STEP, reread, takeOver } from './cases.js'
 
 interface Options {
   readonly only: readonly string[]
   readonly bytes: readonly number[]
   readonly count: readonly number[]
+  readonly followed: readonly number[]
   readonly pending: number
   readonly scale: number
   readonly rounds: number
@@ -33,16 +34,30 @@ interface Case {
   readonly size?: string
   /** Kvrocks runs only these cases. */
   readonly isCold?: boolean
+  /** No other server runs this case. */
+  readonly isMillraceOnly?: boolean
   run(context: Context): Promise<Figures>
 }
 
-const NAMES = ['one-by-one', 'gateway-floor', 'many-groups', 'take-over', 'reread']
+/** Millrace's figures. */
+interface Result extends Case {
+  readonly cpuUs: number
+  /** Redis' CPU time over Millrace's. */
+  readonly ratio: number
+  readonly followedBytes: number
+}
+
+const NAMES = ['one-by-one', 'gateway-floor', 'gateway-followed', 'many-groups', 'take-over', 'reread']
 /** The servers that can run with less memory than their data takes. */
 const ON_DISK = ['millrace', 'kvrocks']
 const ENTRY_BYTES_MAX = 2 ** 20
+/** Redis is sent all keys of a connection with every read. */
+const XREAD_STREAMS_MAX = 10_000
+/** In a smaller set, the heap's own changes would hide its bytes. */
+const WEIGHED_STREAMS_MIN = 10_000
 const NO_FIGURES: Figures = { cpuUs: NaN, perS: NaN, p99Ms: NaN }
 
-function casesOf({ bytes, count, pending, leave }: Options): Case[] {
+function casesOf({ bytes, count, followed, pending, leave }: Options): Case[] {
   const sweep = bytes.flatMap(entryBytes =>
     count.map((readCount): Case => ({
       name: 'one-by-one',
@@ -59,6 +74,15 @@ function casesOf({ bytes, count, pending, leave }: Options): Case[] {
   return [
     ...sweep,
     { name: 'gateway-floor', run: gatewayFloor },
+    ...followed.map((streams): Case => ({
+      name: 'gateway-followed',
+      size: `${streams} streams`,
+      isMillraceOnly: streams > XREAD_STREAMS_MAX,
+      async run(context) {
+        const figures = await gatewayFollowed(context, streams)
+        return streams < WEIGHED_STREAMS_MIN ? { ...figures, followedBytes: NaN } : figures
+      },
+    })),
     { name: 'many-groups', run: manyGroups },
     cold('take-over', takeOver),
     cold('reread', reread),
@@ -80,10 +104,12 @@ function peerOf({ kind, program }: Server, { budget }: Options): Peer {
   return new Peer(kind, 'everysec', flags, program)
 }
 
-/** Prints the row of a case, and resolves with Redis' CPU time over Millrace's. */
-async function compare(each: Case, servers: readonly Server[], options: Options, output: Output): Promise<number> {
+/** Prints the row of a case. */
+async function compare(each: Case, servers: readonly Server[], options: Options, output: Output): Promise<Result> {
   const title = each.size === undefined ? each.name : `${each.name}, ${each.size}`
-  const sides = servers.filter(({ kind }) => kind !== 'kvrocks' || each.isCold === true)
+  const sides = servers.filter(({ kind }) =>
+    kind === 'kvrocks' ? each.isCold : kind === 'millrace' || !each.isMillraceOnly,
+  )
   const medianOf = await alternate(sides, options.rounds, server =>
     peerOf(server, options)
       .use(peer => each.run({ peer, scale: options.scale, phaseSeconds: Infinity }))
@@ -96,9 +122,17 @@ async function compare(each: Case, servers: readonly Server[], options: Options,
   )
   const figures = (name: string): number[] => sides.map(side => medianOf(side, name))
   const cell = (name: string): string => sides.map(side => formatNumber(medianOf(side, name))).join(' / ')
-  const [millrace, redis, kvrocks = NaN] = figures('cpuUs')
+  const [millrace, redis = NaN, kvrocks = NaN] = figures('cpuUs')
   output.row(title, cell('cpuUs'), redis / millrace, kvrocks / millrace, cell('perS'), cell('p99Ms'))
-  return redis / millrace
+  return { ...each, cpuUs: millrace, ratio: redis / millrace, followedBytes: figures('followedBytes')[0] }
+}
+
+function describeFollowed({ size, cpuUs, followedBytes }: Result, floor: Result | undefined): string {
+  const facts = [
+    ...(floor === undefined ? [] : [`a message costs ${formatNumber(cpuUs / floor.cpuUs)} times gateway-floor`]),
+    ...(Number.isFinite(followedBytes) ? [`a stream takes ${Math.round(followedBytes)} bytes beside its name`] : []),
+  ]
+  return facts.length === 0 ? '' : `With ${size} on a connection, ${facts.join(', and ')}.`
 }
 
 function describeSetup({ leave, budget }: Options, servers: readonly Server[]): string {
@@ -116,6 +150,7 @@ export const benchmark: Benchmark<Options> = {
     onlyOption(NAMES),
     option('--bytes <list>', 'entry sizes of one-by-one', wholeList, [300]),
     option('--count <list>', 'COUNTs of one-by-one, each run with each size', wholeList, [1]),
+    option('--followed <list>', 'streams on each connection of gateway-followed', wholeList, [1000, 100_000]),
     option('--pending <n>', `entries of take-over and reread, a multiple of ${PENDING_STEP}`, whole, 2_000_000),
     option('--scale <x>', 'multiply the messages of the other cases by this', positive, 1),
     option('--rounds <n>', 'report the median of this many runs', whole, 1),
@@ -137,11 +172,12 @@ export const benchmark: Benchmark<Options> = {
     if (leave !== undefined && memInfoMib('SwapTotal') > 0) {
       output.paragraph('Swap is on, so more memory may be available.')
     }
-    const sweep: { size?: string; ratio: number }[] = []
-    for (const each of cases) {
-      const ratio = await compare(each, servers, options, output)
-      if (each.name === 'one-by-one' && Number.isFinite(ratio)) sweep.push({ size: each.size, ratio })
-    }
+    const results: Result[] = []
+    for (const each of cases) results.push(await compare(each, servers, options, output))
+    const floor = results.find(({ name }) => name === 'gateway-floor')
+    const followed = results.filter(({ name }) => name === 'gateway-followed')
+    for (const text of followed.map(result => describeFollowed(result, floor))) if (text !== '') output.paragraph(text)
+    const sweep = results.filter(({ name, ratio }) => name === 'one-by-one' && Number.isFinite(ratio))
     if (sweep.length < 2) return
     const [worst] = sweep.toSorted((a, b) => a.ratio - b.ratio)
     output.paragraph(`The worst ratio of one-by-one is ${formatNumber(worst.ratio)}, with ${worst.size}.`)

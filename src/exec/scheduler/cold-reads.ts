@@ -123,8 +123,10 @@ export class ColdReads {
 
   /** Suspends a command after one of its steps. The next step may miss as often as a new command. */
   continues(session: ClientSession, command: CommandEntry, request: Request): void {
+    const copy = session.retried?.request
     session.retried = undefined
-    this.#suspend(session, command, request, { rows: [], lane: 'background', kept: undefined, isMiss: false }).queue()
+    const suspension = { rows: [], lane: 'background', kept: undefined, isMiss: false, copy } as const
+    this.#suspend(session, command, request, suspension).queue()
   }
 
   /** Suspends a command that has not begun, until the returned function is called. Only when mayRetry(). */
@@ -161,7 +163,7 @@ export class ColdReads {
     session: ClientSession,
     command: CommandEntry,
     request: Request,
-    { rows, lane, kept, isMiss }: Suspension,
+    { rows, lane, kept, isMiss, copy }: Suspension,
   ): Arrival {
     const before = session.retried
     const hasYielded = lane === 'background' || before?.hasYielded === true
@@ -179,7 +181,7 @@ export class ColdReads {
     retry.missed(rows)
     if (progressed) retry.runs = 0
     const cold: ColdRead = {
-      request: before?.request ?? request.detach(),
+      request: before?.request ?? copy ?? request.detach(),
       retry,
       hasYielded: progressed || before?.hasYielded === true,
       attempts: (before?.attempts ?? 0) + 1,
@@ -206,6 +208,8 @@ interface Suspension {
   readonly lane: Lane
   readonly kept: unknown
   readonly isMiss: boolean
+  /** Of the request, if an earlier step has made one. */
+  readonly copy?: Request | undefined
 }
 
 /** Consumer group commands are writes, so they are never throttled. */

@@ -11,14 +11,25 @@ const consumers = (dir: string, args: string) =>
 
 t.test('consumers compares every case with Redis, names the worst size, and outlasts Kvrocks', SLOW, async t => {
   const dir = tempDir(t)
-  const { status, stdout, stderr } = consumers(dir, '--scale 0.002 --pending 1000 --count 1,7 --kvrocks false')
+  const { status, stdout, stderr } = consumers(
+    dir,
+    '--scale 0.002 --pending 1000 --count 1,7 --followed 50,10001 --kvrocks false',
+  )
   t.equal(status, 0, 'exit status', { stdout, stderr })
   const rows = [...stdout.matchAll(/^\| ([^|]+) \| -?[\d,.]+ \/ [^|]+ \| (-?[\d,.]+) \| - \|/gm)]
   const sweep = ['one-by-one, 300 B, COUNT 1', 'one-by-one, 300 B, COUNT 7']
   t.same(
     rows.map(([, title]) => title),
-    [...sweep, 'gateway-floor', 'many-groups', 'take-over, 1000 pending', 'reread, 1000 pending'],
+    [
+      ...sweep,
+      'gateway-floor',
+      'gateway-followed, 50 streams',
+      'many-groups',
+      'take-over, 1000 pending',
+      'reread, 1000 pending',
+    ],
   )
+  t.match(stdout, /With 10001 streams on a connection, a message costs .* and a stream takes -?\d+ bytes/)
   const worst = Math.min(...rows.slice(0, sweep.length).map(([, , ratio]) => Number(ratio)))
   t.match(stdout, `The worst ratio of one-by-one is ${worst}, with 300 B, COUNT `)
   t.same(stdout.match(/(?<=failed with )[\w-]+(?=.*kvrocks exited with 1 at startup)/g), ['take-over', 'reread'])

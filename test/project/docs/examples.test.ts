@@ -65,6 +65,11 @@ t.test('the repeated XADD on the streams page adds one entry', async t => {
   t.equal(redisCli('XLEN jobs\n'), '(integer) 1\n')
 })
 
+t.test('the commands on following read the added entry', async t => {
+  const output = redisCli(blocksOf(`${STREAMS}#following-many-streams`, '')[0])
+  t.match(output, /^\(integer\) 2\n.*"inbox:bob".*"hello"\s+3\) \(integer\) 0\n\(integer\) 1\n$/s)
+})
+
 t.test('the embedded server keeps its data between runs', SLOW, async t => {
   const dir = tempDir(t)
   t.equal((await runProgramOf(`${API}#startserver`, [dir])).stdout, '1\n')

@@ -1,4 +1,4 @@
-// Runs the worker and the commands of the Python guide as printed.
+// Runs the Python worker with the commands that the examples' page gives.
 
 import { execFileSync } from 'node:child_process'
 import { Redis } from 'ioredis'
@@ -11,7 +11,7 @@ import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { startProgram } from './running-program.js'
 
-const PAGE = 'docs/guides/streams.md'
+const PAGE = 'examples/README.md'
 
 t.test('the worker sends mails, buries a poison job, outlasts a crash and cancels', { ...SLOW, skip }, async t => {
   const dir = tempDir(t)
@@ -19,7 +19,7 @@ t.test('the worker sends mails, buries a poison job, outlasts a crash and cancel
   t.teardown(() => server.kill9())
   const { port } = server
   const cli = (input: string): string => execFileSync('redis-cli', ['-p', String(port)], { input }).toString()
-  const worker = startProgram(t, [PYTHON!, '-', String(port)], blocksOf(PAGE, 'python')[0])
+  const worker = startProgram(t, [PYTHON!, 'examples/python/worker.py', String(port)], '')
   const printed = (start: string): string[] => worker.lines().filter(line => line.startsWith(start))
 
   cli(blocksOf(PAGE, '')[0])

@@ -72,6 +72,19 @@ t.test('a bad request changes nothing', async t => {
   t.equal(server.followers.size, 0)
 })
 
+t.test('a long XFOLLOW lets others run, and stops if its target goes', async t => {
+  const { reader, other, id, server } = await start(t, { streamStepEntries: 10 })
+  const keys = numbers(300).map(String)
+  const { host } = server.followers
+  const steps = t.capture(host, 'resized', host.resized)
+  t.equal(await reader.follow(keys, '0'), 300)
+  t.equal(steps().length, 30)
+  steps.restore()
+  t.capture(host, 'resized', () => server.session(id)!.close('now'))
+  await t.rejects(other.send(['XFOLLOW', 'CLIENT', id, 'STREAMS', ...keys, ...keys]), /^ERR no other connection/)
+  await until('nothing is left of the set', () => server.followers.size === 0)
+})
+
 t.test('ready streams take turns within COUNT', async t => {
   const { reader, other } = await start(t)
   await other.add('deep', ...numbers(2500))
@@ -187,6 +200,7 @@ t.test('access is checked when a key is followed and when it is read', async t =
   await other.run('ACL SETUSER ann on nopass +@read +client|id %R~a %R~b %W~c')
   await reader.run('AUTH ann x')
   t.match(await reader.run('XFOLLOW STREAMS a c 0 0'), /^NOPERM/)
+  await t.rejects(reader.follow([...Array(2000).fill('a'), 'c'], '0'), /^NOPERM/, 'also far into a long request')
   t.equal(await reader.run('XFOLLOW STREAMS a b 0 0'), 2)
   let { reply } = await reader.block()
   await other.run('ACL SETUSER ann resetkeys %R~b; MULTI; XADD a 1 f v; XADD b 1 f v; EXEC')

@@ -115,6 +115,13 @@ for (const [form, values] of [
     }
 
     await beginAtEnd()
+    await writer.run('XADD s 4 f v; PEXPIRE s 5; CLIENT PAUSE 3600000 WRITE')
+    clock.advance(10)
+    t.equal(await reader.read(), '', 'an expired key is hidden until it may be removed')
+    await writer.run('CLIENT UNPAUSE; EXISTS s')
+    await endsWith('s!', 'its removal is the gap')
+
+    await beginAtEnd()
     await writer.add('s', 4)
     await unloadEverything(node.server)
     await writer.run('DEL s')

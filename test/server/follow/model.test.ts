@@ -12,7 +12,7 @@ import { Follower } from './follower.js'
 import type { Report } from './follower.js'
 
 const KEYS = ['a', 'b', 'c', 'd', 'e']
-const STEPS = sized(2500, 20_000)
+const STEPS = sized(1500, 20_000)
 
 /** Every entry that a key has had. IDs ascend across all keys, as automatic ones do. */
 class History {

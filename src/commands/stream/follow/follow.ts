@@ -4,20 +4,21 @@ import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
 import { equalIds } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import type { Request } from '../../../resp/request.js'
+import { requireKeyAccess } from '../../acl/implied-access.js'
 import { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import type { Session } from '../../table/session.js'
 import { defineCommand, Flag } from '../../table/spec.js'
 import { ID_DOLLAR, ID_LAST, ID_MALFORMED, ID_NEW, takeReadId } from '../read/options.js'
-import { stepEntries } from '../steps.js'
+import { stepEntries, stepRows } from '../steps.js'
 import { FollowSet } from './follow-set.js'
 import { preloadAfter, StreamFollow } from './stream-follow.js'
 
 const NO_CLIENT = 'ERR no other connection of this user has that ID'
 const UNBALANCED = "ERR Unbalanced 'xfollow' list of streams: for each stream key an ID or '$' must be specified."
-const STEP_KEYS_MIN = 1024
-/** Each step is admitted anew with all its keys, so a longer request has longer steps. */
-const STEPS_MAX = 32
+/** Admission visits the declared keys at every step and retry, so the command checks access to further keys itself. */
+const DECLARED_KEYS_MAX = 1024
 
 export const COMMON = { categories: ['stream'], group: 'stream', since: '8.8.0', servesOwnSlots: true } as const
 
@@ -27,6 +28,21 @@ interface Change {
   readonly keysAt: number
   readonly count: number
 }
+
+/** The keys that are new to a set. */
+interface Growth {
+  readonly added: number
+  readonly nameBytes: number
+}
+
+/** How many keys the steps of an XFOLLOW have checked and followed. */
+interface Progress {
+  readonly checked: number
+  readonly growth: Growth
+  readonly followed: number
+}
+
+const NO_PROGRESS: Progress = { checked: 0, growth: { added: 0, nameBytes: 0 }, followed: 0 }
 
 /** Takes `CLIENT id`, if it is there. @throws ReplyError */
 export function takeClientId(a: Args): number | undefined {
@@ -70,13 +86,14 @@ function idAt({ request }: CommandContext, { keysAt, count }: Change, i: number)
   return id
 }
 
-/** Checks the keys [from, to) without loading any. @throws ReplyError */
-function validate(ctx: CommandContext, owner: Session, change: Change, from: number, to: number): void {
+/** Checks the keys [from, to) without loading any, and adds what they need to `growth`. @throws ReplyError */
+function check(ctx: CommandContext, owner: Session, change: Change, from: number, to: number, growth: Growth): Growth {
   const { db, request, server } = ctx
   const set = setToExtend(ctx, owner)
-  let [added, nameBytes] = [0, 0]
+  let { added, nameBytes } = growth
   for (let i = from; i < to; i++) {
     const key = request.text(change.keysAt + i)
+    if (i >= DECLARED_KEYS_MAX) requireKeyAccess(ctx, 'XFOLLOW', key, 'R')
     const redirection = server.cluster?.router.keyRefusal(owner, key)
     if (redirection !== undefined) throw new ReplyError(redirection)
     if ((db.info(key)?.type ?? 'stream') !== 'stream' && db.peek(key) !== undefined)
@@ -87,27 +104,60 @@ function validate(ctx: CommandContext, owner: Session, change: Change, from: num
     nameBytes += key.length
   }
   server.followers.requireRoom(set, added, nameBytes)
+  return { added, nameBytes }
 }
 
-/** Follows all of the keys [from, to), or none. @throws PageMiss, CorruptionError */
-function follow(ctx: CommandContext, set: FollowSet, change: Change, from: number, to: number): void {
-  const { db, request, keyspace } = ctx
-  const { followers } = ctx.server
+/** New follows of the keys [from, to). They are in no set yet. @throws PageMiss, CorruptionError */
+function followsOf(
+  ctx: CommandContext,
+  set: FollowSet,
+  change: Change,
+  from: number,
+  to: number,
+): Iterable<StreamFollow> {
+  const { db, request, keyspace, server } = ctx
   const { misses } = keyspace.rows
   const keyAt = (i: number): string => request.text(change.keysAt + i)
   if (misses.retrying) misses.gather(to - from, i => preloadAfter(db, keyAt(from + i), idAt(ctx, change, from + i), 0))
   const follows = new Map<string, StreamFollow>()
   for (let i = from; i < to; i++) {
     const [key, id] = [keyAt(i), idAt(ctx, change, i)]
-    const old = followers.find(set, key)
+    const old = server.followers.find(set, key)
     // A follow that stays where it is knows more about gaps than a new one could.
     const stays = old instanceof StreamFollow && id !== ID_DOLLAR && id !== ID_LAST && equalIds(old.position, id)
     if (stays) follows.delete(key)
     else follows.set(key, StreamFollow.at(set, db, key, id))
     keyspace.releaseCursors()
   }
-  for (const one of follows.values()) followers.add(one)
+  return follows.values()
+}
+
+/** A long request works in steps. It checks all keys before it follows any, so that a bad request changes nothing. */
+function runFollow(ctx: CommandContext, change: Change): void {
+  const { count } = change
+  const { followers } = ctx.server
+  const owner = ownerOf(ctx, change.clientId)
+  const progress = (ctx.progress as Progress | undefined) ?? NO_PROGRESS
+  if (progress.checked < count) {
+    const checked = Math.min(count, progress.checked + stepEntries(ctx))
+    const growth = check(ctx, owner, change, progress.checked, checked, progress.growth)
+    if (count > stepRows(ctx)) return ctx.continueWith({ checked, growth, followed: 0 } satisfies Progress)
+  }
+  const set = setToExtend(ctx, owner)
+  const followed = Math.min(count, progress.followed + stepRows(ctx))
+  const follows = followsOf(ctx, set, change, progress.followed, followed)
+  // Other commands have run since these keys were checked.
+  if (progress !== NO_PROGRESS) check(ctx, owner, change, progress.followed, followed, NO_PROGRESS.growth)
+  for (const follow of follows) followers.add(follow)
   followers.settle(set)
+  if (followed < count) ctx.continueWith({ ...progress, followed } satisfies Progress)
+  else ctx.reply.integer(set.size)
+}
+
+function declaredKeys(request: Request): number[] | undefined {
+  const keysAt = request.is(1, 'CLIENT') ? 4 : 2
+  if (keysAt >= request.argc || !request.is(keysAt - 1, 'STREAMS')) return undefined
+  return Array.from({ length: Math.min((request.argc - keysAt) >> 1, DECLARED_KEYS_MAX) }, (_, i) => keysAt + i)
 }
 
 export const xfollow = defineCommand<Change>({
@@ -116,25 +166,18 @@ export const xfollow = defineCommand<Change>({
   arity: -4,
   flags: Flag.ReadOnly | Flag.MovableKeys | Flag.NoScript,
   keys: [
-    { flags: ['RO', 'access'], begin: { keyword: 'STREAMS', startFrom: 1 }, find: { lastKey: -1, step: 1, limit: 2 } },
+    {
+      flags: ['RO', 'access', 'incomplete'],
+      begin: { keyword: 'STREAMS', startFrom: 1 },
+      find: { lastKey: -1, step: 1, limit: 2 },
+      locate: declaredKeys,
+    },
   ],
   summary: 'Adds streams to those that a connection follows, or moves their positions; returns how many it follows.',
   complexity: 'O(log N) for each stream',
   syntax: '[CLIENT client-id] STREAMS key [key ...] id [id ...]',
   parse: a => parseChange(a, 2),
-  run(ctx, change) {
-    const { count } = change
-    const owner = ownerOf(ctx, change.clientId)
-    const from = (ctx.progress as { readonly done: number } | undefined)?.done ?? 0
-    const step = stepEntries(ctx) === Infinity ? count : Math.max(STEP_KEYS_MIN, Math.ceil(count / STEPS_MAX))
-    const to = Math.min(count, from + step)
-    // The first step checks all keys, so that a bad request changes nothing.
-    validate(ctx, owner, change, from, from === 0 ? count : to)
-    const set = setOf(owner)
-    follow(ctx, set, change, from, to)
-    if (to < count) ctx.continueWith({ done: to })
-    else ctx.reply.integer(set.size)
-  },
+  run: runFollow,
 })
 
 // It declares no keys, so that it works whatever has become of a key, its slot or the user's access to it.

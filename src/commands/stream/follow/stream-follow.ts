@@ -81,12 +81,13 @@ export class StreamFollow extends Source {
     const stream = streamIn(db, this.key)
     const { position } = this
     const available = stream?.countAfter(position) ?? 0
-    // A replica hides an expired key until its primary removes it.
-    const passed = stream === undefined ? (this.#passed ?? 0) : passedOf(stream, available)
+    // An expired key is hidden on a replica and during a pause. Its removal will make the follow ready again.
+    if (stream === undefined && db.info(this.key)?.type === 'stream') return undefined
+    const passed = passedOf(stream, available)
     const hasGap = (this.state & GAP) !== 0 || this.#hasLost(stream, position, passed)
     if (available > 0 || hasGap) return new StreamTurn(this, stream, available, hasGap, passed)
     this.#passed = passed
-    if (stream !== undefined) this.state &= ~State.Behind
+    this.state &= ~State.Behind
     return undefined
   }
 
@@ -95,7 +96,7 @@ export class StreamFollow extends Source {
     if (passed === this.#passed) return false
     // The count also grows with the entries that arrive at or below the position.
     if ((this.state & AHEAD) === 0) return true
-    return compareIds(stream!.lastId, position) > 0 && mayHaveLost(stream, position)
+    return compareIds(stream?.lastId ?? ID_MIN, position) > 0 && mayHaveLost(stream, position)
   }
 
   /** A reply has brought the client to `position`. */
@@ -146,7 +147,7 @@ class StreamTurn implements Turn {
     // The position passes the entries that went from the end, whose gap this reply has reported.
     const { position } = follow
     const lastId = stream?.lastId ?? ID_MIN
-    follow.advance(compareIds(lastId, position) > 0 ? lastId : position, passed, false, stream !== undefined)
+    follow.advance(compareIds(lastId, position) > 0 ? lastId : position, passed, false, true)
     return false
   }
 }
