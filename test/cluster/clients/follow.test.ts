@@ -4,7 +4,7 @@ import t from 'tap'
 import { hashSlot } from '../../../src/base/hash-slot.js'
 import { Follower } from '../../server/follow/follower.js'
 import { SLOW } from '../../support/slow.js'
-import { needsEtcd, startCluster } from '../harness.js'
+import { needsEtcd, startCluster, until } from '../harness.js'
 import { LONG, move, must, PATIENT } from '../recovery/support.js'
 import { startShards } from './fixture.js'
 
@@ -45,6 +45,7 @@ t.test('a client follows its stream through a slot move without a gap', { ...SLO
   await before.add('b', 2)
   await must(cluster, 'add', second.address)
   await move(cluster, 'b', second)
+  await until('the old owner redirects', async () => (await before.run('XLEN b')) === moved('b', second))
   await before.add('a', 1)
   t.equal(await before.read(), `b!(${moved('b', second)}) a=1`)
   await after.run('XFOLLOW STREAMS b 1')

@@ -105,10 +105,11 @@ for (const [form, values] of [
     }
 
     for (const [commands, reply] of [
-      ['PEXPIRE s 5', ''],
-      ['+4; PEXPIRE s 5', 's!'],
+      ['PING', ''],
+      ['+4', 's!'],
     ]) {
       await beginAtEnd()
+      await reader.run('PEXPIRE s 5; XREADFOLLOWED')
       await writer.run(withAdds(commands))
       clock.advance(10)
       await endsWith(reply, `expiry after ${commands}`)

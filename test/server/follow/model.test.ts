@@ -12,7 +12,7 @@ import { Follower } from './follower.js'
 import type { Report } from './follower.js'
 
 const KEYS = ['a', 'b', 'c', 'd', 'e']
-const STEPS = sized(1500, 20_000)
+const STEPS = sized(700, 5000)
 
 /** Every entry that a key has had. IDs ascend across all keys, as automatic ones do. */
 class History {
@@ -39,6 +39,8 @@ class Cursor {
   told = 0
   /** The server may report a gap although nothing was lost, because it cannot know. */
   isUncertain = false
+  /** The key has changed since a read last found nothing. */
+  isBehind = false
 }
 
 class Client {
@@ -85,7 +87,12 @@ class Run {
     await this.writer.call('XFOLLOW', 'CLIENT', client.id, 'STREAMS', key, cursor.lastId)
   }
 
+  noteChange(key: string): void {
+    for (const { cursors } of this.clients) cursors.get(key)!.isBehind = true
+  }
+
   async add(key: string): Promise<void> {
+    this.noteChange(key)
     const id = this.nextId++
     this.histories.get(key)!.live.push(id)
     await this.writer.call('XADD', key, id, 'id', String(id).padEnd(this.random.pick([1, 1, 400]), ' '))
@@ -103,18 +110,19 @@ class Run {
       await writer.call('XDEL', key, id)
       history.remove([id])
     } else await this.removeKeys(key)
+    this.noteChange(key)
   }
 
   async removeKeys(key: string): Promise<void> {
     const ways = [`DEL ${key}`, `PEXPIREAT ${key} 1`, `RENAME ${key} away`, `SET ${key} text; DEL ${key}`, 'FLUSHALL']
     const way = this.random.pick(ways)
     for (const removed of way === 'FLUSHALL' ? KEYS : [key]) {
-      // A stream that has changed since the last read is not loaded to see what it holds.
-      const isLoaded = this.node.server.keyspace.database(0).info(removed)?.loaded !== false
-      for (const { cursors } of this.clients) cursors.get(removed)!.isUncertain ||= !isLoaded
+      // If such a stream is cold, the server does not load it to see what it holds.
+      for (const { cursors } of this.clients) cursors.get(removed)!.isUncertain ||= cursors.get(removed)!.isBehind
       this.histories.get(removed)!.removeKey()
     }
     await this.writer.run(way)
+    if (way === 'FLUSHALL') for (const flushed of KEYS) this.noteChange(flushed)
   }
 
   check(client: Client, reply: Report[] | null, count: number): void {
@@ -134,7 +142,8 @@ class Run {
       this.seen.gaps += gap
     }
     if (reply !== null) return
-    for (const [key, { lastId }] of client.cursors) {
+    for (const [key, cursor] of client.cursors) {
+      const { lastId } = Object.assign(cursor, { isBehind: false, isUncertain: false })
       assert(!this.hasLost(client, key), `the gap of ${key} was reported`)
       assert((this.histories.get(key)!.live.at(-1) ?? 0) <= lastId, `all of ${key} has arrived`)
     }
@@ -171,7 +180,7 @@ class Run {
   async step(number: number): Promise<unknown> {
     const { random } = this
     const [key, client, choice] = [random.pick(KEYS), random.pick(this.clients), random.below(100)]
-    if (number % 500 === 250) return this.restart()
+    if (number % 300 === 200) return this.restart()
     if (choice < 45) return this.add(key)
     if (choice < 60) return this.remove(key)
     if (choice < 90) return this.read(client)

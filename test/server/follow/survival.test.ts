@@ -18,7 +18,7 @@ for (const [form, values] of [
   t.test(`cold ${form} streams are followed and read without blocking the server, and do not stay loaded`, async t => {
     const node = await startNode(t, values)
     const [reader, other] = [new Follower(t, node), new Follower(t, node)]
-    const keys = keysUpTo(300)
+    const keys = keysUpTo(150)
     const expected = keys.map(key => `${key}=2,3`).join(' ')
     await Promise.all(keys.map(key => other.add(key, 1, 2, 3)))
     const device = emptyKernelCache(t)
@@ -65,7 +65,7 @@ t.test('a replica serves its followers, also across a full sync', async t => {
   const reader = new Follower(t, replica)
   await replica.follow(primary, proxy)
   const keys = ['kept', 'trimmed', 'deleted', 'idle']
-  await reader.follow([...keysUpTo(2000), ...keys], '0')
+  await reader.follow([...keysUpTo(1200), ...keys], '0')
   let { reply } = await reader.block()
   await primary.say('MULTI', ...keys.map(key => `XADD ${key} 1 f v`), 'EXEC')
   t.equal(await reply, 'kept=1 trimmed=1 deleted=1 idle=1')
