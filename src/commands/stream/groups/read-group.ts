@@ -41,7 +41,7 @@ import { longRead } from '../read/read.js'
 import { BLOCK_NOT, budgetOf, ID_DOLLAR, ID_LAST, ID_MALFORMED, ID_NEW, parseRead } from '../read/options.js'
 import type { ReadOptions } from '../read/options.js'
 import { coveredReply, mayTakeSteps, takeStep } from './read-steps.js'
-import { requireReadFits, withFittingCount } from '../read/reply-size.js'
+import { fittingRead } from '../read/reply-size.js'
 import { TimeSlice } from '../read/time-slice.js'
 import type { Request } from '../../../resp/request.js'
 import { isShortRead, serveShortRead } from './short-read.js'
@@ -205,15 +205,15 @@ function requireProgress(ctx: CommandContext, options: ReadOptions, targets: rea
 /** Replies with what is there for all streams. False when there is nothing to reply. */
 function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readonly ReadTarget[]): boolean {
   if (targets.length === 1 && isShortRead(ctx, options, targets[0])) return serveShortRead(ctx, options, targets[0])
-  if (options.claimIdleMs !== undefined) options = withFittingCount(ctx, options, targets)
+  if (options.claimIdleMs !== undefined) options = fittingRead(ctx, options, targets)
   if (targets.length > 1 || mayBeCold(targets[0].stream) || hasChunks(targets[0].stream))
     preloadTargets(ctx, options, targets)
-  requireReadFits(ctx, options, targets)
+  options = fittingRead(ctx, options, targets)
   const isExtended = rulesOf(targets) !== undefined
   const prepared = isExtended ? commandExtension()!.reads.prepare(ctx, options, targets) : undefined
   const rules = prepared && rulesOf((targets = prepared))
   // The work that was due may have left a stream to the core, which takes more than its extension would.
-  if (isExtended) requireReadFits(ctx, options, targets)
+  if (isExtended) options = fittingRead(ctx, options, targets)
   const replies: StreamReply[] = []
   const budget = budgetOf(options)
   let [i, heldBytes] = [0, 0]

@@ -50,20 +50,23 @@ export function requireReadFits(ctx: CommandContext, options: ReadOptions, sourc
   if (!readFits(ctx, options, sources)) throw new ReplyError(replyErrors.noMemory)
 }
 
-/** A read with CLAIM is ordered by idle time, and cannot be streamed. The next read gets what this one leaves. */
-export function withFittingCount(
-  ctx: CommandContext,
-  options: ReadOptions,
-  sources: readonly ReadTarget[],
-): ReadOptions {
-  if (!ctx.mayBlock || readFits(ctx, options, sources)) return options
+/**
+ * As requireReadFits(), but a read with CLAIM gets a smaller count instead. Such a read is ordered by idle time, and
+ * cannot be streamed. The next read gets what this one leaves.
+ */
+export function fittingRead(ctx: CommandContext, options: ReadOptions, sources: readonly ReadTarget[]): ReadOptions {
+  if (readFits(ctx, options, sources)) return options
+  if (options.claimIdleMs === undefined || !ctx.mayBlock) throw new ReplyError(replyErrors.noMemory)
   let count = Math.min(options.count, CLAIMED_ENTRIES)
   for (const { stream, group } of sources) {
     const share = UNCHECKED_BYTES / sources.length
-    count = Math.min(count, Math.ceil(share / (meanBytes(stream) + CHANGED_ROW_BYTES)))
-    count = stream.countFitting(nextId(group.lastDeliveredId) ?? ID_MAX, count, share)
+    count = Math.min(count, Math.floor(share / (meanBytes(stream) + CHANGED_ROW_BYTES)))
+    // The count that fits includes the entry that exceeds the share.
+    count = stream.countFitting(nextId(group.lastDeliveredId) ?? ID_MAX, count + 1, share) - 1
   }
-  return { ...options, count }
+  const shorter = { ...options, count: Math.max(count, 1) }
+  requireReadFits(ctx, shorter, sources)
+  return shorter
 }
 
 function readFits(ctx: CommandContext, options: ReadOptions, sources: readonly Source[]): boolean {
