@@ -473,6 +473,11 @@ export class Store implements Rows {
     return this.disk.keepRoomForMove(bytes)
   }
 
+  /** See DiskSpace.leavesClaims. */
+  leavesClaims(bytes: number): boolean {
+    return this.disk.leavesClaims(bytes)
+  }
+
   /** See DiskSpace.canSpare. */
   canSpare(bytes: number): boolean {
     return this.disk.canSpare(bytes)

@@ -39,6 +39,8 @@ const QUICK_RETRIES = 2
 const URGENT_KEEP_SHARE = 1 / 8
 /** Optional data stops this fraction of the reserve before dead letters do, so that it leaves them room. */
 const LETTERS_SHARE = 3 / 8
+/** The checkpoints that store claimed data also copy pages. They get the claims once more, and this much reserve. */
+const CLAIMS_MARGIN_SHARE = 1 / 4
 /** A script or transaction that adds no more than this fraction of the reserve is never stopped halfway. */
 const UNCHECKED_SHARE = 1 / 16
 /** With less than this in the reserve file and the file system together, no checkpoint can store a deletion. */
@@ -178,6 +180,14 @@ export class DiskSpace {
     if (this.refusal(commandBytes) === undefined) return true
     const spareBytes = this.headroom.roomBytes - this.#claimedBytes - this.#figures.diskReserveBytes * LETTERS_SHARE
     return this.#sizeRefusal(commandBytes, Math.min(spareBytes, this.#moveBytesMax) / 2) === undefined
+  }
+
+  /** Whether `bytes`, with all that no checkpoint has stored yet, leave the claimed space unused. */
+  leavesClaims(bytes: number): boolean {
+    if (this.claims.bytes === 0) return true
+    const commandBytes = bytes + (this.#parts.sink.opened?.openBytes ?? 0)
+    const keptBytes = 2 * this.#claimedBytes + this.#figures.diskReserveBytes * CLAIMS_MARGIN_SHARE
+    return this.#sizeRefusal(commandBytes, (this.headroom.roomBytes - keptBytes) / 2) === undefined
   }
 
   /**

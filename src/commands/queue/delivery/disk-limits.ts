@@ -99,7 +99,7 @@ export function movesThatFit<T>(ctx: CommandContext, items: readonly T[], bytesO
 export function letterRefusal(ctx: CommandContext, target: Stream | undefined, bytes: number): string | undefined {
   const { durability } = ctx.server
   const isShort = target === undefined || (target.length < DISK_WINDOW && target.entryBytes < WINDOW_BYTES)
-  const { level, roomBytes } = headroomOf(ctx)
-  const lacksRoom = level >= DiskLevel.Exhausted || roomBytes < (durability.claims?.bytes ?? 0)
-  return lacksRoom && !isShort ? durability.growthRefusal?.(bytes) : durability.moveRefusal?.(bytes)
+  const lacksRoom =
+    !isShort && (headroomOf(ctx).level >= DiskLevel.Exhausted || durability.leavesClaims?.(bytes) === false)
+  return lacksRoom ? durability.growthRefusal?.(bytes) : durability.moveRefusal?.(bytes)
 }
