@@ -11,8 +11,15 @@ import type { StoreObject } from '../row.js'
  * - `prefix-state`: the ready sets, counts and adoption passes of prefixes, which a replay derives from the streams.
  * - `idle-timer`: cancelling a timer that has no work left. Each server keeps its own timers.
  * - `dropped-references`: a group catches up with a DELREF that was journaled earlier.
+ * - `empty-nodes`: a trim removes no entry, but logical nodes that have none left. Redis does not propagate it either.
  */
-export type Exemption = 'seen-time' | 'emptied-key' | 'prefix-state' | 'idle-timer' | 'dropped-references'
+export type Exemption =
+  | 'seen-time'
+  | 'emptied-key'
+  | 'prefix-state'
+  | 'idle-timer'
+  | 'dropped-references'
+  | 'empty-nodes'
 
 export class UnjournaledChanges {
   /** The running work has changed something since its last effect. */
@@ -34,6 +41,11 @@ export class UnjournaledChanges {
     const { hasUnjournaled } = this
     work()
     this.hasUnjournaled = hasUnjournaled
+  }
+
+  /** The changes since the last effect have turned out to need none. */
+  exempted(_what: Exemption): void {
+    this.hasUnjournaled = false
   }
 
   /** Call when work begins, and when its changes so far have their effects. */

@@ -190,7 +190,10 @@ export const xtrim = defineCommand<TrimOptions>({
     if (stream === undefined) return ctx.reply.integer(removedEarlier(ctx))
     const planned = new PlannedTrim(ctx, key, trim, stream, 0)
     if (planned.isStep) return planned.takeStep(stream)
+    const { changes } = ctx.keyspace.rows.attempt
+    const hadChanged = changes.hasUnjournaled
     planned.apply(stream)
+    if (planned.removed === 0 && !hadChanged) changes.exempted('empty-nodes')
     ctx.reply.integer(removedEarlier(ctx) + planned.removed)
     planned.journal(stream, trim.needsOutcome)
   },
