@@ -9,6 +9,7 @@ import { option, whole } from '../harness/options.js'
 import type { PeerName } from '../harness/peer.js'
 import { keep, readBaselines, RUNS, worsened, writeBaseline } from './baseline.js'
 import type { Baseline, Worsened } from './baseline.js'
+import { checkBudgets, keepBudgets } from './budgets.js'
 import { growthCharts, ratioChart } from './charts.js'
 import type { Row } from './load.js'
 import { conditions, costTable, legend, machine, speedTable } from './report.js'
@@ -53,6 +54,7 @@ interface Options {
   readonly json?: string
   readonly check?: boolean
   readonly keep?: boolean
+  readonly budgets?: boolean
   readonly restart: boolean
   readonly entries?: number
 }
@@ -148,9 +150,13 @@ function hasStart({ compare, entries, growth, quick, row }: Options): boolean {
 }
 
 async function run(options: Options, output: Output): Promise<void> {
+  const baseline = options.check && !options.budgets ? ownBaseline() : undefined
+  // A run of chosen rows or curves asks another question.
+  if (options.budgets || (options.check && options.row === undefined && !options.growth))
+    await (options.keep ? keepBudgets : checkBudgets)(output)
+  if (options.budgets) return
   const rounds = options.rounds ?? (options.quick ? QUICK_ROUNDS : ROUNDS)
   const peer = options.compare ?? 'redis'
-  const baseline = options.check ? ownBaseline() : undefined
   const results = await measureAll(options, peer, rounds)
   const restarts =
     options.restart && hasStart(options) ? await measureRestart(options.entries ?? RESTART_ENTRIES, progress) : []
@@ -180,6 +186,7 @@ export const benchmark: Benchmark<Options> = {
     option('--out <dir>', 'write tables (Markdown), samples (JSON) and plots (SVG) to this folder'),
     option('--json <file>', 'write every sample to this file'),
     option('--check', 'name what costs more than in the baseline, and exit with 1 if anything does'),
+    option('--budgets', 'only the instructions and allocated bytes of plain requests, which --check includes'),
     option('--keep', `run each row ${RUNS} times and keep its ratios as this machine's baseline`),
     option('--no-restart', 'leave out the restart and memory measurement'),
     option(
