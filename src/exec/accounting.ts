@@ -3,7 +3,7 @@
 import { Flag } from '../commands/table/spec.js'
 import type { CommandEntry } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
-import type { WaitingCommand } from './clients/blocked-clients.js'
+import type { WaitingCommand } from './clients/waiting-command.js'
 import type { Latency } from '../metrics/latency.js'
 import type { ClientSession } from './clients/session.js'
 import type { SlowlogList } from '../metrics/slowlog.js'
@@ -33,11 +33,11 @@ export class Accounting {
 
   /** Adds the time of a blocked command that was served. Its call was counted when it began. */
   served(session: ClientSession, command: WaitingCommand, us: number, failed: boolean, nowMs: number): void {
-    const { command: row, request } = command
+    const row = command.command
     const stat = this.#stats.of(row.index, row.name)
     stat.usec += us
     if (failed) stat.failedCalls++
-    this.noteIfSlow(row, session, request, command.us + us, nowMs)
+    if (command.us + us >= this.slowUs) this.noteIfSlow(row, session, command.request, command.us + us, nowMs)
   }
 
   /** No command that takes fewer microseconds is noted by noteIfSlow(). */

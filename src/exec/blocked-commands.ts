@@ -5,7 +5,7 @@ import { logDenial } from '../commands/acl/log-denial.js'
 import type { Denial } from '../commands/acl/acl-selector.js'
 import { describeDenial } from '../commands/shared/denial-text.js'
 import { isSetKey } from '../commands/stream/follow/follow-set.js'
-import type { Wait } from '../commands/table/context.js'
+import type { SharedResult, Wait } from '../commands/table/context.js'
 import type { Server } from '../commands/table/server.js'
 import type { Gauges } from '../commands/table/session.js'
 import { Flag } from '../commands/table/spec.js'
@@ -18,6 +18,7 @@ import type { Accounting } from './accounting.js'
 import { Waiter } from './clients/blocked-clients.js'
 import type { BlockedClients, Served } from './clients/blocked-clients.js'
 import type { ClientSession } from './clients/session.js'
+import { WaitingCommand } from './clients/waiting-command.js'
 import type { CommandClock } from './command-clock.js'
 import { NO_REQUEST } from './context.js'
 import type { ExecContext } from './context.js'
@@ -49,6 +50,7 @@ export interface BlockingHost {
 export class BlockedCommands {
   readonly #host: BlockingHost
   readonly #stats: ServerStats
+  readonly #shared: SharedResult = { value: undefined }
   #requested: Wait | undefined
 
   constructor(host: BlockingHost, stats: ServerStats) {
@@ -70,7 +72,7 @@ export class BlockedCommands {
   block(session: ClientSession, command: CommandEntry, request: Request, us: number): void {
     const wait = this.#requested!
     this.#requested = undefined
-    const waiter = new Waiter(session, wait, session.databaseIndex, { command, request: request.detach(), us })
+    const waiter = new Waiter(session, wait, session.databaseIndex, new WaitingCommand(command, request, us))
     session.beginWait({ kind: 'keys', waiter })
     this.#host.blocked.add(
       waiter,
@@ -81,6 +83,7 @@ export class BlockedCommands {
 
   serveReady(): void {
     this.#host.blocked.serveReady((waiter, key) => this.#serve(waiter, key), this.#gaugesOf)
+    this.#shared.value = undefined
   }
 
   readonly #gaugesOf = ({ wait, database }: Waiter<ClientSession>): Gauges =>
@@ -107,12 +110,14 @@ export class BlockedCommands {
     const host = this.#host
     if (host.dead) return false
     // Time alone can wake a reader, for a retry or a claim, and serving it is a write.
-    waiter.postponed = host.writesWait && (waiter.command.command.flags & Flag.Write) !== 0
+    const writes = (waiter.command.command.flags & Flag.Write) !== 0
+    if (writes) this.#shared.value = undefined
+    waiter.postponed = host.writesWait && writes
     if (waiter.postponed) return false
     if (host.server.cluster?.router.defersWakeup(key)) return 'later'
     const { session, command } = waiter
     // The user's rules may have changed during the wait.
-    const denial = session.account.check(command.command, command.request)
+    const denial = session.account.unrestricted ? undefined : session.account.check(command.command, command.request)
     if (denial !== undefined) return this.#refuse(waiter, key, denial)
     if (!host.wakeups.begin(waiter, key)) return 'later'
     const { context, clock } = host
@@ -129,7 +134,7 @@ export class BlockedCommands {
     host.running = true
     host.keyspace.lookups.begin()
     try {
-      served = waiter.wait.serve(context, key)
+      served = waiter.wait.serve(context, key, this.#shared)
       const miss = host.keyspace.rows.attempt.takeSuspension()
       if (miss !== undefined) throw miss
     } catch (error) {

@@ -130,6 +130,11 @@ export interface Transaction {
   unwatch(): void
 }
 
+/** What a woken command that only reads may leave for those that are woken with it. Any write clears it. */
+export interface SharedResult {
+  value: unknown
+}
+
 /** A command that waits for keys. */
 export interface Wait extends WaitTerms {
   /** Waits of one pool compete for the same items of a key. It is `kind` when undefined. */
@@ -146,7 +151,7 @@ export interface Wait extends WaitTerms {
    * removed or replaced by another type. Writes the reply (an error too) and returns true, or changes nothing and
    * returns false to go on waiting. `ctx.db`, `ctx.session` and `ctx.reply` are those of the waiting client.
    */
-  serve(ctx: CommandContext, key: string): boolean
+  serve(ctx: CommandContext, key: string, shared?: SharedResult): boolean
   /**
    * Milliseconds from now after which serve() is to be called although nothing touched a key; undefined for never.
    * Asked for when the wait begins and after every serve() that returned false.

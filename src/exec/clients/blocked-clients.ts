@@ -9,19 +9,9 @@
 import { assert } from '../../base/assert.js'
 import type { Wait } from '../../commands/table/context.js'
 import type { Gauges } from '../../commands/table/session.js'
-import type { CommandEntry } from '../../commands/table/table.js'
-import type { Request } from '../../resp/request.js'
 import type { Deadline, Deadlines } from '../scheduler/deadlines.js'
 import { Thresholds } from './thresholds.js'
-
-/** The command that waits, for statistics and the slow log when it was served. */
-export interface WaitingCommand {
-  readonly command: CommandEntry
-  /** Its own copy. */
-  readonly request: Request
-  /** What it took until it waited. */
-  readonly us: number
-}
+import type { WaitingCommand } from './waiting-command.js'
 
 export class Waiter<S> {
   deadline: Deadline | undefined = undefined

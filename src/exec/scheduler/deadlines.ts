@@ -5,7 +5,8 @@ export class Deadline {
   constructor(
     /** Milliseconds of the clock handed to Deadlines. */
     readonly atMs: number,
-    readonly expire: () => void,
+    /** Undefined once it is cancelled, so that the heap keeps nothing alive. */
+    public expire: (() => void) | undefined,
   ) {}
   cancelled = false
 }
@@ -42,6 +43,7 @@ export class Deadlines {
   cancel(deadline: Deadline): void {
     if (deadline.cancelled) return
     deadline.cancelled = true
+    deadline.expire = undefined
     this.#living--
     if (this.#heap.length > 2 * this.#living + DEAD_MAX) this.#sweep()
   }
@@ -54,7 +56,7 @@ export class Deadlines {
       if (due.cancelled) continue
       due.cancelled = true
       this.#living--
-      due.expire()
+      due.expire!()
     }
     this.#arm()
   }

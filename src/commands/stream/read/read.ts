@@ -2,7 +2,7 @@
 
 import { ReplyError } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
-import { compareIds, ID_MAX, ID_MIN, nextId, previousId } from '../../../base/stream-id.js'
+import { compareIds, equalIds, ID_MAX, ID_MIN, nextId, previousId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Database } from '../../../keyspace/keyspace.js'
 import type { Reply } from '../../../resp/reply.js'
@@ -11,7 +11,7 @@ import { preloadRange } from '../../../types/stream/preload.js'
 import { Stream } from '../../../types/stream/stream-api.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
-import type { CommandContext, Wait } from '../../table/context.js'
+import type { CommandContext, SharedResult, Wait } from '../../table/context.js'
 import { LONG_REPLY_BYTES } from '../../shared/long-reply.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
 import { COUNT_ALL, endAt, startAt, takeCount } from '../arguments.js'
@@ -181,8 +181,19 @@ function sourceOf(key: string, stream: StreamValue | undefined, id: StreamId): R
   return { key, stream, after: readAfter(stream, id) }
 }
 
-/** Replies with the entries that are there, or suspends the command. False when no stream has any. */
-function serveRead(ctx: CommandContext, sources: readonly ReadSource[], options: ReadOptions): boolean {
+/** Replies with the entries that were found. False when no stream has any. */
+function answer(ctx: CommandContext, replies: readonly StreamReply[] | undefined): boolean {
+  if (replies === undefined) return true
+  if (replies.length > 0) writeStreamReplies(ctx, replies)
+  return replies.length > 0
+}
+
+/** The entries that are there. Undefined if the command was suspended for them. */
+function findEntries(
+  ctx: CommandContext,
+  sources: readonly ReadSource[],
+  options: ReadOptions,
+): StreamReply[] | undefined {
   requireReadFits(ctx, options, sources)
   const replies: StreamReply[] = []
   const { count } = options
@@ -207,14 +218,10 @@ function serveRead(ctx: CommandContext, sources: readonly ReadSource[], options:
     closeReplies(replies)
     throw error
   }
-  if (missed.length > 0) {
-    closeReplies(replies)
-    ctx.keyspace.rows.misses.suspendForAll(missed)
-    return true
-  }
-  if (replies.length === 0) return false
-  writeStreamReplies(ctx, replies)
-  return true
+  if (missed.length === 0) return replies
+  closeReplies(replies)
+  ctx.keyspace.rows.misses.suspendForAll(missed)
+  return undefined
 }
 
 function shortRead(
@@ -244,6 +251,21 @@ export function longRead(
   return range.to > range.from ? new LongEntriesReply(key, stream, range, replyOf) : undefined
 }
 
+/** What one woken reader has found. Readers that follow the same stream mostly ask for the same. */
+class WokenRead {
+  constructor(
+    private readonly db: Database,
+    private readonly key: string,
+    private readonly after: StreamId,
+    private readonly count: number,
+    readonly replies: readonly StreamReply[],
+  ) {}
+
+  isOf(db: Database, key: string, after: StreamId, count: number): boolean {
+    return db === this.db && key === this.key && count === this.count && equalIds(after, this.after)
+  }
+}
+
 /** Waits for the first of its streams that gets an entry, and answers with that one. */
 class ReadWait implements Wait {
   readonly kind = 'stream'
@@ -260,12 +282,20 @@ class ReadWait implements Wait {
     this.timeoutMs = options.blockMs
   }
 
-  serve(ctx: CommandContext, key: string): boolean {
+  serve(ctx: CommandContext, key: string, shared?: SharedResult): boolean {
     const stream = streamIfAny(ctx, key)
     if (stream === undefined) return false
-    if (this.after.length === 1) return serveRead(ctx, [{ key, stream, after: this.after[0] }], this.options)
-    const sources = this.#positionsIn(key).map(after => ({ key, stream, after }))
-    return serveRead(ctx, sources, this.options)
+    const { options } = this
+    if (shared === undefined || this.after.length > 1 || (options.countMax ?? options.sizeMax) !== undefined) {
+      const sources = this.#positionsIn(key).map(after => ({ key, stream, after }))
+      return answer(ctx, findEntries(ctx, sources, options))
+    }
+    const [after] = this.after
+    const last = shared.value
+    if (last instanceof WokenRead && last.isOf(ctx.db, key, after, options.count)) return answer(ctx, last.replies)
+    const replies = findEntries(ctx, [{ key, stream, after }], options)
+    if (replies?.[0] instanceof EntriesReply) shared.value = new WokenRead(ctx.db, key, after, options.count, replies)
+    return answer(ctx, replies)
   }
 
   /** Most waits are served once, and a map is worth building only for the others. */
@@ -310,7 +340,7 @@ export const xread = defineCommand<ReadOptions>({
   run(ctx, options) {
     const { keys, ids } = options
     const sources = keys.map((key, i) => sourceOf(key, streamAt(ctx, key), ids[i]))
-    if (serveRead(ctx, sources, options)) return
+    if (answer(ctx, findEntries(ctx, sources, options))) return
     if (options.blockMs === BLOCK_NOT || !ctx.mayBlock) return ctx.reply.nullArray()
     ctx.block(
       new ReadWait(
