@@ -14,6 +14,7 @@ import { copyIntoView, putLatin1, viewOf } from '../base/copy-bytes.js'
 import { digitsOf, putHeader, putLineEnd } from '../base/decimal.js'
 import { ID_BULK_BYTES_MAX, putIdBulk } from '../base/id-bulk.js'
 import type { StreamId } from '../base/stream-id.js'
+import type { ByteSlice } from './reply.js'
 import './request.js'
 
 const CHUNK_BYTES_MIN = 1024
@@ -23,6 +24,8 @@ const CHUNK_BYTES_MAX = 16 * 1024
  * (measured).
  */
 export const BY_REFERENCE_BYTES = 2048
+/** What expect() allows for the headers around the slices. */
+const FRAMING_BYTES = 32
 /** What a deferred header leaves room for: type, one digit, CR LF. A longer count becomes a chunk of its own. */
 const DEFERRED_BYTES = 4
 /** A kind, a digit and a line end, as one little-endian word without the first two. */
@@ -177,6 +180,19 @@ export class OutputChunks {
     this.#closeChunk()
     this.#closed.push(length === bytes.length ? bytes : bytes.subarray(from, to))
     this.#closedBytes += length
+  }
+
+  /** Gives slices that wire() will copy one pooled buffer, instead of a series of chunks for the garbage collector. */
+  expect(slices: readonly (ByteSlice | undefined)[]): void {
+    let total = 0
+    for (const slice of slices) {
+      if (slice === undefined) continue
+      const length = slice.to - slice.from
+      if (length >= BY_REFERENCE_BYTES && !isPooled(slice.bytes)) return
+      total += length
+    }
+    const fits = this.#closed.length === 0 && this.pendingBytes + total + FRAMING_BYTES <= POOLED_BYTES_MAX
+    if (total >= BY_REFERENCE_BYTES && fits) this.#room(total + FRAMING_BYTES)
   }
 
   /** Starts over in `chunk`, forgetting everything written: for output that is read where it was written. */

@@ -1,6 +1,12 @@
 // What a command writes its answer to. RESP2 and RESP3 differ here and nowhere else: map() is an array of twice the
 // length in RESP2, nullBulk() and nullArray() are '_' in RESP3, and so on. Implemented by ReplyWriter.
 
+export interface ByteSlice {
+  readonly bytes: Buffer
+  readonly from: number
+  readonly to: number
+}
+
 export interface Reply {
   /** 2 or 3. */
   readonly protocol: number
@@ -42,6 +48,8 @@ export interface Reply {
    * afterwards (pages only append or are replaced whole). Pooled bytes are copied.
    */
   wire(bytes: Buffer, from: number, to: number): void
+  /** A hint that wire() will be called for these slices next. */
+  expect?(slices: readonly (ByteSlice | undefined)[]): void
   /** Starts an array whose length is not known yet. Nested ones are allowed; close in reverse order. */
   deferArray(): number
   /** Sets the length of the array begun by deferArray. */

@@ -181,6 +181,7 @@ export class Store implements Rows {
     const refreshReaders = (): void => {
       environment.refresh()
       this.reader.refresh()
+      this.buffers.dropPassing()
     }
     const disk = (this.disk = new DiskSpace({ dir, environment, sink, log: options.log }))
     const writer = trackedWriter(

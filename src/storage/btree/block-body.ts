@@ -48,6 +48,8 @@ export class BlockBody<K, P extends Page<K>> {
   // cache misses. #prefixes is empty when the codec has no prefix function.
   #counts: number[] = NO_NUMBERS
   #prefixes: number[] = NO_NUMBERS
+  /** A hint, which may be out of date. */
+  #lastFound = 0
 
   /** @param encoded the bytes from scanDescriptors(); if omitted, the body is empty */
   constructor(
@@ -134,13 +136,19 @@ export class BlockBody<K, P extends Page<K>> {
     if (high === 0) return 0
     const prefixes = this.#prefixes
     const prefix = prefixes.length === 0 ? 0 : this.block.tree.codec.prefix!(key)
+    if (prefixes.length === 0 && this.#holds(this.#lastFound, key)) return this.#lastFound
     // The last page is tried first, because most lookups of a stream ID end there.
     for (let middle = high; low < high; middle = (low + high + 1) >>> 1) {
       const isTie = prefixes.length === 0 || prefixes[middle] === prefix
       if (isTie ? this.compareAt(middle, key) <= 0 : prefixes[middle] < prefix) low = middle
       else high = middle - 1
     }
-    return low
+    return (this.#lastFound = low)
+  }
+
+  /** Whether `key` lies between this separator and the next. A command often looks for one key several times. */
+  #holds(at: number, key: K): boolean {
+    return at + 1 < this.length && this.compareAt(at, key) <= 0 && this.compareAt(at + 1, key) > 0
   }
 
   /** Items in descriptors [0, at). */

@@ -55,20 +55,24 @@ export function loadPage<K, P extends Page<K>>(
 
 /**
  * Reads a page without a delta into a buffer of the running command.
+ * @param isPassing later commands are likely to want other items of the page
  * @throws what Rows.read() and decodePageOf() do
  */
 export function borrowPage<K, P extends Page<K>>(
   tree: TreeIdentity<K, P>,
   descriptor: Readonly<Descriptor>,
   rows: Rows,
+  isPassing = false,
 ): P {
   const { pageNo, count, bodyBytes } = descriptor
+  const passingFrom =
+    isPassing && count > 1 && bodyBytes <= tree.codec.bodyBytesMax ? rows.buffers.bufferCount : undefined
   const value =
     rowFromChunk(tree, descriptor, rows) ??
     rows.read(Table.Pages, numberedKey(tree.id, pageNo), 'command', PAGE_HEADER.BODY + bodyBytes)
   const page = decodePageOf(tree, pageNo, value, count, bodyBytes)
   page.indexIn?.(rows.buffers)
-  rows.buffers.keepPage(tree.id, pageNo, page)
+  rows.buffers.keepPage(tree.id, pageNo, page, passingFrom)
   return page
 }
 

@@ -16,7 +16,7 @@ import { DescriptorCursor } from './descriptor-cursor.js'
 import type { Page, PageCodec } from '../pages/page.js'
 import type { PageNode, TreeIdentity } from './page-node.js'
 import { nodesBeside, readAhead, SCAN_PAGES_MIN } from './page-fetch.js'
-import { admitCopy, loadPage, rowsOfPage } from './page-read.js'
+import { admitCopy, borrowPage, loadPage, rowsOfPage } from './page-read.js'
 import { decodeRoot, encodeRoot, FIRST_NO } from './tree-root.js'
 import { TreeSnapshot } from './tree-snapshot.js'
 import type { PageFilter } from './tree-snapshot.js'
@@ -160,6 +160,34 @@ export abstract class PageTree<K, P extends Page<K>> {
     if (page === undefined) return this.#loadPage(node, items, until)
     node.usedTick = this.rows.cache.tick
     return page
+  }
+
+  /** As page(), but valid only until the command ends: a page that the command has borrowed stays uncached. */
+  peek(node: PageNode<K, P>): P {
+    return (node.resident === undefined ? this.#borrowed(node) : undefined) ?? this.page(node)
+  }
+
+  /** As peek(), and borrows a cold page unless that was read recently. */
+  borrow(node: PageNode<K, P>): P {
+    if (node.resident !== undefined) return this.page(node)
+    const borrowed = this.#borrowed(node)
+    if (borrowed !== undefined) return borrowed
+    const { rows } = this
+    const { reads } = rows.attempt
+    if (node.deltaBytes > 0 || !rows.buffers.hasRoom(node.bodyBytes)) return this.page(node)
+    const own = rowsOfPage(this.tree, node, undefined)
+    if (rows.misses.armed && !own.every(row => rows.request(row))) throw new PageMiss(own)
+    if (reads.recent.isRepeated(this.tree.id, 2 * node.pageNo, node.bodyBytes, rows.cache.bytesMax))
+      return this.page(node)
+    const body = this.blockBodyOf(node)
+    const page = borrowPage(this.tree, node, rows, true)
+    reads.sequential.passed(this.tree.id, node.pageNo, body.pageNoAfter(node.index))
+    readAhead(this, body, node.index, 0, rows.misses.retrying)
+    return page
+  }
+
+  #borrowed(node: PageNode<K, P>): P | undefined {
+    return node.deltaBytes > 0 ? undefined : (this.rows.buffers.pageOf(this.tree.id, node.pageNo) as P | undefined)
   }
 
   /** As page(), for a page that is only trimmed: its memory comes from the arena, which spares the collector. */
@@ -412,7 +440,7 @@ export abstract class PageTree<K, P extends Page<K>> {
     // A resident page keeps its block resident: without this a later look-up would make a second node for the page.
     const body = this.bodyOf(this.blockBodyOf(node).block)
     const { attempt, misses, buffers } = this.rows
-    const borrowed = node.deltaBytes > 0 ? undefined : (buffers.pageOf(this.tree.id, node.pageNo) as P | undefined)
+    const borrowed = this.#borrowed(node)
     if (borrowed !== undefined) return admitCopy(node, borrowed, this.rows)
     const miss = misses.armed ? this.#missOf(node, items, until) : undefined
     if (miss !== undefined) throw miss

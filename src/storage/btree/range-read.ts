@@ -126,7 +126,7 @@ class RangeRead<K, P extends Page<K>> {
     const isWorthCopying = this.#query.isQueue && this.#query.itemsMax * COPIES_MAX >= page.count
     // The last page may grow while the command runs.
     if (page.arena === undefined || !isWorthCopying || this.#cursor.nextKey === undefined) return page
-    let copy = buffers.pageOf(treeId, pageNo) as P | undefined
+    let copy = buffers.ownPageOf(treeId, pageNo) as P | undefined
     if (copy !== undefined) return copy.count === page.count ? copy : page
     if (!buffers.hasRoom(page.bodyBytes)) return page
     buffers.keepPage(treeId, pageNo, (copy = page.copyIn!(buffers)))
@@ -182,7 +182,7 @@ class RangeRead<K, P extends Page<K>> {
     if (descriptor.deltaBytes > 0 || !rows.buffers.hasRoom(bodyBytes)) {
       return this.#spanOf(tree.page(tree.nodeAt(body.block, index)))
     }
-    const page = borrowPage(body.block.tree, descriptor, rows)
+    const page = borrowPage(body.block.tree, descriptor, rows, this.#query.isQueue)
     const span = this.#spanOf(page)
     if (!this.#query.backwards) rows.attempt.reads.sequential.passed(tree.treeId, pageNo, body.pageNoAfter(index))
     if (span.to <= span.from) return span

@@ -10,6 +10,7 @@ import type { PageMiss } from '../../storage/cache/page-misses.js'
 import { Requests } from '../../storage/cache/requests.js'
 import type { RecordPage } from '../../storage/pages/record-page.js'
 import type { Rows } from '../../storage/rows.js'
+import type { EntryUse } from './entries/entries.js'
 import type { Consumer } from './groups/consumer.js'
 import { ConsumerGroup } from './groups/group.js'
 import type { ReferencePolicy } from './groups/references.js'
@@ -102,30 +103,30 @@ export function preloadDelivery(
   preloadPending(group, ids, consumer)
 }
 
-export function preloadEntries(stream: StreamValue, ids: readonly StreamId[]): void {
+export function preloadEntries(stream: StreamValue, ids: readonly StreamId[], use: EntryUse = 'get'): void {
   if (hasChunks(stream)) return stream.rows.misses.gather(ids.length, i => preloadChunkOf(stream, ids[i]))
   if (!mayBeCold(stream)) return
-  stream.rows.misses.gather(preloadLimit(stream, ids), i => stream.loadFor(ids, i))
+  stream.rows.misses.gather(preloadLimit(stream, ids), i => stream.loadFor(ids, i, use))
 }
 
-/** As preloadEntries(), for a command that reads all of them, and so must meet a corrupt one before any change. */
+/** As preloadEntries(), for a command that sends all of them, and so must meet a corrupt one before any change. */
 export function requireEntries(stream: StreamValue, ids: readonly StreamId[]): void {
   if (hasChunks(stream)) return stream.rows.misses.readFirst(ids.length, i => preloadChunkOf(stream, ids[i]))
-  if (mayBeCold(stream)) stream.rows.misses.readFirst(preloadLimit(stream, ids), i => stream.loadFor(ids, i))
+  if (mayBeCold(stream)) stream.rows.misses.readFirst(preloadLimit(stream, ids), i => stream.loadFor(ids, i, 'peek'))
 }
 
 /** Before a consumer reads its own entries again. Its tree names them all, so their pages are fetched together. */
 export function preloadHistory(stream: Stream, group: ConsumerGroup, ids: readonly StreamId[]): void {
   const { misses } = stream.rows
   misses.gather(2, part =>
-    part === 0 ? misses.gather(ids.length, i => group.loadPendingFor(ids, i)) : preloadEntries(stream, ids),
+    part === 0 ? misses.gather(ids.length, i => group.loadPendingFor(ids, i)) : preloadEntries(stream, ids, 'peek'),
   )
 }
 
 /** Before a command asks only whether these entries exist. */
 export function preloadExistence(stream: StreamValue, ids: readonly StreamId[]): void {
   if (mayBeCold(stream))
-    stream.rows.misses.readFirst(Math.min(ids.length, existenceLimit(stream)), i => void stream.has(ids[i]))
+    stream.rows.misses.readFirst(Math.min(ids.length, existenceLimit(stream)), i => stream.loadFor(ids, i, 'has'))
 }
 
 /** For how many IDs that is worth it: only small entries are read. */
@@ -141,12 +142,27 @@ function preloadChunkOf(stream: PackedStream, id: StreamId): void {
 /** Before the pending entries `ids` are removed, released, created or given to `newOwner`. */
 export function preloadPending(group: StreamGroup, ids: readonly StreamId[], newOwner?: GroupConsumer): void {
   if (!(group instanceof ConsumerGroup) || group.stream.object.isResident) return
-  group.rows.misses.readFirst(ids.length, i => {
-    const pending = group.pending(ids[i])
-    // An ID below all others is missed without a read, but inserted into the first page.
-    if (pending === undefined) group.firstPendingId()
-    preloadTransfer(ids[i], pending?.owner, newOwner)
-  })
+  group.rows.misses.readFirst(ids.length, i => void loadPending(group, ids[i], newOwner))
+}
+
+/** As preloadPending(), and returns the pending entry of each ID. */
+export function findPending(
+  group: StreamGroup,
+  ids: readonly StreamId[],
+  newOwner: GroupConsumer | undefined,
+): (Pending | undefined)[] {
+  if (!(group instanceof ConsumerGroup) || group.stream.object.isResident) return ids.map(id => group.pending(id))
+  const rows: (Pending | undefined)[] = []
+  group.rows.misses.readFirst(ids.length, i => void (rows[i] = loadPending(group, ids[i], newOwner)))
+  return rows
+}
+
+function loadPending(group: ConsumerGroup, id: StreamId, newOwner: GroupConsumer | undefined): Pending | undefined {
+  const pending = group.pending(id)
+  // An ID below all others is missed without a read, but inserted into the first page.
+  if (pending === undefined) group.firstPendingId()
+  preloadTransfer(id, pending?.owner, newOwner)
+  return pending
 }
 
 /** As preloadPending(), for entries that were already looked up. */

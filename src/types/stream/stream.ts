@@ -20,6 +20,7 @@ import type { TypeSpec } from '../key-value.js'
 import type { LongRead } from '../long-read.js'
 import { addCounts } from './count.js'
 import type { Count } from './count.js'
+import type { EntryUse } from './entries/entries.js'
 import { extensionType } from './extension-type.js'
 import { catchUp } from './groups/dropped-references.js'
 import type { WirePage } from '../../storage/pages/wire-page.js'
@@ -216,9 +217,14 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     return this.entries.get(id)
   }
 
+  /** See Entries.peek(). */
+  peek(id: StreamId): WireSlice | undefined {
+    return this.entries.peek(id)
+  }
+
   /** See Entries.loadFor(). */
-  loadFor(ids: readonly StreamId[], at: number): number {
-    return this.entries.loadFor(ids, at)
+  loadFor(ids: readonly StreamId[], at: number, use: EntryUse): number {
+    return this.entries.loadFor(ids, at, use)
   }
 
   finder(): EntryFinder {

@@ -45,7 +45,7 @@ export class Meter {
   constructor(t: Test) {
     const count = (owner: object, name: string, add: (args: any[]) => void): void =>
       watch(t, owner, name, (_self, args, call) => (add(args), call()))
-    count(PageTree.prototype, 'page', ([node]) => this.#pages.add(node))
+    for (const name of ['page', 'borrow']) count(PageTree.prototype, name, ([node]) => this.#pages.add(node))
     count(wireCodec, 'decode', ([body]) => (this.#work.entryBytes += body.length))
     count(pelCodec, 'decode', ([body]) => (this.#work.pendingBytes += body.length))
     for (const part of [Consumer, ConsumerGroup, Producer])

@@ -27,7 +27,14 @@ import { extensionOf } from '../extension.js'
 import { groupOf, streamAt, useConsumer, withRoom } from '../lookup.js'
 import type { FoundGroup } from '../target.js'
 import { requireConsumerRoom } from './disk-limits.js'
-import { areStreamed, isStreamable, requireEntriesFit, streamedEntries, writeFound } from '../read/entries-by-id.js'
+import {
+  areStreamed,
+  isStreamable,
+  requireEntriesFit,
+  streamedEntries,
+  entryToSend,
+  writeAllFound,
+} from '../read/entries-by-id.js'
 import { CHANGED_ROW_BYTES, identityOf, stepEntries, stepRows } from '../steps.js'
 import { startAt } from '../arguments.js'
 import { ClaimOutcome } from './outcomes.js'
@@ -209,19 +216,26 @@ function runAutoClaim(ctx: CommandContext, options: AutoClaimOptions): void {
   const isStreamed = areStreamed(ctx, found, sent)
   if (!isStreamed) requireEntriesFit(ctx, found, sent)
   requireEntries(found.stream, sent)
-  const entries = new Map<StreamId, WireSlice | undefined>()
-  if (!isStreamed) for (const id of sent) entries.set(id, found.group.entry(id))
+  const entries = isStreamed ? [] : sent.map(id => entryToSend(found, id))
   const { claims, deletedIds, next } = carryOut(ctx, found, options, look)
-  const ids = claims.map(({ row }) => row.id)
+  const ids = claims === look.claims && !options.justId ? sent : claims.map(({ row }) => row.id)
   const { reply } = ctx
   writeHead(reply, next, ids.length)
   if (isStreamed) return ctx.stream(withDeleted(streamedEntries(found, listedIds(ids)), deletedIds))
-  for (const id of ids) {
-    if (options.justId) reply.streamId(id)
-    else writeFound(reply, id, entries.get(id))
-  }
+  if (options.justId) for (const id of ids) reply.streamId(id)
+  else writeAllFound(reply, ids, ids === sent ? entries : entriesAmong(ids, sent, entries))
   reply.array(deletedIds.length)
   for (const id of deletedIds) reply.streamId(id)
+}
+
+/** The entries of `ids`, which an extension has left of `all`. */
+function entriesAmong(
+  ids: readonly StreamId[],
+  all: readonly StreamId[],
+  entries: readonly (WireSlice | undefined)[],
+): (WireSlice | undefined)[] {
+  const byId = new Map(all.map((id, i) => [id, entries[i]]))
+  return ids.map(id => byId.get(id))
 }
 
 /** The reply's IDs take 16 bytes each. If memory has no room for more, the cursor leaves the rest to the next call. */

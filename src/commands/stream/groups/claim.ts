@@ -7,7 +7,7 @@ import type { StreamId } from '../../../base/stream-id.js'
 import { oneMore } from '../../../types/stream/count.js'
 import { listedIds } from '../../../types/stream/id-source.js'
 import type { Count, WireSlice } from '../../../types/stream/stream-api.js'
-import { preloadEntries, preloadExistence, preloadPending, requireEntries } from '../../../types/stream/preload.js'
+import { findPending, preloadEntries, preloadExistence, requireEntries } from '../../../types/stream/preload.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
@@ -15,7 +15,7 @@ import { extensionOf } from '../extension.js'
 import { groupOf, streamAt, useConsumer, withRoom } from '../lookup.js'
 import type { FoundGroup } from '../target.js'
 import { requireConsumerRoom } from './disk-limits.js'
-import { areStreamed, requireEntriesFit, streamedEntries, writeFound } from '../read/entries-by-id.js'
+import { areStreamed, entryToSend, requireEntriesFit, streamedEntries, writeAllFound } from '../read/entries-by-id.js'
 import { tryParse, unwrap, idAt, takeId } from '../arguments.js'
 import { ClaimOutcome } from './outcomes.js'
 import { openGroup } from './preload.js'
@@ -92,9 +92,9 @@ function deliveryTimeMs(claim: Claim, nowMs: number): number {
 /** Reads what the bookkeeping needs. Returns the IDs whose entries the reply may contain. */
 function preloadClaim({ stream, group }: FoundGroup, { consumer, claim }: ClaimOptions, nowMs: number): StreamId[] {
   const { ids, justId, force, minIdleMs } = unwrap(claim)
-  preloadPending(group, ids, group.consumer(consumer))
-  preloadExistence(stream, force ? ids : ids.filter(id => group.pending(id) !== undefined))
-  return justId ? [] : ids.filter(id => group.pending(id)?.isIdle(nowMs, minIdleMs) ?? force)
+  const rows = findPending(group, ids, group.consumer(consumer))
+  preloadExistence(stream, force ? ids : ids.filter((_, i) => rows[i] !== undefined))
+  return justId ? [] : ids.filter((_, i) => rows[i]?.isIdle(nowMs, minIdleMs) ?? force)
 }
 
 function runClaim(ctx: CommandContext, options: ClaimOptions): void {
@@ -133,7 +133,7 @@ function runClaim(ctx: CommandContext, options: ClaimOptions): void {
     else group.setLocated(found, consumer, deliveredMs, deliveries)
     outcome.assigned(id, deliveries)
     claimed.push(id)
-    if (!claim.justId && !isStreamed) entries.push(group.entry(id))
+    if (!claim.justId && !isStreamed) entries.push(entryToSend(target, id))
   }
   group.settlePending()
   if (claimed.length > 0) consumer.setActive(ctx.nowMs)
@@ -144,10 +144,8 @@ function runClaim(ctx: CommandContext, options: ClaimOptions): void {
   rules?.finish()
   ctx.reply.array(claimed.length)
   if (isStreamed) return ctx.stream(streamedEntries(target, listedIds(claimed)))
-  for (const [i, id] of claimed.entries()) {
-    if (claim.justId) ctx.reply.streamId(id)
-    else writeFound(ctx.reply, id, entries[i])
-  }
+  if (claim.justId) for (const id of claimed) ctx.reply.streamId(id)
+  else writeAllFound(ctx.reply, claimed, entries)
 }
 
 export const xclaim = defineCommand<ClaimOptions>({

@@ -10,7 +10,7 @@ import type { GroupConsumer, Pending, WireSlice } from '../../../types/stream/st
 import type { LongReply } from '../../shared/long-reply.js'
 import type { CommandContext } from '../../table/context.js'
 import { extensionOf } from '../extension.js'
-import { areStreamed, streamedEntries, writeFound } from '../read/entries-by-id.js'
+import { areStreamed, entryToSend, streamedEntries, writeAllFound } from '../read/entries-by-id.js'
 import type { StreamReply } from '../read/replies.js'
 import type { KeyedGroup, ReadTarget } from '../target.js'
 import { ClaimOutcome } from './outcomes.js'
@@ -101,12 +101,12 @@ export function readHistory(
   consumer: GroupConsumer,
   budget: ReadBudget | undefined,
 ): StreamReply {
-  const { key, stream, group, id: after } = target
+  const { key, stream, id: after } = target
   const query = { after, count: options.count, rowsMax: Infinity, hasEarlier: false, budget }
   const history = findHistory(target, consumer, query)
   const ids = history.rows.map(({ id }) => id)
   requireEntries(stream, ids)
-  const entries = areStreamed(ctx, target, ids) ? undefined : ids.map(id => group.entry(id))
+  const entries = areStreamed(ctx, target, ids) ? undefined : ids.map(id => entryToSend(target, id))
   redeliver(ctx, options, target, consumer, { ...history, entries })
   if (entries === undefined) return new StreamedReply(key, ids.length, streamedEntries(target, listedIds(ids)))
   return new HistoryReply(key, ids, entries)
@@ -121,7 +121,7 @@ class HistoryReply implements StreamReply {
 
   write(reply: Reply): void {
     reply.array(this.ids.length)
-    for (let i = 0; i < this.ids.length; i++) writeFound(reply, this.ids[i], this.entries[i])
+    writeAllFound(reply, this.ids, this.entries)
   }
 }
 

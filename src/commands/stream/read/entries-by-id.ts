@@ -33,7 +33,12 @@ export function requireEntriesFit(ctx: CommandContext, { stream }: FoundGroup, i
   if (!buffersFit(Math.max(entryBytes, pageBytes))) throw new ReplyError(replyErrors.noMemory)
 }
 
-/** As writeFound() for each ID. Nothing that may fail must follow, or the snapshot would stay open. */
+/** The entry, valid until the command ends. */
+export function entryToSend(found: FoundGroup, id: StreamId): WireSlice | undefined {
+  return isStreamable(found) ? (found.stream as Stream).peek(id) : found.group.entry(id)
+}
+
+/** As writeAllFound(). Nothing that may fail must follow, or the snapshot would stay open. */
 export function streamedEntries({ stream }: FoundGroup, ids: IdSource): LongReply {
   return new ReadReply((stream as Stream).longReadOf(ids), reply => (id, bytes, from, to) => {
     if (bytes === undefined) writeFound(reply, id, undefined)
@@ -41,8 +46,17 @@ export function streamedEntries({ stream }: FoundGroup, ids: IdSource): LongRepl
   })
 }
 
-/** The entry, or its ID and a null array if it was deleted. */
-export function writeFound(reply: Reply, id: StreamId, entry: WireSlice | undefined): void {
+/** Writes each entry, or its ID and a null array if it was deleted. */
+export function writeAllFound(
+  reply: Reply,
+  ids: readonly StreamId[],
+  entries: readonly (WireSlice | undefined)[],
+): void {
+  if (ids.length > 1) reply.expect?.(entries)
+  for (let i = 0; i < ids.length; i++) writeFound(reply, ids[i], entries[i])
+}
+
+function writeFound(reply: Reply, id: StreamId, entry: WireSlice | undefined): void {
   if (entry !== undefined) return reply.wire(entry.bytes, entry.from, entry.to)
   reply.array(2)
   reply.streamId(id)

@@ -21,6 +21,7 @@ export function entriesReply(stream: Stream, { from, to }: RankRange, reverse = 
 export function writeEntries(reply: Reply, slices: readonly WireSlice[]): void {
   let entries = 0
   for (let i = 0; i < slices.length; i++) entries += slices[i].entries
+  if (slices.length > 1) reply.expect?.(slices)
   reply.array(entries)
   for (let i = 0; i < slices.length; i++) reply.wire(slices[i].bytes, slices[i].from, slices[i].to)
 }

@@ -47,6 +47,8 @@ export type { WireSlice } from './entry-run.js'
 const SEALED_BYTES_MIN = 1024
 
 export type Reader = 'forwards' | 'backwards' | 'queue'
+/** The method that will be called for an entry. */
+export type EntryUse = 'get' | 'peek' | 'has'
 type Tree = OrderedPages<StreamId, WirePage>
 type Node = PageNode<StreamId, WirePage>
 
@@ -217,16 +219,32 @@ export class Entries {
     return position && new EntryRun(this.#tree.page(position.node), position.index, 1)
   }
 
+  /** As get(), valid until the command ends. It caches no page that the command has borrowed. */
+  peek(id: StreamId): EntryRun | undefined {
+    const node = this.#nodeWith(id)
+    if (node === undefined) return undefined
+    const page = this.#pages.peek(node)
+    const index = page.lowerBound(id)
+    return index < page.count && page.isAt(index, id) ? new EntryRun(page, index, 1) : undefined
+  }
+
+  /** The only node that can have the entry. */
+  #nodeWith(id: StreamId): Node | undefined {
+    const node = this.#tree.nodeFor(id)
+    return node === undefined || this.#pages.isBefore(id, node) ? undefined : node
+  }
+
   /** Reads the page of ids[at]. Returns how many IDs from there on need no other. @throws CorruptionError */
-  loadFor(ids: readonly StreamId[], at: number): number {
-    const node = this.#tree.nodeFor(ids[at])
-    if (node === undefined || this.#tree.isBefore(ids[at], node)) return 1
-    this.#tree.page(node).index()
-    return this.#tree.countWithin(node, ids, at)
+  loadFor(ids: readonly StreamId[], at: number, use: EntryUse): number {
+    const node = this.#nodeWith(ids[at])
+    if (node === undefined) return 1
+    if (use === 'get') this.#pages.page(node).index()
+    else if (use === 'peek' || coldIdsOf(this.#metadata, node) === undefined) this.#pages.borrow(node).index()
+    return this.#pages.countWithin(node, ids, at)
   }
 
   has(id: StreamId): boolean {
-    return this.coldIdsAround(id)?.some(one => equalIds(one, id)) ?? this.#tree.find(id) !== undefined
+    return this.coldIdsAround(id)?.some(one => equalIds(one, id)) ?? this.peek(id) !== undefined
   }
 
   /** As coldIdsOf(), for the page that holds `id` or would take it. */

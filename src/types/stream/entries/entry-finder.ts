@@ -31,10 +31,13 @@ export class EntryFinder {
     const id = getId(bytes, at)
     const coldIds = this.coldIdsAround(id)
     if (coldIds !== undefined) return coldIds.some(one => equalIds(one, id))
-    const position = this.#tree.find(id)
-    if (position === undefined) return false
-    this.#page = this.#tree.page(position.node)
-    this.#next = position.index + 1
+    const node = this.#tree.nodeFor(id)
+    if (node === undefined || this.#tree.isBefore(id, node)) return false
+    const found = this.#tree.borrow(node)
+    const index = found.lowerBound(id)
+    if (index === found.count || !found.isAt(index, id)) return false
+    this.#page = found
+    this.#next = index + 1
     return true
   }
 }

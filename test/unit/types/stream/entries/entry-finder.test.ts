@@ -47,9 +47,9 @@ t.test('what is there is found in any order, over all pages', async t => {
 
 t.test('a walk in order searches the tree once a page, and once for each that is missing', async t => {
   const tree = treeOf(Array.from({ length: 1_000 }, (_, i) => i).filter(n => n % 100 !== 50))
-  const find = tree.find.bind(tree)
+  const nodeFor = tree.nodeFor.bind(tree)
   let searches = 0
-  tree.find = id => (searches++, find(id))
+  tree.nodeFor = id => (searches++, nodeFor(id))
   const finder = new EntryFinder(tree)
   let found = 0
   for (let n = 0; n < 1_000; n++) if (finder.has(encoded(idOf(n)), 3)) found++
