@@ -1,12 +1,13 @@
 // An event group as stream entries. An event is the entry `<mailbox_seq>-<ordinal>` with one field, whose name is the
 // day and whose value is the body. So the ID is a group's identity, and the bytes come straight from the request.
 
-import { ReplyError } from '../../base/errors.js'
+import { ReplyError, unlessCorrupt } from '../../base/errors.js'
 import { equalIds } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { preloadDeletion } from '../../types/stream/preload.js'
-import type { StreamValue, WireSlice } from '../../types/stream/stream-api.js'
+import type { PackedStream, StreamValue, WireSlice } from '../../types/stream/stream-api.js'
 import { nodeLimits, putStream, withRoom } from '../stream/lookup.js'
+import type { CommandContext } from '../table/context.js'
 import { eventId, lastIdOf } from './mailbox-arguments.js'
 import { corrupt } from './mailbox-state.js'
 import type { Day } from './mailbox-state.js'
@@ -16,6 +17,8 @@ import type { Mailbox } from './mailbox.js'
 const REWRITTEN_MAX = { entries: 100_000, bytes: 64 * 1024 * 1024 }
 /** The ID, the index item and the field name of a new node. */
 const ENTRY_OVERHEAD_BYTES = 96
+/** A promotion takes up to a millisecond. */
+const PROMOTIONS_PER_RUN = 8
 const LINE_FEED = 10
 
 /** An entry: `bytes[from, to)` is the RESP of its field and value. */
@@ -38,12 +41,42 @@ export function dayOfGroup(mailbox: Mailbox, offset: number): Day | undefined {
   return day !== undefined && mailbox.isActive(day) && offset >= day.first ? day : undefined
 }
 
+function roomFor({ from, to }: EventEntry): number {
+  return to - from + ENTRY_OVERHEAD_BYTES
+}
+
+/**
+ * Promotes the streams that have no room for their group, before the command's first change. Mailboxes may outgrow the
+ * packed form together, so the command lets other clients run after every few of them.
+ * @throws PageMiss
+ */
+export function promoteInSteps(
+  { db, keyspace, session }: CommandContext,
+  groups: readonly { readonly streamKey: string; readonly entries: readonly EventEntry[] }[],
+): void {
+  const { misses } = keyspace.rows
+  if (groups.length <= PROMOTIONS_PER_RUN || !misses.armed || session.isScript) return
+  let promotions = 0
+  for (const { streamKey, entries } of groups) {
+    const entry = db.findEvenExpired(streamKey)
+    if (entry?.type !== 'stream' || !entry.isPacked) continue
+    const promoteIfFull = (): void => {
+      if ((entry.value as PackedStream).makeRoom(roomFor(entries[0]))) return
+      if (promotions++ === PROMOTIONS_PER_RUN) misses.yield()
+      db.promote(entry)
+    }
+    // The write reports corruption, after the groups before it.
+    unlessCorrupt(() => db.fenced(streamKey, promoteIfFull), undefined)
+  }
+}
+
 /** Their IDs ascend, and lie above the stream's last. */
 export function addEntries(mailbox: Mailbox, entries: readonly EventEntry[]): void {
   const { ctx } = mailbox
   const { streamKey } = mailbox.place
-  for (const { id, bytes, from, to } of entries) {
-    const room = to - from + ENTRY_OVERHEAD_BYTES
+  for (const entry of entries) {
+    const { id, bytes, from, to } = entry
+    const room = roomFor(entry)
     mailbox.stream = withRoom(ctx, streamKey, mailbox.stream, room) ?? putStream(ctx, streamKey, room)
     mailbox.stream.append(id, 1, bytes, from, to, nodeLimits(ctx))
   }

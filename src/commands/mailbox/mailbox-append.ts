@@ -9,7 +9,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag } from '../table/spec.js'
 import type { CommandSpec, KeySpec } from '../table/spec.js'
-import { addEntries, dayOfGroup, isStored, replaceGroup } from './group-entries.js'
+import { addEntries, dayOfGroup, isStored, promoteInSteps, replaceGroup } from './group-entries.js'
 import type { EventEntry } from './group-entries.js'
 import { COMMON, DAY_S, eventId, OFFSET_MAX, takeAhead, takeBetween, takeEpoch } from './mailbox-arguments.js'
 import type { Place } from './mailbox-arguments.js'
@@ -206,6 +206,7 @@ export function writeOutcomes(reply: Reply, outcomes: readonly (string | ReplyEr
 function runAppend(ctx: CommandContext, append: Append): void {
   // The keys that a script declares are in memory before it runs.
   if (!ctx.session.isScript) preloadGroups(ctx.db, append)
+  promoteInSteps(ctx, append.groups)
   ctx.reserveEffects(append.groups.length * EFFECT_FRAMING_BYTES)
   const outcomes: (Outcome | ReplyError)[] = []
   for (const group of append.groups) {

@@ -16,6 +16,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { DispatchIds } from './dispatch-ids.js'
+import { promoteInSteps } from './group-entries.js'
 import { LANES } from './lane-watermark.js'
 import { decodeRecord } from './log-record.js'
 import type { LogRecord, Mailboxes } from './log-record.js'
@@ -164,6 +165,7 @@ function drainInto(counts: Counts, ctx: CommandContext, drain: Drain): Stop {
   if (records.length === 0) return stop
   const batch = { retentionS: drain.retentionS, aheadS: drain.aheadS, groups: records.flatMap(({ groups }) => groups) }
   preloadGroups(ctx.db, batch)
+  promoteInSteps(ctx, batch.groups)
   const known = new DispatchIds(ctx, drain.dispatchKeys, drain.previous)
   const isKnown: boolean[] = []
   ctx.keyspace.rows.misses.readFirst(records.length, i => {

@@ -10,6 +10,7 @@ import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag } from '../table/spec.js'
 import { DispatchIds } from './dispatch-ids.js'
 import type { DispatchKeys } from './dispatch-ids.js'
+import { promoteInSteps } from './group-entries.js'
 import { Watermarks } from './lane-watermark.js'
 import {
   COUNTED_KEYS,
@@ -81,6 +82,7 @@ export function fencedWatermarks(ctx: CommandContext, { watermarksKey, epoch }: 
 function run(ctx: CommandContext, batch: Batch): void {
   const { groups, dispatchIds } = batch
   preloadGroups(ctx.db, batch)
+  promoteInSteps(ctx, groups)
   const marks = fencedWatermarks(ctx, batch)
   const { lowest, isUniform } = marks
   const known = new DispatchIds(ctx, batch.dispatchKeys, lowest)

@@ -2,6 +2,7 @@
 
 import { Connection } from '../client/connection.js'
 import { selectedDb } from '../client/open-client.js'
+import { waitAtMost } from '../client/waiting.js'
 import { isUnavailable, textOf } from './mailbox-scripts.js'
 import type { Drained, LogDrain } from './mailbox-store.js'
 
@@ -10,6 +11,7 @@ type DrainReply = [stop: Buffer, records: number, groups: number, duplicates: nu
 const COUNT_MAX = 1024
 /** After a wait has failed, the owner polls for this long, so that it does not keep connecting to a full server. */
 const RECONNECT_MS = 1000
+const SILENCE_MS = 5000
 
 export class ServerDrain implements LogDrain {
   readonly #connection: Connection
@@ -17,6 +19,8 @@ export class ServerDrain implements LogDrain {
   readonly #send: (previous: number, count: number) => Promise<DrainReply>
   #waiting: Connection | undefined
   #hasDrain = true
+  /** The position after which the last wait has found a record. */
+  #wokenAt: number | undefined
   #nextWaitMs = 0
 
   constructor(connection: Connection, logKey: string, send: (previous: number, count: number) => Promise<DrainReply>) {
@@ -40,23 +44,29 @@ export class ServerDrain implements LogDrain {
     }
   }
 
-  async wait(position: number | undefined, ms: number): Promise<boolean> {
+  async wait(position = -1, ms: number): Promise<boolean> {
     if (!this.#hasDrain || performance.now() < this.#nextWaitMs) return false
-    const { client } = this.#connection
+    const { keyPrefix } = this.#connection
     try {
-      this.#waiting ??= Connection.open(client, { blockMs: ms, db: selectedDb(client) })
-      await this.#waiting.sendWithKeys('MBWAIT', [this.#logKey], position ?? -1, ms)
-      return true
+      const node = this.#waiting ? undefined : this.#connection.primaryOf(this.#logKey)?.client
+      const waiting = (this.#waiting ??= node && Connection.open(node, { blockMs: ms, db: selectedDb(node) }))
+      if (waiting === undefined) return false
+      const reply = waiting.send('MBWAIT', keyPrefix + this.#logKey, position, ms)
+      // A connection that is silent, or that shows a record which no step finds, may lead to a former primary.
+      if ((await waitAtMost(reply, SILENCE_MS)) && ((await reply) === 0 || position !== this.#wokenAt)) {
+        if ((await reply) === 1) this.#wokenAt = position
+        return true
+      }
     } catch (error) {
-      if (this.#waiting !== undefined)
-        this.#nextWaitMs = isUnavailable(error) ? Infinity : performance.now() + RECONNECT_MS
-      this.close()
-      return false
+      if (isUnavailable(error)) this.#nextWaitMs = Infinity
     }
+    if (this.#waiting !== undefined) this.#nextWaitMs = Math.max(this.#nextWaitMs, performance.now() + RECONNECT_MS)
+    this.close()
+    return false
   }
 
   close(): void {
     this.#waiting?.close()
-    this.#waiting = undefined
+    this.#waiting = this.#wokenAt = undefined
   }
 }

@@ -201,6 +201,7 @@ for (const command of ['mbfollow', 'xreadfollowed']) {
 
 t.test('a gateway reads cold mailboxes, and on a replica', SLOW, async t => {
   const replica = await startNode(t)
+  await node.say('FLUSHALL')
   await replica.follow(node)
   const s = setUp(t)
   const owner = await s.own()

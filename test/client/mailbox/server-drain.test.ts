@@ -13,6 +13,7 @@ import {
   systemClock,
 } from '../../../src/sdk/mailbox/index.js'
 import type { MaterializerOptions } from '../../../src/sdk/mailbox/index.js'
+import { ColdAccess } from '../../../src/storage/cache/cold-access.js'
 import { caughtUp, startNode, until } from '../../server/replication/harness.js'
 import { SEED, Seeded } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
@@ -23,8 +24,8 @@ const USERS = ['u', 'v', 'w', 'é', '😀', '{x}']
 const node = await startNode(t)
 let serial = 0
 
-function connect(t: Test, options: { username?: string; keyPrefix?: string } = {}): Redis {
-  const redis = new Redis(node.port, '127.0.0.1', { ...options, password: options.username && 'any' })
+function connect(t: Test, options: { username?: string; keyPrefix?: string } = {}, port = node.port): Redis {
+  const redis = new Redis(port, '127.0.0.1', { ...options, password: options.username && 'any' })
   t.teardown(() => redis.disconnect())
   return redis
 }
@@ -60,36 +61,40 @@ function randomEntry(rng: Seeded, nowMs: number): (string | Buffer)[] {
 }
 
 for (const packedBytes of [32_768, 0]) {
-  t.test(`the server stores what the owner would, with packed-max-bytes ${packedBytes}`, async t => {
-    const [redis, other] = [connect(t), connect(t)]
-    await redis.config('SET', 'packed-max-bytes', packedBytes)
-    const rng = new Seeded(SEED + packedBytes)
-    const entries = Array.from({ length: 300 }, () => randomEntry(rng, Date.now()))
-    const outcomeWith = async (logClient: Redis) => {
-      const s = setUp(redis, logClient)
-      const { prefix } = s.keys
-      await s.own()
-      await s.registry.split({ oldShard: 0, newShard: 1, lanes: [laneOf('😀')], splitAtOffset: 0 })
-      await redis.set(s.keys.meta(0, 2, 'w'), 'another type')
-      await Promise.all(entries.map((fields, i) => redis.xadd(s.log.streamKey(0), `${i + 1}-0`, ...fields)))
-      const refused: string[] = []
-      const onRefused: MaterializerOptions['onRefused'] = ({ logOffset }, { code }) => {
-        refused.push(`${logOffset} ${code}`)
-        return 'skip'
+  t.test(
+    `the server stores what the owner would, with packed-max-bytes ${packedBytes}`,
+    packedBytes ? {} : SLOW,
+    async t => {
+      const [redis, other] = [connect(t), connect(t)]
+      await redis.config('SET', 'packed-max-bytes', packedBytes)
+      const rng = new Seeded(SEED + packedBytes)
+      const entries = Array.from({ length: 300 }, () => randomEntry(rng, Date.now()))
+      const outcomeWith = async (logClient: Redis) => {
+        const s = setUp(redis, logClient)
+        const { prefix } = s.keys
+        await s.own()
+        await s.registry.split({ oldShard: 0, newShard: 1, lanes: [laneOf('😀')], splitAtOffset: 0 })
+        await redis.set(s.keys.meta(0, 2, 'w'), 'another type')
+        await Promise.all(entries.map((fields, i) => redis.xadd(s.log.streamKey(0), `${i + 1}-0`, ...fields)))
+        const refused: string[] = []
+        const onRefused: MaterializerOptions['onRefused'] = ({ logOffset }, { code }) => {
+          refused.push(`${logOffset} ${code}`)
+          return 'skip'
+        }
+        const { position, counts } = await s.own({ batch: 2, onRefused })
+        const keys = (await redis.keys(`${prefix}mb[ms][et][tr]*`)).sort()
+        const stored = await Promise.all(keys.map(key => redis.call('DEBUG', 'DIGEST-VALUE', key)))
+        const marks = await s.watermarks.read(0)
+        const names = keys.map(key => key.slice(prefix.length))
+        // The owner replays what the server has written of a record before it met a refusal.
+        const groups = counts.groups + counts.replayed
+        return { position, refused, names, stored, marks, counts: { ...counts, groups, replayed: 0 } }
       }
-      const { position, counts } = await s.own({ batch: 2, onRefused })
-      const keys = (await redis.keys(`${prefix}mb[ms][et][tr]*`)).sort()
-      const stored = await Promise.all(keys.map(key => redis.call('DEBUG', 'DIGEST-VALUE', key)))
-      const marks = await s.watermarks.read(0)
-      const names = keys.map(key => key.slice(prefix.length))
-      // The owner replays what the server has written of a record before it met a refusal.
-      const groups = counts.groups + counts.replayed
-      return { position, refused, names, stored, marks, counts: { ...counts, groups, replayed: 0 } }
-    }
-    const expected = await outcomeWith(other)
-    const calls = await callsDuring(redis, async () => t.same(await outcomeWith(redis), expected))
-    t.ok(calls.mbdrain > 100 && expected.refused.length > 30 && expected.counts.duplicates > 0, 'it was eventful')
-  })
+      const expected = await outcomeWith(other)
+      const calls = await callsDuring(redis, async () => t.same(await outcomeWith(redis), expected))
+      t.ok(calls.mbdrain > 100 && expected.refused.length > 30 && expected.counts.duplicates > 0, 'it was eventful')
+    },
+  )
 }
 
 t.test('a batch of records is one command, and no event passes through the owner', async t => {
@@ -102,7 +107,7 @@ t.test('a batch of records is one command, and no event passes through the owner
   t.same([await s.sync(), await s.sync('v'), owner.position], ['abd', 'b', 5])
 })
 
-t.test('a record that is too large for the server goes through the owner', async t => {
+t.test('a record that is too large for the server goes through the owner', SLOW, async t => {
   const s = setUp(connect(t))
   const owner = await s.own()
   await s.send('a', ['u', ...Array.from({ length: 128 }, (_, i) => `user ${i}`)])
@@ -189,19 +194,41 @@ t.test('an idle owner outlasts a lack of memory, and a busy one loses nothing', 
   t.same([await owner.step(), await s.sync()], [1, 'a'])
 })
 
+for (const way of ['MBDRAIN', 'MBMATERIALIZE']) {
+  t.test(`${way} lets other clients run after every eight promotions`, async t => {
+    const redis = connect(t)
+    const s = setUp(redis, way === 'MBDRAIN' ? redis : connect(t))
+    const users = Array.from({ length: 100 }, (_, i) => `user ${i}`)
+    const sendAll = (id: string) => Promise.all(users.map(user => s.send(`${id}${user}`, [user])))
+    await redis.config('SET', 'packed-max-bytes', 32_768)
+    await sendAll('a')
+    const owner = await s.own()
+    await sendAll('b')
+    await redis.config('SET', 'packed-max-bytes', 0)
+    const db = node.server.keyspace.database(0)
+    const packed = () => users.filter(user => db.info(s.keys.stream(0, 1, user))!.isPacked).length
+    const yields = t.capture(ColdAccess.prototype, 'yield', ColdAccess.prototype.yield)
+    t.same([packed(), await owner.step(), packed(), yields().length], [100, 100, 0, 12])
+    t.equal(await s.sync('user 99'), 'auser 99buser 99')
+  })
+}
+
 t.test('cold keys, the journal and a replica end with the same mailboxes', SLOW, async t => {
-  const [redis, replica] = [connect(t), await startNode(t)]
-  await replica.follow(node)
-  const s = setUp(redis)
+  const [primary, replica] = [await startNode(t), await startNode(t)]
+  await replica.follow(primary)
+  const s = setUp(connect(t, {}, primary.port))
   const owner = await s.own()
   for (const ids of ['abc', 'cde']) {
     for (const id of ids) await s.send(id, ['u', id])
-    await unloadEverything(node.server)
+    await unloadEverything(primary.server)
     await drain(owner)
   }
-  await caughtUp(node.client, replica.client)
-  const digest = await node.say('DEBUG DIGEST')
-  t.same([await replica.say('DEBUG DIGEST'), await node.say('DEBUG LOADAOF', 'DEBUG DIGEST')], [digest, `OK ${digest}`])
+  await caughtUp(primary.client, replica.client)
+  const digest = await primary.say('DEBUG DIGEST')
+  t.same(
+    [await replica.say('DEBUG DIGEST'), await primary.say('DEBUG LOADAOF', 'DEBUG DIGEST')],
+    [digest, `OK ${digest}`],
+  )
   t.equal(await s.sync(), 'abcde')
 })
 

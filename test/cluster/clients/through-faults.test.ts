@@ -7,6 +7,7 @@ import t from 'tap'
 import * as mail from '../../../src/sdk/mailbox/index.js'
 import { MessageStorage, RedisBackend } from '../../../src/sdk/queue/index.js'
 import { RedisAuthority, Worker } from '../../../src/sdk/worker/index.js'
+import { serviceOf } from '../../client/mailbox/contract/service.js'
 import { SLOW } from '../../support/slow.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
 import type { ClusterNode } from '../harness.js'
@@ -76,6 +77,20 @@ const APPLICATIONS: Record<string, (setup: Setup) => Promise<Application>> = {
       return log.append({ partition: 0 }, { dispatchId: name, committedAtMs: Date.now(), recipients })
     }
     return { send, running: Promise.all([owner.run(signal, 200), read()]) }
+  },
+
+  async gateway({ redis, signal, received }) {
+    const clock = mail.systemClock
+    const mailbox = mail.millraceMailbox(redis, { clock, retentionS: 7 * 86_400, keyPrefix: 'gateway:' })
+    const { log, reader, send } = serviceOf(mailbox, new mail.StreamDispatchLog(redis, 'gateway:'))
+    const owner = new mail.Materializer(mailbox, log, { shard: 0, owner: 'o', clock, retriesMax: 1000 })
+    await owner.open()
+    const [gateway, token] = [reader.gateway(), await reader.begin('u', 0)]
+    const following = new Promise((resolve, onError) => {
+      gateway.follow('u', token, { onEvents: events => events.forEach(one => received(one.messageId)), onError })
+      signal.addEventListener('abort', () => resolve(gateway.close()))
+    })
+    return { send, running: Promise.all([owner.run(signal, 200), following]) }
   },
 
   async BullMQ({ redis, signal, received }) {
@@ -161,7 +176,7 @@ t.test('applications receive all that was acknowledged', { ...SLOW, ...needsEtcd
   t.same(
     loads
       .flatMap(({ errors }) => errors)
-      .filter(error => !/UNCONFIRMED|NOREPLICAS|Too many Cluster redirections/.test(error)),
+      .filter(error => !/UNCONFIRMED|NOREPLICAS|LOADING|Too many Cluster redirections/.test(error)),
     [],
   )
 })

@@ -122,6 +122,7 @@ t.test('a host with a password', { ...SLOW, ...needsEtcd }, async t => {
       ok: true,
       shards: [{ nodes: [{ self: true }] }, { nodes: [{ self: true }] }],
     })
+    t.same(await get('/api/mailboxes', {}), { shards: [], truncated: false, scanning: false })
     t.has(await get('/api/overview', { shard: 1 }), { role: 'primary' })
     t.match(await get('/api/overview', { shard: 2 }), { code: 'not-found' })
   })

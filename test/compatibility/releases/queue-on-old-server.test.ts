@@ -1,4 +1,4 @@
-// The server of 1.3.0 serves this checkout's JobQueue and queue library.
+// The server of 1.3.0 serves this checkout's JobQueue, queue library and mailboxes.
 
 import { spawnSync } from 'node:child_process'
 import { symlinkSync } from 'node:fs'
@@ -7,7 +7,9 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { Redis } from 'ioredis'
 import { isBacklogError, JobQueue } from '../../../src/sdk/delivery/index.js'
+import { DAY_S, millraceMailbox, StreamDispatchLog, systemClock } from '../../../src/sdk/mailbox/index.js'
 import { MessageStorage, RedisBackend } from '../../../src/sdk/queue/index.js'
+import { serviceOf } from '../../client/mailbox/contract/service.js'
 import { SLOW } from '../../support/slow.js'
 import { ROOT } from '../../support/sources.js'
 import { startServer } from '../../support/start-server.js'
@@ -76,4 +78,29 @@ t.test('the queue library uses its scripts on a server without its commands', { 
   await queue.work(delivery => ran.push(delivery.text()) === 2 && stop.abort(), { signal: stop.signal })
   t.same([ran, (await queue.counts()).confirmed], [['a', 'b'], 2])
   t.notMatch(await redis.info('errorstats'), /errorstat_ERR/, 'no unknown command is sent')
+})
+
+t.test('an owner and a gateway ask once for the commands that a server lacks', { ...SLOW, skip }, async t => {
+  const redis = await startRelease(t, tempDir(t))
+  const s = serviceOf(
+    millraceMailbox(redis, { clock: systemClock, retentionS: 7 * DAY_S }),
+    new StreamDispatchLog(redis),
+  )
+  await redis.config('RESETSTAT')
+  const [owner, stop, seen] = [await s.own(), new AbortController(), [] as unknown[]]
+  const running = owner.run(stop.signal)
+  const gateway = s.reader.gateway({ onRetry: error => seen.push(error) })
+  t.teardown(() => gateway.close())
+  gateway.follow('u', await s.reader.begin('u', 0), {
+    onEvents: events => seen.push(...events.map(({ messageId }) => messageId)),
+    onError: error => seen.push(error),
+  })
+  for (const id of 'abc') {
+    await s.send(id)
+    await until(() => seen.includes(id))
+  }
+  stop.abort()
+  await running
+  t.same(seen, ['a', 'b', 'c'])
+  t.match(await redis.info('errorstats'), /errorstat_ERR:count=2\s/, 'MBDRAIN and MBFOLLOW')
 })
