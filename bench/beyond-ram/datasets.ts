@@ -100,7 +100,7 @@ function inboxes(bytes: number): Dataset {
   }
 }
 
-function history(bytes: number): Dataset {
+export function history(bytes: number): Dataset {
   const logs = Math.min(LOGS_MAX, Math.ceil(bytes / ENTRY_BYTES / LOG_ENTRIES_MIN))
   const batches = Math.ceil(Math.max(bytes / ENTRY_BYTES / logs, LOG_ENTRIES_MIN) / REPLAY_COUNT)
   const anyLog = (): string => `log:${randomInt(logs)}`

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Benchmark } from '../harness/benchmark.js'
 import type { Client } from '../harness/client.js'
-import { randomReadsPerS } from '../harness/device.js'
+import { RANDOM_READS, withFioFile } from '../harness/device.js'
 import type { Figures } from '../harness/figures.js'
 import { connectAll, metered, withProbe } from '../harness/load-generator.js'
 import type { Context } from '../harness/load-generator.js'
@@ -41,7 +41,7 @@ const GIB = 2 ** 30
 function deviceLimit({ fio, gib, seconds }: Options): string {
   if (fio === undefined) return 'The limit of the device was not measured: fio was not found; --fio names its program.'
   try {
-    const perS = randomReadsPerS(fio, tmpdir(), gib * GIB, seconds)
+    const perS = withFioFile(fio, tmpdir(), gib * GIB, run => run(seconds, RANDOM_READS)[0].read.iops)
     return `The device's limit is ${formatNumber(perS)} random reads of 8 KiB a second, 32 at a time.`
   } catch (error) {
     return `The limit of the device was not measured: fio failed. ${(error as { stderr?: string }).stderr ?? error}`

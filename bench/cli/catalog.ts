@@ -9,6 +9,7 @@ interface Entry {
 }
 
 export const BENCHMARKS: Readonly<Record<string, Entry>> = {
+  nvme: { summary: 'this host and its device, with a report', load: () => import('../nvme/main.js') },
   jobs: { summary: 'JobQueue beside BullMQ', load: () => import('../libraries/job-queue.js') },
   'cold-due': { summary: 'delayed jobs that become due on disk', load: () => import('../libraries/cold-due.js') },
   backlog: { summary: 'a backlog under each delivery option', load: () => import('../libraries/backlog.js') },

@@ -8,7 +8,7 @@ import type { Run, Section, ServerKind, StepResult } from './results.js'
 import { MIB } from './tables.js'
 
 const WIDTH = 960
-const COLORS: Record<ServerKind, string> = {
+export const COLORS: Record<ServerKind, string> = {
   millrace: MILLRACE,
   redis: PEER,
   valkey: '#e69f00',

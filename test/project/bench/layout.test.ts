@@ -7,9 +7,8 @@ import { filesIn, ROOT, textOf } from '../../support/sources.js'
 import { importsOf } from '../../support/syntax.js'
 
 /** A folder imports only from itself and from those before it. */
-const LAYERS = 'harness mailbox libraries workloads commands suite beyond-ram piles consumers cluster cli run.ts'.split(
-  ' ',
-)
+const LAYERS =
+  'harness mailbox libraries workloads commands suite beyond-ram piles consumers nvme cluster cli run.ts'.split(' ')
 const FILE_URL = /(?<=new URL\(')[^']+(?=', import\.meta\.url)/g
 
 const sources = filesIn('bench', ['.ts'])

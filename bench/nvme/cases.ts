@@ -1,0 +1,196 @@
+// The cases of the NVMe benchmark. Each has a fresh server, and throws if a count of entries is wrong.
+
+import { history } from '../beyond-ram/datasets.js'
+import { restartFigures } from '../commands/restart.js'
+import { gatewayFollowed, PENDING_STEP, takeOver } from '../consumers/cases.js'
+import { Client } from '../harness/client.js'
+import type { Figures } from '../harness/figures.js'
+import { check, connectAll, metered, payload, saturate, scaled, withProbe } from '../harness/load-generator.js'
+import type { Context } from '../harness/load-generator.js'
+import { measureQueueLibrary } from '../libraries/queue.js'
+import { measureMailboxService } from '../mailbox/service.js'
+import { WORKLOADS } from '../workloads/workloads.js'
+import type { Limits } from './limits.js'
+
+export interface Column {
+  readonly figure: string
+  readonly title: string
+  readonly isMoreBetter?: boolean
+}
+
+export interface Case {
+  readonly title: string
+  /** The sizes are those of a full run. */
+  readonly description: string
+  readonly columns: readonly Column[]
+  readonly isSynced?: boolean
+  /** Why Kvrocks does not run the case. */
+  readonly notOnKvrocks?: string
+  /** What Redis holds in memory in a full run. */
+  readonly dataBytes?: number
+  /** For a case that the device bounds: the limit, and the share of that limit which the figures reach. */
+  readonly bound?: { readonly limit: string; shareOf(figures: Figures, limits: Limits): number }
+  run(context: Context): Promise<Figures>
+}
+
+const GIB = 2 ** 30
+const ENTRY_BYTES = 1000
+const SYNCED_SECONDS = 15
+const SYNCED_ENTRIES_MAX = 2_000_000
+const HISTORY_BYTES = 4 * GIB
+const RANGE_BYTES = 20_000
+const QUEUE_MESSAGES = 5000
+
+const rate = (title: string): Column => ({ figure: 'perS', title, isMoreBetter: true })
+const CPU: Column = { figure: 'cpuUs', title: 'Server CPU for each, µs' }
+const P99: Column = { figure: 'p99Ms', title: 'p99, ms' }
+const OTHERS_P99: Column = { figure: 'p99Ms', title: "Another client's p99, ms" }
+const NO_TRIM = 'Kvrocks lacks XADD with MAXLEN ~.'
+const NO_LIBRARY = 'The library does not support Kvrocks.'
+
+const add = (client: Client, i: number): Promise<unknown> => client.call('XADD', 'q', '*', 'b', payload(i, ENTRY_BYTES))
+
+async function counted({ peer }: Context, figures: Figures): Promise<Figures> {
+  check('XLEN', await (await Client.connect(peer.port)).call('XLEN', 'q'), figures.operations)
+  return figures
+}
+
+async function addOneByOne(context: Context): Promise<Figures> {
+  const client = await Client.connect(context.peer.port)
+  const endMs = performance.now() + SYNCED_SECONDS * context.scale * 1000
+  const most = scaled(SYNCED_ENTRIES_MAX, context)
+  const figures = await metered(context.peer, most, async () => {
+    let added = 0
+    do await add(client, added++)
+    while (added < most && performance.now() < endMs)
+    return added
+  })
+  return counted(context, figures)
+}
+
+async function addTogether(context: Context): Promise<Figures> {
+  const limited = { ...context, phaseSeconds: SYNCED_SECONDS * context.scale }
+  return counted(context, await saturate(limited, scaled(SYNCED_ENTRIES_MAX, context), add))
+}
+
+async function liveGroup(context: Context): Promise<Figures> {
+  const figures = await WORKLOADS.queue(context)
+  check('the share of acknowledged entries', figures.done, 1)
+  return figures
+}
+
+/** It reads half as many bytes as there are, so that most reads are cold although no memory is taken away. */
+async function coldReplay(context: Context): Promise<Figures> {
+  const { peer } = context
+  const dataset = history(scaled(HISTORY_BYTES, context))
+  const { connections, run } = dataset.cases.find(({ name }) => name === 'replay')!
+  await dataset.fill(context)
+  await peer.settle()
+  await peer.end('SIGTERM')
+  peer.dropFileCache()
+  await peer.start()
+  const clients = await connectAll(peer, connections)
+  const ranges = scaled(HISTORY_BYTES / RANGE_BYTES / 2, context)
+  const readBefore = peer.readBytes()
+  let started = 0
+  const replay = async (client: Client): Promise<void> => {
+    while (started++ < ranges) await run(client)
+  }
+  const figures = await withProbe(context, () =>
+    metered(peer, ranges, () => Promise.all(clients.map(replay)).then(() => ranges)),
+  )
+  // The other servers have loaded everything into memory.
+  const isOnDisk = peer.name === 'millrace' || peer.name === 'kvrocks'
+  return { ...figures, readBytesPerS: isOnDisk ? ((peer.readBytes() - readBefore) * figures.perS) / ranges : NaN }
+}
+
+async function queueLibrary({ peer, scale }: Context): Promise<Figures> {
+  const share = Math.min(1, 10 * scale)
+  const figures = await measureQueueLibrary(peer, 'work', Math.ceil(QUEUE_MESSAGES * share), share / 4)
+  const confirmed = await (await Client.connect(peer.port)).call('ZCARD', '{mq:measured}:q:bench:confirmed')
+  check('the number of confirmed messages', confirmed, Math.ceil(QUEUE_MESSAGES * share))
+  return { ...figures, cpuUs: figures.serverUs }
+}
+
+export const CASES: Readonly<Record<string, Case>> = {
+  'synced-one': {
+    title: 'Synced adds, one at a time',
+    description: 'One client adds entries of 1 KB for 15 s. The server syncs each entry before it replies.',
+    columns: [rate('Entries/s'), CPU],
+    isSynced: true,
+    bound: { limit: 'syncs', shareOf: ({ perS }, { syncMs }) => (perS * syncMs) / 1000 },
+    run: addOneByOne,
+  },
+  'synced-many': {
+    title: 'Synced adds, 200 at a time',
+    description: 'Four clients add 50 entries of 1 KB at a time, for up to 15 s. Entries may share a sync.',
+    columns: [rate('Entries/s'), CPU],
+    isSynced: true,
+    dataBytes: SYNCED_ENTRIES_MAX * ENTRY_BYTES,
+    bound: { limit: 'sequential writes', shareOf: ({ perS }, limits) => (perS * ENTRY_BYTES) / limits.writeBytesPerS },
+    run: addTogether,
+  },
+  live: {
+    title: 'A live consumer group',
+    description: 'Four blocking workers read and acknowledge 10,000 entries a second of 300 bytes, for 20 s.',
+    columns: [rate('Entries/s'), CPU, P99],
+    notOnKvrocks: NO_TRIM,
+    run: liveGroup,
+  },
+  replay: {
+    title: 'A cold replay',
+    description:
+      'After a restart with a cold file cache, 64 clients read random ranges of ten 2 KB entries from 4 GiB of ' +
+      'streams. Redis and Valkey have loaded all of them into memory.',
+    columns: [rate('Ranges/s'), CPU, OTHERS_P99],
+    dataBytes: HISTORY_BYTES,
+    bound: { limit: 'randomly read bytes', shareOf: (figures, limits) => figures.readBytesPerS / limits.readBytesPerS },
+    run: coldReplay,
+  },
+  'take-over': {
+    title: 'The take-over of a long pending list',
+    description:
+      'After a restart with a cold file cache, one worker claims and acknowledges 2,000,000 pending entries.',
+    columns: [rate('Entries/s'), CPU, OTHERS_P99],
+    dataBytes: GIB,
+    run: context => takeOver(context, { pending: PENDING_STEP * scaled(2_000_000 / PENDING_STEP, context) }),
+  },
+  restart: {
+    title: 'A restart',
+    description: 'The server holds 5,000,000 entries in 1,000 streams, and starts until it answers PING.',
+    columns: [
+      { figure: 'killedMs', title: 'After kill -9, ms' },
+      { figure: 'allStreamsMs', title: 'Then XLEN of all streams, ms' },
+      { figure: 'cleanMs', title: 'After a clean stop, ms' },
+    ],
+    run: context => restartFigures(context.peer, scaled(5_000_000, context)),
+  },
+  gateway: {
+    title: 'A gateway',
+    description:
+      'Ten connections each follow 1,000 streams, which get 2,000 entries a second in all, for 10 s. ' +
+      'Millrace serves XREADFOLLOWED, and the others get all keys with every XREAD.',
+    columns: [CPU, OTHERS_P99],
+    notOnKvrocks: NO_TRIM,
+    run: context => gatewayFollowed(context, 1000),
+  },
+  mailbox: {
+    title: 'Mailboxes, end to end',
+    description:
+      '10,000 messages a second go to 1,000 users for 60 s. The goal is a p99 of at most 131.8 ms. ' +
+      'There is no p99 if more than 1 % of the messages had not arrived at the end.',
+    columns: [{ figure: 'deliveredPercent', title: 'Delivered, %', isMoreBetter: true }, CPU, P99],
+    notOnKvrocks: NO_LIBRARY,
+    async run({ peer, scale }) {
+      const figures = await measureMailboxService(peer, 'end-to-end', { rate: 10_000, seconds: 60 * scale })
+      return { ...figures, deliveredPercent: 100 * figures.done }
+    },
+  },
+  'queue-library': {
+    title: 'The queue library, end to end',
+    description: 'One producer publishes 5,000 messages, one at a time, to 16 handlers. The goal is 1,500 a second.',
+    columns: [rate('Messages/s'), CPU, P99],
+    notOnKvrocks: NO_LIBRARY,
+    run: queueLibrary,
+  },
+}
