@@ -111,7 +111,6 @@ for (const [name, setUp] of [
 ]) {
   t.test(`a queue that has drained is packed again, with ${name}`, SLOW, async t => {
     const f = await TimerFixture.start(t)
-    while (!f.server.keyspace.rows.packed!.table.converted) await f.run('PING')
     await f.repeat(1, setUp)
     await f.repeat(1000, 'XADD q1 #-0 n #')
     await f.run('XREADGROUP GROUP g c NOACK COUNT 999 STREAMS q1 >; XREADGROUP GROUP g c STREAMS q1 >')
