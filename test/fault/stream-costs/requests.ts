@@ -25,6 +25,7 @@ function valuesFor(length: number): Record<string, string | number> {
     numids: 1,
     numkeys: 1,
     cursor: 0,
+    'client-id': 1,
     state: 'dead',
     'min-idle-time': 0,
     'last-id': `${length + 1}-0`,

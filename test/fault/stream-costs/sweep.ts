@@ -48,7 +48,8 @@ const BATCH_BYTES_MAX = 512 * KIB
 const OWN_COMMANDS = /^X(CFG|JOB|SCHEDULE|TENANT)/
 
 /** These return entries, or need their fields. */
-const READS_ENTRIES = /^X(RANGE|REVRANGE|READ|READGROUP|INFO STREAM)\b|^X(AUTO)?CLAIM s g bob 0 (?!.*JUSTID)/
+const READS_ENTRIES =
+  /^X(RANGE|REVRANGE|READ|READFOLLOWED|READGROUP|INFO STREAM)\b|^X(AUTO)?CLAIM s g bob 0 (?!.*JUSTID)/
 
 interface Result {
   readonly line: string
