@@ -248,7 +248,8 @@ export class Executor implements SessionHost, AdmissionState {
     this.pubsub.forget(session)
     this.tracking.end(session)
     this.monitors.remove(session)
-    if (session.followSet !== undefined) this.runner.followers.clear(session.followSet)
+    if (session.followSet !== undefined) this.runner.followers.discard(session.followSet)
+    session.followSet = undefined
   }
 
   stopWaiting(session: ClientSession): void {

@@ -44,7 +44,7 @@ export interface KeyspaceHooks {
   onFieldsExpired?(db: Database, key: string, fields: readonly string[], emptied: boolean): void
   /** A write has failed in the middle, and its key was quarantined. */
   onFenced?(db: Database, key: string, error: CorruptionError): void
-  /** The key is about to lose its stream, or the stream its count of added entries. */
+  /** The key is about to lose its stream, or the stream what tells of its removed entries. */
   onRemovingStream?(db: Database, entry: KeyEntry): void
   /** The database is about to lose all its keys, by a flush or a swap. */
   onRemovingAll?(db: Database): void

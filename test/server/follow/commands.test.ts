@@ -3,7 +3,7 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import type { ConfigValues } from '../../../src/config/config.js'
-import { FOLLOWED_MAX } from '../../../src/commands/stream/follow/followers.js'
+import { DISCARD_STEP, FOLLOWED_MAX } from '../../../src/commands/stream/follow/followers.js'
 import { startInProcess } from '../../support/in-process.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { until } from '../../support/until.js'
@@ -169,6 +169,25 @@ t.test('connections that follow one key each keep their position, whoever leaves
   for (const reader of readers) reader.close()
   await until('the sets end with their connections', () => server.followers.size === 0)
   t.same([...server.followers.keysIn(0)], [])
+})
+
+t.test('a large set ends at once for its owner, and is emptied in steps', async t => {
+  const { reader, other, server } = await start(t)
+  const { followers } = server
+  const keys = numbers(2 * DISCARD_STEP + 2).map(String)
+  const [kept, dropped] = keys.slice(-2)
+  await reader.follow(keys, '0')
+  const steps = t.capture(followers, 'discard', followers.discard)
+  const replies = await Promise.all([
+    reader.run(`RESET; XFOLLOW STREAMS ${kept} 0`),
+    reader.run(`XADD ${kept} 1 f v; XADD ${dropped} 1 f v; XREADFOLLOWED`),
+  ])
+  t.same([replies[0], textOf(replies[1] as Report[])], [1, `${kept}=1`])
+  await until('only the new set is left', () => followers.size === 1)
+  t.equal(steps().length, 3)
+  const { reply } = await reader.block()
+  await other.add(kept, 2)
+  t.equal(await reply, `${kept}=2`)
 })
 
 t.test('a set belongs to one database', async t => {

@@ -148,6 +148,16 @@ for (const [form, values] of [
     await writer.add('s', 5, 7)
     t.equal(await reader.read(), 's=7')
 
+    for (const [commands, reply] of [
+      ['+7; XTRIM s MAXLEN 0; XSETID s 5', 's!'],
+      ['+7; +8; XDEL s 7; XSETID s 8 MAXDELETEDID 1', 's!=8'],
+    ]) {
+      await begin()
+      await reader.run('XFOLLOW STREAMS s 6; XREADFOLLOWED')
+      await writer.run(withAdds(commands))
+      await endsWith(reply, `ahead of the stream: ${commands}`)
+    }
+
     await beginAtEnd()
     const { reply } = await reader.block()
     await writer.run(withAdds('MULTI; +4; DEL s; EXEC'))

@@ -14,6 +14,7 @@ import type { Follow, FollowSet } from './follow-set.js'
 
 export const FOLLOWED_MAX = 1_000_000
 const TOO_MANY = `ERR a connection can follow at most ${FOLLOWED_MAX} streams`
+export const DISCARD_STEP = 4096
 
 /** What this needs of the executor. */
 export interface FollowersHost {
@@ -97,8 +98,10 @@ export class Followers {
     if (set.firstReady !== undefined) this.host.wake(set)
   }
 
-  clear(set: FollowSet): void {
-    for (let follow = set.any; follow !== undefined; follow = set.any) this.delete(follow)
+  /** Its owner must not use the set again, because a large one is emptied in steps. */
+  discard(set: FollowSet): void {
+    for (let left = Math.min(set.size, DISCARD_STEP); left > 0; left--) this.delete(set.any!)
+    if (set.size > 0) setImmediate(() => this.discard(set))
   }
 
   signalModified(database: number, key: string): void {

@@ -61,9 +61,12 @@ export const xsetid = defineCommand<SetIdOptions>({
         throw new ReplyError(streamErrors.entriesAddedBelowLength)
       }
     }
-    // Followers find gaps by this count.
-    if (entriesAdded !== undefined && entriesAdded !== stream.entriesAdded)
-      ctx.keyspace.hooks.onRemovingStream?.(ctx.db, ctx.db.findEvenExpired(key)!)
+    // Followers find gaps by the count and by these two IDs.
+    const hidesRemovals =
+      (entriesAdded !== undefined && entriesAdded !== stream.entriesAdded) ||
+      compareIds(id, stream.lastId) < 0 ||
+      (maxDeletedId !== undefined && compareIds(maxDeletedId, stream.maxDeletedId) < 0)
+    if (hidesRemovals) ctx.keyspace.hooks.onRemovingStream?.(ctx.db, ctx.db.findEvenExpired(key)!)
     stream.setId(id, entriesAdded, maxDeletedId)
     ctx.reply.ok()
     ctx.changed()
