@@ -109,6 +109,15 @@ function move(ctx: CommandContext, { from, to, uids, timesUs }: Move): void {
   settleRemoval(ctx, from.text, zset, 'z', 'zrem')
 }
 
+/** Whether the user could read from a script what replyMessages() shows. */
+function mayRead(ctx: CommandContext, { idle, msgs, deliveries }: Fetch): boolean {
+  return (
+    mayCall(ctx, 'zrangebyscore', idle.text) &&
+    mayCall(ctx, 'hmget', msgs.text) &&
+    mayCall(ctx, 'hmget', deliveries.text)
+  )
+}
+
 function replyMessages(ctx: CommandContext, fetch: Fetch, uids: string[], atUs: number, leaseMs: number): void {
   const { reply } = ctx
   const isWaiting = uids.length === 0 && fetch.count > 0
@@ -145,8 +154,8 @@ function run(ctx: CommandContext, fetch: Fetch): void {
   const due = dueMessages(zsetAt(ctx, idle), fetchUs, count)
   const confirming = planMove(ctx, consuming, fetch.confirmed, uids, time.nowUs)
   const fetching = planMove(ctx, idle, consuming, due, fetchUs)
-  if (confirming === undefined || fetching === undefined || !mayCall(ctx, 'hset', meta.text))
-    return ctx.reply.nullBulk()
+  const isAllowed = mayCall(ctx, 'hset', meta.text) && (count === 0 || mayRead(ctx, fetch))
+  if (confirming === undefined || fetching === undefined || !isAllowed) return ctx.reply.nullBulk()
   const namedBytes = due.reduce((sum, uid) => sum + uid.length, ctx.request.to - ctx.request.from)
   ctx.reserveEffects(2 * namedBytes + (uids.length + due.length + 2) * MESSAGE_FRAMING_BYTES)
   replyMessages(ctx, fetch, due, fetchUs, leaseMs)

@@ -108,7 +108,7 @@ export function readClock(ctx: CommandContext, meta: HashValue | undefined): Sto
   return { nowUs: Math.max(serverUs + behindUs, leastUs), behind: undefined }
 }
 
-/** Whether the user could make this call from a script, so that the commands grant no write which an ACL withholds. */
+/** Whether the user could make this call from a script, so that the commands grant nothing that an ACL withholds. */
 export function mayCall({ session: { account }, server }: CommandContext, command: string, key: string): boolean {
   if (account.unrestricted) return true
   return account.check(server.table.byName(command)!, requestOf([command, key, '0'])) === undefined

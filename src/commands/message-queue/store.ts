@@ -130,6 +130,7 @@ function planRouting(ctx: CommandContext, store: Store, { uids, timesUs }: Addit
   const served: Routing['served'][number][] = []
   const marks: (string | undefined)[] = []
   let nextUs = timesUs[0] + uids.length
+  if (store.routes.length > 0 && !mayCall(ctx, 'hget', store.watermarks.text)) return undefined
   for (const route of store.routes) {
     const mark = fieldText(hashAt(ctx, store.watermarks), route.queue)
     const markUid = wholeNumber(mark)

@@ -188,6 +188,22 @@ t.test('the commands make no write that the user may not make, and a lost right 
   t.match(await side.client.text('INFO', 'commandstats'), /cmdstat_mqstore:.*rejected_calls=1,/)
 })
 
+t.test('the commands show nothing that the user may not read', async t => {
+  const { say } = await startNode(t)
+  await say('HSET m clock 0', 'HSET qs q \'{"leaseMs":9}\'', 'HSET secrets token 4711', 'ZADD i 0 token')
+  await say('ZADD later 4000000000000000 x')
+  for (const [right, command] of [
+    ['zrangebyscore', 'MQFETCH 7 m qs b later c d n q 1'],
+    ['hmget', 'MQFETCH 7 m qs secrets i c d n q 1'],
+    ['hget', 'MQSTORE 9 m b k t qs secrets b1 c1 i1 ch p 1 1 token ch 1 x'],
+  ]) {
+    await say(`ACL SETUSER default -${right}`)
+    t.equal(await say(command), 'nil', `without ${right}`)
+    await say(`ACL SETUSER default +${right}`)
+    t.match(await say(command), /\d{16}/, `with ${right}`)
+  }
+})
+
 t.test('a replica gets the writes and the notifications', async t => {
   const side = await startSide(t, [])
   const replica = await startNode(t)
