@@ -14,7 +14,7 @@ if (!/^\d+$/.test(port)) {
   process.exit(2)
 }
 
-/** By key, the open responses, each as { response, lastId }. */
+/** By key, the open responses, each as { response, lastId, gapAfter }. */
 const listeners = new Map()
 /** The keys whose position was set during the current read. Its reply may still continue the old position. */
 const moved = new Set()
@@ -41,12 +41,18 @@ function drop(key, reason) {
   for (const { response } of listenersOf(key)) response.destroy()
 }
 
+/** Following a key again can report the same gap again. */
+function tellGap(listener) {
+  if (listener.gapAfter !== listener.lastId) listener.response.write('event: gap\ndata: {}\n\n')
+  listener.gapAfter = listener.lastId
+}
+
 function deliver([key, entries, gap, reason]) {
   if (reason !== undefined) return drop(key, reason)
+  if (gap) listenersOf(key).forEach(tellGap)
   if (moved.has(key) && entries.length > 0) return follow(key)
   for (const listener of listenersOf(key)) {
     const { response } = listener
-    if (gap) response.write('event: gap\ndata: {}\n\n')
     for (const [id, words] of entries) {
       if (rank(id) <= rank(listener.lastId)) continue
       const fields = Object.fromEntries(words.flatMap((word, i) => (i % 2 === 0 ? [[word, words[i + 1]]] : [])))
