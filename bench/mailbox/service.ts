@@ -146,7 +146,7 @@ async function startService(
   const backEnd = usesCommands && peer.name === 'millrace' ? millraceMailbox : scripted
   // A gateway on another server would poll all users, so there the recipients are told of each message.
   const hasGateway = isEndToEnd && backEnd === millraceMailbox
-  const log = isEndToEnd ? new StreamDispatchLog(connect(), keyPrefix) : new MemoryDispatchLog()
+  const log = isEndToEnd ? new StreamDispatchLog(connect(), keyPrefix, { batchAppends: true }) : new MemoryDispatchLog()
   /** For each shard, the messages that have not been announced, in the order of its log. */
   const unannounced = Array.from({ length: SHARDS }, (): number[] => [])
   const owners = unannounced.map((waiting, shard) => {

@@ -34,7 +34,7 @@ const onMillrace = (await deciding.info('server')).includes('millrace_version')
 if (!onMillrace) options.durability = 'trusted'
 const service = streamsMailbox(owning, options)
 const { registry } = streamsMailbox(deciding, options)
-const log = new StreamDispatchLog(producing, options.keyPrefix)
+const log = new StreamDispatchLog(producing, options.keyPrefix, { batchAppends: true })
 const reader = new MailboxReader(
   streamsMailbox(reading, options),
   new CursorSigner([Buffer.from('a key of the service, kept secret')]),

@@ -1,6 +1,7 @@
 -- Appends records to a partition of the dispatch log: an ID is <offset>-0, offsets have no holes.
 -- KEYS 1 the stream, 2 its last offset   ARGV for each record: dispatch_id, committed_at in ms, recipients
--- Answers an offset or an error for each record.
+-- Answers an offset or an error for each record. A refusal that holds for all of them is the script's own error, which a
+-- cluster can turn into a redirection.
 -- include ../client/_checks.lua
 -- include _need.lua
 local last_day = allowed('TIME') and math.floor(redis.call('TIME')[1] / 86400) + 30 or math.huge
@@ -31,7 +32,11 @@ for at = 1, #ARGV, 3 do
     local found = type(outcome) == 'table' and last_in_stream()
     if found and found ~= last then outcome = add(found + 1, at) end
   end
-  if type(outcome) == 'number' then last, has_added = outcome, true end
+  if type(outcome) == 'number' then
+    last, has_added = outcome, true
+  elseif #ARGV == 3 or not has_added and string.find(outcome.err, '^READONLY') then
+    return outcome
+  end
   outcomes[#outcomes + 1] = outcome
 end
 if has_added then redis.pcall('SET', KEYS[2], string.format('%d', last)) end

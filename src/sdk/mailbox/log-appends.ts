@@ -1,4 +1,4 @@
-// Gathers the appends of one event-loop iteration into one script call for each partition of a dispatch log.
+// Sends the appends to a dispatch log: each at once, or those of one event-loop iteration in one call a partition.
 //
 // Invariant: a partition's appends are sent in the order in which they were made.
 
@@ -21,15 +21,21 @@ interface Batch {
 export class LogAppends {
   readonly #scripts: MailboxScripts
   readonly #keyOf: (partition: number) => string
+  readonly #gathers: boolean
   readonly #batches = new Map<number, Batch>()
 
-  constructor(client: RedisClient, keyOf: (partition: number) => string) {
+  constructor(client: RedisClient, keyOf: (partition: number) => string, gathers: boolean) {
+    this.#gathers = gathers
     this.#scripts = new MailboxScripts(client)
     this.#keyOf = keyOf
   }
 
   /** Resolves with the record's offset. */
   add(partition: number, dispatchId: string, committedAtMs: number, body: Buffer): Promise<number> {
+    if (!this.#gathers) {
+      const args = [dispatchId, committedAtMs, body]
+      return new Promise((resolve, reject) => void this.#send(partition, { args, callers: [{ resolve, reject }] }))
+    }
     if (this.#batches.size === 0) setImmediate(() => this.flush())
     let batch = this.#batches.get(partition)
     if (batch?.callers.length === BATCH_MAX.records || (batch && batch.bytes + body.length > BATCH_MAX.bytes)) {
@@ -52,7 +58,7 @@ export class LogAppends {
     this.#batches.clear()
   }
 
-  async #send(partition: number, { args, callers }: Batch): Promise<void> {
+  async #send(partition: number, { args, callers }: Omit<Batch, 'bytes'>): Promise<void> {
     const place = `partition ${partition}`
     try {
       const key = this.#keyOf(partition)

@@ -23,19 +23,27 @@ export function keyOnServer(log: DispatchLog, partition: number, client: RedisCl
   return isPlain ? (log as StreamDispatchLog).streamKey(partition) : undefined
 }
 
+export interface StreamDispatchLogOptions {
+  /**
+   * The appends of one event-loop iteration share a call for each partition. They are sent after the client's other
+   * commands of that iteration, so await them before `quit()`.
+   */
+  readonly batchAppends?: boolean
+}
+
 export class StreamDispatchLog implements DispatchLog {
   readonly #connection: Connection
   readonly #appends: LogAppends
   constructor(
     client: RedisClient,
     readonly keyPrefix = '',
+    { batchAppends = false }: StreamDispatchLogOptions = {},
   ) {
     this.#connection = Connection.borrow(client)
     clients.set(this, client)
-    this.#appends = new LogAppends(client, partition => this.streamKey(partition))
+    this.#appends = new LogAppends(client, partition => this.streamKey(partition), batchAppends)
   }
 
-  /** The appends of one event-loop iteration share a call for each partition. */
   async append(destination: Destination, dispatch: Dispatch): Promise<number> {
     const partition = checkedPartition(destination)
     const { dispatchId, committedAtMs, recipients } = checkedDispatch(dispatch)

@@ -31,7 +31,7 @@ function setUp(redis: Redis, create: typeof redisMailbox | typeof streamsMailbox
     durability: 'trusted',
     clockAheadS: () => AHEAD_S,
   })
-  const log = new StreamDispatchLog(redis, keyPrefix)
+  const log = new StreamDispatchLog(redis, keyPrefix, { batchAppends: true })
   const reader = new MailboxReader(mailbox, new CursorSigner([Buffer.alloc(16)]))
   function append(id: string): Promise<number> {
     const recipients = [{ user: 'ann', events: [{ ordinal: 0, messageId: id, payload: Buffer.from(id) }] }]

@@ -71,7 +71,7 @@ for (const { name, start } of [
     t.teardown(async () => void (await server.stop()))
     const client = new Redis(server.port, '127.0.0.1')
     t.teardown(() => client.disconnect())
-    const log = new StreamDispatchLog(client, 'x:')
+    const log = new StreamDispatchLog(client, 'x:', { batchAppends: true })
     await contract(t, log)
     await t.test('an offset is an ID', async t => {
       const ids = (await client.xrange('x:mblog:{3}', '-', '+')).map(([id]) => id)
@@ -116,6 +116,13 @@ for (const { name, start } of [
       const appends = Array.from({ length: 600 }, (_, n) => log.append({ partition: 13 }, dispatch(n)))
       t.same(await log.read(13, 599, 9), [{ ...dispatch(599), logOffset: 600 }])
       t.ok((await Promise.all(appends)).every((offset, n) => offset === n + 1))
+    })
+    await t.test('without the option, an append precedes the later commands of its client', async t => {
+      const own = client.duplicate()
+      const plain = new StreamDispatchLog(own, 'x:')
+      await plain.append({ partition: 14 }, dispatch(0))
+      const sent = [plain.append({ partition: 14 }, dispatch(1)), own.xlen(plain.streamKey(14)), own.quit()]
+      t.same(await Promise.all(sent), [2, 2, 'OK'])
     })
     await t.test('a reader waits for the next record', async t => {
       const waiting = client.duplicate()

@@ -331,7 +331,7 @@ t.test('Millrace with its commands and its own log, through kills', async t => {
     await server.stop()
   })
   const w = await serverBackend('commands', client, 'commands').world()
-  await check(t, w, new StreamDispatchLog(client, w.keys.prefix), async () => {
+  await check(t, w, new StreamDispatchLog(client, w.keys.prefix, { batchAppends: true }), async () => {
     await client.ping()
     proxy.target = undefined
     await server.kill9()

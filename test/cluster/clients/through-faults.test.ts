@@ -82,7 +82,10 @@ const APPLICATIONS: Record<string, (setup: Setup) => Promise<Application>> = {
   async gateway({ redis, signal, received }) {
     const clock = mail.systemClock
     const mailbox = mail.millraceMailbox(redis, { clock, retentionS: 7 * 86_400, keyPrefix: 'gateway:' })
-    const { log, reader, send } = serviceOf(mailbox, new mail.StreamDispatchLog(redis, 'gateway:'))
+    const { log, reader, send } = serviceOf(
+      mailbox,
+      new mail.StreamDispatchLog(redis, 'gateway:', { batchAppends: true }),
+    )
     const owner = new mail.Materializer(mailbox, log, { shard: 0, owner: 'o', clock, retriesMax: 1000 })
     await owner.open()
     const [gateway, token] = [reader.gateway(), await reader.begin('u', 0)]

@@ -8,12 +8,12 @@ interface Target {
   readonly legendFormat: string
 }
 
-/** A stream is on one shard, so its name is enough. */
+/** A stream or a mailbox shard is on one shard, so its name is enough. */
 function tellsShardsApart({ expr, legendFormat }: Target): boolean {
   const sum = /sum(?: by \((.*?)\) )?\(/.exec(expr)
   const isTotal = sum !== null && !(sum[1] ?? '').includes('shard')
   if (legendFormat.includes('{{of_shard}}')) return !isTotal && expr.includes('"of_shard"')
-  return isTotal || /{{(shard|stream)}}/.test(legendFormat)
+  return isTotal || /{{(shard|stream|mailbox_shard)}}/.test(legendFormat)
 }
 
 t.test('every query adds the shards up, or names the shard in its legend', async t => {
