@@ -91,7 +91,11 @@ export function preloadDelivery(
   const { lastDeliveredId } = group
   if (compareIds(stream.lastId, lastDeliveredId) <= 0) return
   const start = nextId(lastDeliveredId)!
-  if (!stream.isCachedFrom(start) && stream.nextRuns(start, rangeLimit(stream, start, count)).length === 0) return
+  if (!stream.isCachedFrom(start)) {
+    const last = stream.nextRuns(start, rangeLimit(stream, start, count)).at(-1)
+    if (last === undefined) return
+    group.preloadPosition(last.lastId)
+  }
   // The group's read counters depend on these two.
   void stream.firstId
   if (compareIds(stream.maxDeletedId, start) >= 0) stream.countRange(start, stream.maxDeletedId)

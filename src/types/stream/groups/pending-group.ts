@@ -95,6 +95,11 @@ export abstract class PendingGroup extends GroupMetadata {
     return count
   }
 
+  /** Reads what the group's position will need after a delivery up to `lastId`. */
+  preloadPosition(lastId: StreamId): void {
+    positionAfter(this.stream, this.readPosition, this.deliveredId, { lastId, entries: 0 }, this.isPositionVerified)
+  }
+
   #advance(delivery: Delivery): void {
     const { stream } = this
     const readCount = entriesReadAfter(stream, this.readCount, delivery)
