@@ -129,6 +129,8 @@ export interface Durability {
   /** Whether `bytes` more would leave the space that open jobs have claimed. */
   leavesClaims?(bytes: number): boolean
   readonly headroom?: Headroom
+  /** The part of `headroom.roomBytes` that open jobs need in order to end. */
+  readonly claims?: { readonly bytes: number }
   /** Writes should wait: the running checkpoint, or a stalled sync, must be over first. */
   readonly congested: boolean
   /** Only while `congested`: reads should wait too. */

@@ -184,9 +184,9 @@ export class DiskSpace {
 
   /** Whether `bytes`, with all that no checkpoint has stored yet, leave the claimed space unused. */
   leavesClaims(bytes: number): boolean {
-    if (this.claims.bytes === 0) return true
     const commandBytes = bytes + (this.#parts.sink.opened?.openBytes ?? 0)
-    const keptBytes = 2 * this.#claimedBytes + this.#figures.diskReserveBytes * CLAIMS_MARGIN_SHARE
+    const marginBytes = this.#claimedBytes > 0 ? this.#figures.diskReserveBytes * CLAIMS_MARGIN_SHARE : 0
+    const keptBytes = 2 * this.#claimedBytes + marginBytes
     return this.#sizeRefusal(commandBytes, (this.headroom.roomBytes - keptBytes) / 2) === undefined
   }
 

@@ -113,8 +113,10 @@ function append(outcome: PolicyOutcome, key: string, failure: Failure, entry: Wi
   if (existing !== undefined && !adoptStream(ctx, key, ctx.db, sources)) {
     throw new ReplyError('TRYAGAIN the DEADLETTER stream cannot be changed at present')
   }
-  const storedBytes = entry.bytesOf(1) + (failure.error?.length ?? 0)
-  const refusal = (existing && backlogRefusal(ctx, existing)) ?? letterRefusal(ctx, existing, storedBytes)
+  const errorBytes = failure.error?.length ?? 0
+  const refusal =
+    (existing && backlogRefusal(ctx, existing)) ??
+    letterRefusal(ctx, existing, target.group, entry.bytesOf(1), errorBytes)
   if (refusal !== undefined) throw new ReplyError(refusal)
   const next = existing === undefined ? idOf(Math.max(ctx.nowMs, 1)) : existing.idAt(ctx.nowMs)
   const id = next && (jobsOfGroup(target.stream, target.group)?.freeLetterId(next) ?? next)

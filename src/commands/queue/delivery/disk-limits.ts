@@ -17,6 +17,7 @@ import {
 import type { CommandContext } from '../../table/context.js'
 
 const WINDOW_BYTES = 256 << 10
+const SMALL_ENTRY_BYTES = JOB_CLAIM_BYTES / 2
 /** Nothing announces free space, so work that waits for it polls. */
 export const SPACE_POLL_MS = 100
 
@@ -93,13 +94,25 @@ export function movesThatFit<T>(ctx: CommandContext, items: readonly T[], bytesO
 }
 
 /**
- * Why a dead letter of `bytes` must wait. Letters use the reserve, but not what open jobs have claimed. Beyond that,
+ * Why a dead letter must wait. Letters use the reserve, but not what open jobs have claimed. Beyond that,
  * they follow the target's consumers.
  */
-export function letterRefusal(ctx: CommandContext, target: Stream | undefined, bytes: number): string | undefined {
+export function letterRefusal(
+  ctx: CommandContext,
+  target: Stream | undefined,
+  source: StreamGroup,
+  entryBytes: number,
+  errorBytes: number,
+): string | undefined {
   const { durability } = ctx.server
+  const bytes = entryBytes + errorBytes
   const isShort = target === undefined || (target.length < DISK_WINDOW && target.entryBytes < WINDOW_BYTES)
-  const lacksRoom =
-    !isShort && (headroomOf(ctx).level >= DiskLevel.Exhausted || durability.leavesClaims?.(bytes) === false)
+  const { level, roomBytes } = headroomOf(ctx)
+  // A job's claim covers the letter of a small entry, which would only take more room by waiting.
+  const takesClaims = (): boolean =>
+    entryBytes > SMALL_ENTRY_BYTES && jobsOfGroup(source.stream as Stream, source) !== undefined
+      ? durability.leavesClaims?.(bytes) === false
+      : roomBytes < (durability.claims?.bytes ?? 0)
+  const lacksRoom = !isShort && (level >= DiskLevel.Exhausted || takesClaims())
   return lacksRoom ? durability.growthRefusal?.(bytes) : durability.moveRefusal?.(bytes)
 }
