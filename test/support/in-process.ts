@@ -37,6 +37,8 @@ export async function startInProcess(
     onListening,
     ...options,
   })
+  // The first packing pass begins by the real clock, and so at any point of a test that runs the timers itself.
+  if (server.timers.manual) server.keyspace.rows.packed!.table.converted = true
   const clients: RespClient[] = []
   t.teardown(async () => {
     for (const client of clients) client.close()

@@ -96,6 +96,18 @@ const OMITTED: readonly Difference[] = [
     reason: 'These are the omissions above, under the paths that later releases have.',
     omit: true,
   },
+  ...Object.entries({ sdk: ['1.1.0', '1.2.0'], client: ['1.3.0', '1.4.0'] }).map(([folder, releases]) => ({
+    releases,
+    names: [`test/${folder}/mailbox/mailbox-document.test.ts > the page names every export`],
+    reason: "The release's manual cannot name the exports that came later.",
+    omit: true as const,
+  })),
+  {
+    releases: ['1.4.0'],
+    names: ['test/client/delivery/quit.test.ts > every earlier job is added once and in order on a cluster'],
+    reason: "The case starts a cluster from the release's own source. The checkout's copy of it covers the new build.",
+    omit: true,
+  },
   ...Object.entries({ sdk: ['1.2.0'], client: ['1.3.0', '1.4.0'] }).map(([folder, releases]) => ({
     releases,
     names: [`test/${folder}/queue/deployments.test.ts > a message takes two script calls, and nobody is notified`],

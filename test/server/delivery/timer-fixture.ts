@@ -35,8 +35,6 @@ export class TimerFixture {
     const manual = ({ timers }: MillraceServer): void => void (timers.manual = true)
     const options = { clock: this.clock, ...this.options }
     this.server = (await startInProcess(this.t, this.dir, this.values, manual, options)).server
-    // The pass that packs small values begins by the real clock, and so at any point of a test.
-    this.server.keyspace.rows.packed!.table.converted = true
     this.client = this.connect()
   }
 
