@@ -74,14 +74,23 @@ t.test('reads are sized by the entries that they take', { ...SLOW, timeout: 600_
   const limited = await drain(server.port, `MULTI; XREADGROUP GROUP limited ann ${ALL} STREAMS s >; EXEC`)
   t.equal(Math.floor(limited.bytes / LARGE_BYTES), 2, 'a policy keeps its read small')
 
+  /** The garbage of earlier replies can leave no memory for even one entry. A collection must end that refusal. */
+  const served = async (line: string): Promise<number> => {
+    for (let attempt = 1; ; attempt++) {
+      await client.text('MEMORY', 'PURGE')
+      const { bytes, head } = await drain(server.port, line)
+      if (!head.startsWith('-OOM') || attempt === 5) return bytes
+    }
+  }
+
   // Each of these reads is small, and together they are not.
   const manyTimes = `STREAMS ${'s '.repeat(LARGE / 3)}${'> '.repeat(LARGE / 3)}`
-  const { bytes: claimed } = await drain(server.port, `XREADGROUP GROUP g carl COUNT 3 CLAIM 0 ${manyTimes}`)
+  const claimed = await served(`XREADGROUP GROUP g carl COUNT 3 CLAIM 0 ${manyTimes}`)
   t.ok(claimed > LARGE_BYTES && claimed < LARGE * LARGE_BYTES, `many claims get some entries: ${claimed} bytes`)
 
   await client.text('XCFGSET', 's', 'GROUP', 'fair', 'FAIRBY', 'tenant')
   for (const read of ['g bob CLAIM 0', 'other bob CLAIM 0', 'fair bob']) {
-    const { bytes } = await drain(server.port, `XREADGROUP GROUP ${read} ${ALL} STREAMS s >`)
+    const bytes = await served(`XREADGROUP GROUP ${read} ${ALL} STREAMS s >`)
     t.ok(bytes > LARGE_BYTES && bytes < LARGE * LARGE_BYTES, `${read} gets some entries: ${bytes} bytes`)
   }
   t.equal(await client.text('XLEN', 's'), `:${LARGE + SMALL}\r\n`)

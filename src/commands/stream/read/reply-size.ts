@@ -65,7 +65,8 @@ export function fittingRead(ctx: CommandContext, options: ReadOptions, sources: 
     count = stream.countFitting(nextId(group.lastDeliveredId) ?? ID_MAX, count + 1, share) - 1
   }
   const shorter = { ...options, count: Math.max(count, 1) }
-  requireReadFits(ctx, shorter, sources)
+  // When memory is short, the read leaves its remaining streams to the next one.
+  for (const source of sources) requireReadFits(ctx, shorter, [source])
   return shorter
 }
 
