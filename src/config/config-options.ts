@@ -248,8 +248,8 @@ const dataTypes = {
   ),
   'stream-step-entries': option(
     count(),
-    16_384,
-    'Most entries in a step of a long stream command. With 0, every command is atomic.',
+    0,
+    'A stream command over more entries works in steps. With 0, only a command that would not fit in memory does.',
   ),
   'stream-group-ages': option(
     yesNo(),

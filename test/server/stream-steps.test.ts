@@ -1,5 +1,7 @@
 // Stream commands that work in steps: they do what one run does, and other commands may run between the steps.
 
+import { syncBuiltinESMExports } from 'node:module'
+import os from 'node:os'
 import t from 'tap'
 import type { Test } from 'tap'
 import { CommandRunner } from '../../src/exec/command-runner.js'
@@ -225,5 +227,50 @@ t.test('a step that holds an object for each pending entry takes 1,024 at most',
     await interrupted(f, line, 'COPY s between')
     const again = async key => (await f.run(`XPENDING ${key} g - + 5000`)).filter(row => row[3] === 2).length
     t.same([await again('between'), await again('s')], [1024, 3000], line)
+  }
+})
+
+t.test('by default a command takes steps only if one run would not fit in memory', async t => {
+  const ENTRIES = 70_000
+  const f = await TimerFixture.start(t, { packedMaxBytes: 0 })
+  await f.run('XGROUP CREATE s g 0 MKSTREAM')
+  const fill = `for i = 1, ${ENTRIES} do redis.call('XADD', 's', i .. '-0', 'f', 'v') end`
+  const client = f.connect()
+  await client.eval(fill, 0)
+  await f.run('COPY s unread; XREADGROUP GROUP g ann STREAMS s >; COPY s pending')
+  await client.eval(`for i = 2, ${ENTRIES} do redis.call('XACK', 's', 'g', i .. '-0') end`, 0)
+  await f.run('RENAME s stuck')
+
+  const [{ run }, { freemem }] = [CommandRunner.prototype, os]
+  const setFreemem = (value: () => number): void => void ((os.freemem = value), syncBuiltinESMExports())
+  let [steps, isShort] = [0, false]
+  CommandRunner.prototype.run = function (session, command, request) {
+    if (session.progress !== undefined) steps++
+    if (isShort) setFreemem(() => 65 << 20)
+    try {
+      return run.call(this, session, command, request)
+    } finally {
+      setFreemem(freemem)
+    }
+  }
+  t.teardown(() => void (CommandRunner.prototype.run = run))
+  const outcome = async (source: string, line: string, short: boolean) => {
+    await f.run(`COPY ${source} s REPLACE`)
+    ;[steps, isShort] = [0, short]
+    const reply = JSON.stringify(await f.run(line))
+    isShort = false
+    return { hasSteps: steps > 0, data: [reply, await f.run('XLEN s'), await f.run('XPENDING s g')] }
+  }
+  for (const [source, line] of [
+    ['unread', 'XREADGROUP GROUP g ann STREAMS s >'],
+    ['pending', 'XREADGROUP GROUP g ann STREAMS s 0'],
+    ['pending', `XAUTOCLAIM s g bob 0 0 COUNT ${ENTRIES} JUSTID`],
+    ['pending', 'XGROUP DELCONSUMER s g ann'],
+    ['pending', 'XTRIM s MAXLEN 5 DELREF'],
+    ['stuck', `XADD s MAXLEN 5 ACKED ${ENTRIES + 1}-0 f v`],
+  ]) {
+    const [roomy, short] = [await outcome(source, line, false), await outcome(source, line, true)]
+    t.same([roomy.hasSteps, short.hasSteps], [false, true], line)
+    t.ok(JSON.stringify(roomy.data) === JSON.stringify(short.data), 'the steps have the same result')
   }
 })

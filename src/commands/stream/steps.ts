@@ -1,6 +1,7 @@
-// How much one run of a stream command may do. A command over more entries journals a step, lets other commands and
-// checkpoints run, and goes on, so its memory does not grow with the stream. Each step leaves what a shorter command
-// would leave. Where a command must end in one run, it is refused with OOM if it would not fit.
+// When a stream command takes steps, and how long they are. A command is atomic unless that would not fit in memory, or
+// `stream-step-entries` asks for steps. It then journals a step, lets other commands and checkpoints run, and goes on,
+// so its memory does not grow with the stream. Each step leaves what a shorter command would leave. Where a command
+// must end in one run, it is refused with OOM if it would not fit.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { fitsInHeap } from '../../base/working-memory.js'
@@ -10,12 +11,25 @@ import type { CommandContext } from '../table/context.js'
 
 /** What a command holds for a pending entry that it changes: objects, the dirty record, the effect and the reply. */
 export const CHANGED_ROW_BYTES = 512
+/** What a pending entry takes in the two trees of a PEL, whose changed pages stay in memory until a checkpoint. */
+export const PAGED_ROW_BYTES = 96
+const STEP_ENTRIES_DEFAULT = 16_384
 /** More objects would outlive the young generation, and fill the heap with garbage. */
 const STEP_ROWS_MAX = 1024
 
 /** The entries of one step; Infinity if the command must end in this run. */
 export function stepEntries(ctx: CommandContext): number {
-  return (ctx.mayContinue && ctx.server.config.values.streamStepEntries) || Infinity
+  return ctx.mayContinue ? ctx.server.config.values.streamStepEntries || STEP_ENTRIES_DEFAULT : Infinity
+}
+
+/** Whether a command over more entries than one step takes steps even if one run would fit in memory. */
+export function prefersSteps(ctx: CommandContext): boolean {
+  return ctx.mayContinue && (ctx.progress !== undefined || ctx.server.config.values.streamStepEntries > 0)
+}
+
+/** Whether a command over more entries than one step takes steps, if one run would hold `heldBytes`. */
+export function takesSteps(ctx: CommandContext, heldBytes: number): boolean {
+  return prefersSteps(ctx) || (ctx.mayContinue && !fitsInHeap(heldBytes))
 }
 
 /** The pending entries of a step that holds an object for each. */

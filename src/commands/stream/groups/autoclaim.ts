@@ -35,7 +35,7 @@ import {
   entryToSend,
   writeAllFound,
 } from '../read/entries-by-id.js'
-import { CHANGED_ROW_BYTES, identityOf, stepEntries, stepRows } from '../steps.js'
+import { CHANGED_ROW_BYTES, identityOf, prefersSteps, stepEntries, stepRows } from '../steps.js'
 import { startAt } from '../arguments.js'
 import { ClaimOutcome } from './outcomes.js'
 import { openGroup } from './preload.js'
@@ -205,13 +205,18 @@ function runAutoClaim(ctx: CommandContext, options: AutoClaimOptions): void {
   const most = Math.min(options.count, found.group.pendingCount)
   const earlier = ctx.progress as Progress | undefined
   if (earlier !== undefined && earlier.groupId === identityOf(found.group)) return runStep(ctx, found, options, earlier)
-  if (most > stepEntries(ctx) && isStreamable(found)) return runStep(ctx, found, options, firstProgress(found, options))
-  // One row more than fits shows that the command must be refused.
+  const mayStep = ctx.mayContinue && isStreamable(found)
+  if (mayStep && prefersSteps(ctx) && most > stepEntries(ctx))
+    return runStep(ctx, found, options, firstProgress(found, options))
+  // One row more than fits shows that the command must take steps, or be refused.
   const rowsMax =
     most * CHANGED_ROW_BYTES <= UNCHECKED_BYTES || ctx.replaying ? Infinity : itemsThatFit(CHANGED_ROW_BYTES)
   const progress = firstProgress(found, options)
   const look = search(found, { ...options, count: Math.min(options.count, rowsMax + 1) }, progress, Infinity, ctx.nowMs)
-  if (look.claims.length + look.deletedIds.length > rowsMax) throw new ReplyError(replyErrors.noMemory)
+  if (look.claims.length + look.deletedIds.length > rowsMax) {
+    if (mayStep) return runStep(ctx, found, options, firstProgress(found, options))
+    throw new ReplyError(replyErrors.noMemory)
+  }
   const sent = options.justId ? [] : look.claims.map(({ row }) => row.id)
   const isStreamed = areStreamed(ctx, found, sent)
   if (!isStreamed) requireEntriesFit(ctx, found, sent)

@@ -15,7 +15,7 @@ import { extensionOf } from '../extension.js'
 import { noteSeen, putStream, streamToWrite, withRoom } from '../lookup.js'
 import type { KeyedGroup } from '../target.js'
 import { isOverdrawn, requireConsumerRoom, requireGroupRoom } from './disk-limits.js'
-import { stepEntries } from '../steps.js'
+import { PAGED_ROW_BYTES, stepEntries, takesSteps } from '../steps.js'
 import { tryParse, unwrap, idAt, rangeIdAt, subcommandSyntax } from '../arguments.js'
 import { ClaimOutcome } from './outcomes.js'
 
@@ -211,15 +211,21 @@ const createConsumer = defineCommand<ConsumerOptions>({
   },
 })
 
+/** About the pending entries of one page. */
+const PAGE_ROWS = 128
+
 /**
- * Drops one step of the consumer's pending entries if it has more than that, and returns how many. A step journals its
- * IDs, so a full disk gets the deletion in one run.
+ * Drops one step of the consumer's pending entries if the command takes steps, and returns how many. A step journals
+ * its IDs, so a full disk gets the deletion in one run.
  */
 function dropSome(ctx: CommandContext, target: KeyedGroup, name: string): number {
   const { key, stream, group } = target
   const step = stepEntries(ctx)
   const consumer = group.consumer(name)
   if (consumer === undefined || consumer.pendingCount <= step || isOverdrawn(ctx)) return 0
+  // Entries that lie among those of other consumers can make a page dirty each.
+  const dirtyRows = Math.min(group.pendingCount, consumer.pendingCount * PAGE_ROWS)
+  if (!takesSteps(ctx, dirtyRows * PAGED_ROW_BYTES)) return 0
   const ids = firstOwned(consumer, step)
   const list = StreamIdList.of(ids)
   preloadAcks(group, list)

@@ -1,7 +1,7 @@
 // An XREADGROUP over more entries than one step. The steps change the pending entries, one stream after the other, and
 // keep only the range of IDs that they have covered. The last run sends those ranges as they are then.
 
-import { equalIds, nextId, previousId } from '../../../base/stream-id.js'
+import { equalIds, ID_MAX, nextId, previousId } from '../../../base/stream-id.js'
 import { ownedIds } from '../../../types/stream/id-source.js'
 import type { Consumer, ConsumerGroup, Stream } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
@@ -13,7 +13,15 @@ import type { Covered, ReadTarget } from '../target.js'
 import { newEntriesMax } from './disk-limits.js'
 import { isStreamable, streamedEntries } from '../read/entries-by-id.js'
 import { longNumberedReply } from '../read/numbered-reply.js'
-import { identityOf, stepEntries, stepRows } from '../steps.js'
+import {
+  CHANGED_ROW_BYTES,
+  identityOf,
+  PAGED_ROW_BYTES,
+  prefersSteps,
+  stepEntries,
+  stepRows,
+  takesSteps,
+} from '../steps.js'
 import { findHistory, preloadRedelivery, redeliver, StreamedReply } from './history.js'
 import { deliverInBatches, journalDelivery, reserveOutcomes } from './outcomes.js'
 import { ID_NEW } from '../read/options.js'
@@ -38,6 +46,7 @@ export function takeStep(
   options: ReadOptions,
   targets: readonly ReadTarget[],
 ): readonly ReadTarget[] | undefined {
+  if (!prefersSteps(ctx) && !takesSteps(ctx, heldByOneRun(ctx, options, targets))) return targets
   const progress = (ctx.progress ?? []) as Progress
   for (const [i, target] of targets.entries()) {
     if (progress[i]?.groupId !== identityOf(target.group)) progress[i] = undefined
@@ -53,6 +62,24 @@ export function takeStep(
   // The reply waits while too many others are being streamed.
   if (!ctx.mayStream) return void ctx.continueWith(progress)
   return targets.map((target, i) => ({ ...target, covered: progress[i] }))
+}
+
+/** The bytes that one run would hold for the streams that could be served in steps. */
+function heldByOneRun(ctx: CommandContext, options: ReadOptions, targets: readonly ReadTarget[]): number {
+  let bytes = 0
+  for (const target of targets) {
+    const { id, group } = target
+    const covered = begin(ctx, options, target)
+    if (covered === undefined) continue
+    if (id === ID_NEW) {
+      bytes += covered.left * PAGED_ROW_BYTES
+    } else {
+      const consumer = group.consumer(options.consumer) as Consumer
+      const { from, to } = (group as ConsumerGroup).pendingSpan(nextId(id) ?? ID_MAX, ID_MAX, options.count, consumer)
+      bytes += (to - from) * CHANGED_ROW_BYTES
+    }
+  }
+  return bytes
 }
 
 /** Undefined if one run can serve this stream. */

@@ -13,12 +13,10 @@ import type { CommandContext } from '../../table/context.js'
 import { extensionOf } from '../extension.js'
 import type { ReadTarget } from '../target.js'
 import { isStreamable } from './entries-by-id.js'
-import { CHANGED_ROW_BYTES, stepEntries } from '../steps.js'
+import { CHANGED_ROW_BYTES, PAGED_ROW_BYTES } from '../steps.js'
 import { ID_NEW } from './options.js'
 import type { ReadOptions } from './options.js'
 
-/** What a delivery adds to the two trees of a PEL, in pages that stay in memory until a checkpoint. */
-const DELIVERED_ROW_BYTES = 96
 const ENTRY_BYTES_MIN = 20
 /** What a reverse range holds for each entry. */
 const SLICE_BYTES = 96
@@ -74,7 +72,7 @@ function readFits(ctx: CommandContext, options: ReadOptions, sources: readonly S
   const { countMax = Infinity, sizeMax = Infinity, claimIdleMs } = options
   if (ctx.replaying) return true
   const mayStream = ctx.mayStream && (options.countMax ?? options.sizeMax ?? claimIdleMs) === undefined
-  const hasSteps = mayStream && stepEntries(ctx) < Infinity && sources.every(isStreamed)
+  const hasSteps = mayStream && ctx.mayContinue && sources.every(isStreamed)
   if (hasSteps && sources.length * LONG_REPLY_BYTES <= UNCHECKED_BYTES) return true
   const count = Math.min(options.count, countMax, Math.ceil(sizeMax / ENTRY_BYTES_MIN))
   let [bytes, heapBytes] = [0, 0]
@@ -95,7 +93,7 @@ function readFits(ctx: CommandContext, options: ReadOptions, sources: readonly S
     const before = (group && delivered.get(group)) ?? 0
     const entries = countOf(source, options, ctx.nowMs, before + Math.min(count, left)) - before
     if (group !== undefined) delivered.set(group, before + entries)
-    if (group !== undefined) heapBytes += options.noAck ? 0 : entries * DELIVERED_ROW_BYTES
+    if (group !== undefined) heapBytes += options.noAck ? 0 : entries * PAGED_ROW_BYTES
     else if ('group' in source) heapBytes += entries * CHANGED_ROW_BYTES
     if (!hasSteps && !fitsInHeap(heapBytes)) return false
     left -= entries

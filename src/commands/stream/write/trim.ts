@@ -4,6 +4,7 @@
 import type { BulkValue } from '../../../base/bulk.js'
 import { compareIds, formatId, ID_MIN, STREAM_ID_TEXT_BYTES_MAX } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { GROUPS_AT_ONCE } from '../../../types/stream/groups/references.js'
 import { mayBeCold, preloadTrimWithReferences } from '../../../types/stream/preload.js'
 import { trimWithReferences } from '../../../types/stream/stream-api.js'
 import type { StreamValue, Trim, Trimmable } from '../../../types/stream/stream-api.js'
@@ -13,7 +14,7 @@ import { defineCommand, keysAt } from '../../table/spec.js'
 import { extensionOf } from '../extension.js'
 import type { RemovalObserver } from '../extension.js'
 import { nodeLimits, noteRemoval, streamToWrite } from '../lookup.js'
-import { requireItemsFit, stepEntries } from '../steps.js'
+import { PAGED_ROW_BYTES, prefersSteps, requireItemsFit, stepEntries, takesSteps } from '../steps.js'
 import { TrimClause } from './trim-clause.js'
 
 const ID_ARGUMENT_BYTES_MAX = STREAM_ID_TEXT_BYTES_MAX + '$41\r\n\r\n'.length
@@ -52,7 +53,8 @@ function planTrim(ctx: CommandContext, trim: TrimClause, stream: StreamValue, ad
   if (trim.policy === 'drop') {
     const step = stepEntries(ctx)
     const count = trim.droppedCount(stream, limits, added)
-    if (count > step + added) return { leading: step, free: NO_HOLES, removable: 0, end: undefined, next: ID_MIN }
+    if (count > step + added && takesSteps(ctx, referencesTo(stream, count) * PAGED_ROW_BYTES))
+      return { leading: step, free: NO_HOLES, removable: 0, end: undefined, next: ID_MIN }
   }
   trim.prepare(stream, limits, added)
   const plan = trim.policy === 'acked' ? searchTrim(ctx, trim, stream, added, searchFrom) : undefined
@@ -63,7 +65,16 @@ function planTrim(ctx: CommandContext, trim: TrimClause, stream: StreamValue, ad
   return added === 0 ? { ...plan, end: undefined } : plan
 }
 
-/** Without steps, the search is repeated over more entries for as long as those would fit in memory. */
+/** At most so many pending entries change when `count` entries go with their references. */
+function referencesTo(stream: StreamValue, count: number): number {
+  // Among more groups, a trim notes what it removes, and changes only a few of them.
+  if (stream.groupCount > GROUPS_AT_ONCE) return count
+  let references = 0
+  for (const group of stream.groups()) references += Math.min(count, group.pendingCount)
+  return references
+}
+
+/** The search is repeated over more entries for as long as those would fit in memory. After that it takes steps. */
 function searchTrim(
   ctx: CommandContext,
   trim: TrimClause,
@@ -72,18 +83,22 @@ function searchTrim(
   from: StreamId,
 ): Trimmable | undefined {
   const limits = nodeLimits(ctx)
-  const step = stepEntries(ctx)
+  const step = ctx.mayContinue ? stepEntries(ctx) : FIRST_SEEN_MAX
   // A hole makes its page dirty, unless the entry fills that page.
   const sample = Math.min(step, stream.length + 1)
   const rewrittenBytes = Math.min(stream.bytesFrom(from, sample) / sample, PAGE_SHARE_BYTES) + 1
-  if (step < Infinity)
-    return trim.find(stream, limits, added, { from, seenMax: Math.min(step, Math.ceil(STEP_BYTES / rewrittenBytes)) })
-  for (let seenMax = FIRST_SEEN_MAX; ; seenMax *= 2) {
-    const plan = trim.find(stream, limits, added, { from, seenMax })
-    if (plan?.next === undefined) return plan
-    const nextMax = Math.min(2 * seenMax, stream.length)
-    requireItemsFit(ctx, 1, nextMax * SEEN_BYTES + 2 * plan.free.length * (HOLE_BYTES + rewrittenBytes))
+  const stepSeenMax = Math.min(step, Math.ceil(STEP_BYTES / rewrittenBytes))
+  const first = trim.find(stream, limits, added, { from, seenMax: stepSeenMax })
+  if (prefersSteps(ctx)) return first
+  let plan = first
+  for (let seenMax = 2 * stepSeenMax; plan?.next !== undefined; seenMax *= 2) {
+    const heldBytes =
+      Math.min(seenMax, stream.length) * SEEN_BYTES + 2 * plan.free.length * (HOLE_BYTES + rewrittenBytes)
+    if (takesSteps(ctx, heldBytes)) return first
+    if (!ctx.mayContinue) requireItemsFit(ctx, 1, heldBytes)
+    plan = trim.find(stream, limits, added, { from, seenMax })
   }
+  return plan
 }
 
 export class PlannedTrim {
