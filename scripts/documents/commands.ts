@@ -19,7 +19,7 @@ const OWN = new RegExp(
 const EXTENDED = new Set(['xcfgset', 'xnack', 'xreadgroup'])
 /** Own commands that this page only names, because another page has their syntax or applications do not send them. */
 const NAMED_ONLY: readonly (readonly [introduction: string, names: RegExp])[] = [
-  ['[Job records](../guides/streams.md#job-records) describes', /^xjob/],
+  ['[Job commands](job-commands.md) describes', /^xjob/],
   ['[Mailbox commands](mailbox-commands.md) describes', /^mb/],
   ['The [queue library](../format/queue.md#commands) uses', /^mq/],
   ["Cluster nodes and Millrace's tools use", /^(xcfgrestore|slotmove|cluster)/],
@@ -49,8 +49,8 @@ export function commandsDocument(): string {
   const commands = commandTable().commands.filter(isPublic).sort(byName)
   const rows = commands.flatMap(spec => (spec.subcommands?.length ? subcommandsOf(spec) : [spec]))
   const lists = Object.entries(GROUPS).map(([group, title]) => {
-    const names = commands.filter(spec => spec.group === group && !OWN.test(spec.name)).map(namesOf)
-    return `| ${title} | ${names.join(', ')} |\n`
+    const ofRedis = commands.filter(spec => spec.group === group && !OWN.test(spec.name))
+    return `| ${title} | ${ofRedis.map(spec => `\`${fullNameOf(spec)}\``).join(', ')} |\n`
   })
   const own = rows.filter(row => OWN.test(row.name))
   const named = NAMED_ONLY.map(([introduction, pattern]) => {
@@ -69,6 +69,7 @@ ${usagesOf(rows.filter(row => EXTENDED.has(row.name)))}
 ## Commands of Redis and Valkey
 
 Their syntax, replies and errors differ only as listed in [Compatibility](compatibility.md).
+\`COMMAND DOCS\` lists their subcommands.
 
 | Group | Commands |
 |---|---|
@@ -81,14 +82,6 @@ const isPublic = (spec: Spec): boolean => (spec.flags & Flag.Internal) === 0 && 
 const fullNameOf = (spec: Spec): string => spec.name.replace('|', ' ').toUpperCase()
 const byName = (a: Spec, b: Spec): number => (a.name < b.name ? -1 : 1)
 const subcommandsOf = (spec: Spec): Spec[] => (spec.subcommands ?? []).filter(isPublic).sort(byName)
-
-/** The command's name, with its subcommands in parentheses. */
-function namesOf(spec: Spec): string {
-  const [name, ...children] = [spec, ...subcommandsOf(spec).filter(row => !OWN.test(row.name))].map(
-    row => `\`${row.name.replace(/.*\|/, '').toUpperCase()}\``,
-  )
-  return children.length === 0 ? name : `${name} (${children.join(', ')})`
-}
 
 /** The guides explain these commands, so the page gives only their full syntax. */
 function usagesOf(rows: readonly Spec[]): string {

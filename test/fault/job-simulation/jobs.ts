@@ -1,5 +1,5 @@
 // What has happened to each job, as its handlers, its caller and the server saw it, and the rules that this must obey.
-// docs/internals/testing.md#job-simulation lists the rules by number.
+// README.md beside this file lists the rules by number.
 
 import { writeSync } from 'node:fs'
 

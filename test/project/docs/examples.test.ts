@@ -1,4 +1,4 @@
-// Runs the examples of the README and the server manual as printed. test/project/examples runs the standalone programs.
+// Runs the examples of the server manual as printed. test/project/examples runs the standalone programs.
 
 import { execFileSync } from 'node:child_process'
 import t from 'tap'
@@ -9,6 +9,7 @@ import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 
 const API = 'docs/reference/node-api.md'
+const JOB_COMMANDS = 'docs/reference/job-commands.md'
 const STREAMS = 'docs/guides/streams.md'
 
 const server = await startServer()
@@ -20,11 +21,10 @@ function redisCli(input: string): string {
     .replace(/^\(\d+\.\d+s\)\n/gm, '') // redis-cli reports the duration of a slow command
 }
 
-t.test('the job queues of the README and the guide add their job once, also with the documented ACL', SLOW, async t => {
+t.test('the job queue of the guide adds its job once, also with the documented ACL', SLOW, async t => {
   const guide = 'docs/guides/job-queue.md'
   redisCli(`ACL SETUSER app on >pw ${/needs `(~mail.*?)`/.exec(textOf(API))![1]}\n`)
   for (const isNew of [true, false]) {
-    t.equal((await runProgramOf('README.md', [String(server.port)])).stdout, `${isNew} sent to ann@example.com\ndone\n`)
     t.equal(
       (await runProgramOf(guide, [`redis://app:pw@127.0.0.1:${server.port}`])).stdout,
       `${isNew} ann@example.com done\n`,
@@ -32,17 +32,23 @@ t.test('the job queues of the README and the guide add their job once, also with
   }
 })
 
-t.test('the commands on job records end with the result', async t => {
-  t.match(redisCli(blocksOf(`${STREAMS}#job-records`, '')[0]), /"done".*"40".*"49"\n$/s)
+t.test('COMMAND DOCS has each option of XCFGSET QUEUE that the reference gives', async t => {
+  const syntax = /`XCFGSET key (QUEUE \[.*?)`/.exec(textOf(JOB_COMMANDS))![1]
+  const docs = redisCli('COMMAND DOCS XCFGSET\n')
+  for (const keyword of syntax.match(/[A-Z]+/g)!) t.match(docs, `"${keyword}"`)
 })
 
-t.test('the first queue retries its second job, and gets it back from the dead letters', async t => {
-  const blocks = blocksOf('docs/guides/first-queue.md', '').map(block => redisCli(block.replace(/ +#.*/g, '')))
-  const [, , pending, retry, redrive] = blocks
+t.test('the commands on job records end with the result', async t => {
+  t.match(redisCli(blocksOf(JOB_COMMANDS, '')[0]), /"done".*"40".*"49"\n$/s)
+})
+
+t.test('the streams guide retries its second job, and gets it back from the dead letters', async t => {
+  const blocks = blocksOf(STREAMS, '').slice(0, 3).map(redisCli)
+  const [pending, retry, redrive] = blocks
   t.notMatch(blocks.join(''), '(error)')
   t.match(pending, /"2-0"\s+2\) "w2"/)
   t.match(retry, '"bob"')
-  t.match(redrive, /"mails:dead".*"bob".*\(integer\) 1\n.*"2-0".*\(integer\) 1\n$/s)
+  t.match(redrive, /"orders:dead".*"bob".*\(integer\) 1\n.*"2-0".*\(integer\) 1\n$/s)
 })
 
 t.test('the commands of each guide on policies run in their order', async t => {

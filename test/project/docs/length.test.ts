@@ -14,3 +14,10 @@ t.test('the manual stays within its length', async t => {
   ] as const
   for (const [unit, size, max] of sizes) t.ok(size <= max, `${size} ${unit}, of at most ${max}`)
 })
+
+t.test('the README and the first two guides have at most 2,500 words', async t => {
+  const words = ['README.md', 'docs/guides/plain-worker.md', 'docs/guides/streams.md'].flatMap(path =>
+    textOf(path).match(/\S*\w\S*/g),
+  )
+  t.ok(words.length <= 2500, `${words.length} words`)
+})

@@ -102,7 +102,7 @@ export const xcfgset = defineQueueCommand({
     'O(1); O(P) in the producers that a change of the idempotence limits forgets; ' +
     'O(N) in the entries when QUEUE restores a group',
   syntax:
-    'key [QUEUE] [KEEP keep-ms:integer] ' +
+    'key [QUEUE] [KEEP keep-ms:integer] [KEEPDEAD <keep-dead-ms:integer | NONE>] ' +
     '[IDMP-DURATION seconds] [IDMP-MAXSIZE count] [MAXAGE ms] [MAXLEN entries:integer] [MAXBYTES bytes:integer] ' +
     '[DROP <ACKED | ANY>] [MAXBACKLOG backlog:integer] [FSYNC <ALWAYS | NONE>] [IDLETTL idle-ms:integer] ' +
     '[[ONCE token] GROUP group [ACKWAIT wait-ms:integer] [MAXDELIVER deliveries:integer] ' +
