@@ -31,7 +31,7 @@ function withCommonOptions(command: Command): Command {
 }
 
 const program = withCommonOptions(new Command('npm run bench --'))
-  .description('Without a command: whole workloads, latency against load, restarts, libraries and selected commands.')
+  .description('Without a command: whole workloads, latency against load, libraries and selected commands.')
   .enablePositionalOptions()
   .option('--valkey <program>', 'the Valkey server (default: valkey-server on the PATH)', executable)
   .option('--kvrocks <program>', 'the Kvrocks server (default: kvrocks on the PATH)', executable)

@@ -1,4 +1,4 @@
-// Data several times larger than memory: Millrace beside Kvrocks and the limit of the device. See bench/README.md.
+// Data several times larger than memory: Millrace beside Kvrocks. See bench/README.md.
 
 import { existsSync, mkdirSync, renameSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -6,7 +6,6 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Benchmark } from '../harness/benchmark.js'
 import type { Client } from '../harness/client.js'
-import { RANDOM_READS, withFioFile } from '../harness/device.js'
 import type { Figures } from '../harness/figures.js'
 import { connectAll, metered, withProbe } from '../harness/load-generator.js'
 import type { Context } from '../harness/load-generator.js'
@@ -29,7 +28,6 @@ interface Options {
   readonly only: readonly string[]
   readonly keep?: string
   readonly kvrocks?: string
-  readonly fio?: string
 }
 
 /** By the title of a case or a dataset, and then by the kind of server. */
@@ -37,16 +35,6 @@ type Results = Map<string, Partial<Record<Server['kind'], Figures>>>
 
 const WARM_UP_SHARE = 1 / 3
 const GIB = 2 ** 30
-
-function deviceLimit({ fio, gib, seconds }: Options): string {
-  if (fio === undefined) return 'The limit of the device was not measured: fio was not found; --fio names its program.'
-  try {
-    const perS = withFioFile(fio, tmpdir(), gib * GIB, run => run(seconds, RANDOM_READS)[0].read.iops)
-    return `The device's limit is ${formatNumber(perS)} random reads of 8 KiB a second, 32 at a time.`
-  } catch (error) {
-    return `The limit of the device was not measured: fio failed. ${(error as { stderr?: string }).stderr ?? error}`
-  }
-}
 
 async function measureCase(context: Context, { connections, depth = 1, run }: Case, seconds: number): Promise<Figures> {
   const { peer } = context
@@ -155,7 +143,7 @@ export const benchmark: Benchmark<Options> = {
     onlyOption(datasetsOf(GIB).flatMap(({ cases }) => cases.map(({ name }) => name))),
     option('--keep <dir>', 'keeps the data there, on the same file system, and uses it again in place of a fill'),
     option('--kvrocks <program>', 'the Kvrocks server', executable, findProgram('kvrocks')),
-    option('--fio <program>', 'measures the limit of the device', executable, findProgram('fio')),
+    option('--fio <program>', 'ignored; nvme measures the limits of the device').hideHelp(),
   ],
   columns: ['Case', 'Millrace/s', 'Kvrocks/s', 'Ratio', 'CPU, µs each', 'KiB read for each', 'Hot client p99, ms'],
   async run(options, output) {
@@ -164,7 +152,6 @@ export const benchmark: Benchmark<Options> = {
     output.paragraph(describeSetup(options, servers))
     if (kvrocks === undefined) output.paragraph('Kvrocks was not found; --kvrocks names its program.')
     if (hold && memInfoMib('SwapTotal') > 0) output.paragraph('Swap is on, so more memory may be available.')
-    output.paragraph(deviceLimit(options))
     const datasets = datasetsOf(gib * GIB)
       .map(dataset => ({ ...dataset, cases: dataset.cases.filter(({ name }) => only.includes(name)) }))
       .filter(({ cases }) => cases.length > 0)

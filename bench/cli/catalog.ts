@@ -56,7 +56,12 @@ export const ALIASES: readonly Alias[] = [
     runs: 'commands --row xpending-summary xautoclaim xreadgroup-claim xackdel delconsumer',
     ignores: ['--sizes <list>'],
   },
-  { name: 'memory', question: 'Memory with millions of entries', runs: '--only restart', ignores: ['--entries <n>'] },
+  {
+    name: 'memory',
+    question: 'Memory with millions of entries',
+    runs: 'nvme --only restart --out bench-results/memory',
+    ignores: ['--entries <n>', '--peers <name...>', '--minutes <n>'],
+  },
   {
     name: 'half-load',
     question: 'Latency below the highest rate',

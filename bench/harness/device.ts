@@ -1,8 +1,7 @@
-// Measures the block device: what is written to it, and how fast it reads.
+// Measures what is written to the block device.
 
 import { execFileSync } from 'node:child_process'
-import { existsSync, readFileSync, rmSync, statSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, readFileSync, statSync } from 'node:fs'
 
 /** The unit of the kernel's block statistics, whatever the device's sector size. */
 const SECTOR_BYTES = 512
@@ -26,30 +25,4 @@ export function deviceWrittenBytes(path: string): number {
   const file = `/sys/dev/block/${deviceNumbers(statSync(path, { bigint: true }).dev)}/stat`
   if (!existsSync(file)) return NaN
   return Number(readFileSync(file, 'latin1').match(/\d+/g)![WRITTEN_SECTORS_FIELD]) * SECTOR_BYTES
-}
-
-/** The options of a fio job that makes random direct reads of 8 KiB, 32 at a time. */
-export const RANDOM_READS = '--rw=randread --bs=8k --direct=1 --ioengine=libaio --iodepth=32'
-
-type FioJob = Record<'read' | 'write', { readonly iops: number; readonly bw_bytes: number }>
-/** Runs jobs side by side, for `seconds` or else once over the file. @throws if fio fails */
-type RunFio = (seconds: number | undefined, ...jobs: string[]) => FioJob[]
-
-/** Lets `work` run fio on a new file in `dir`, which is removed afterwards. */
-export function withFioFile<T>(fio: string, dir: string, fileBytes: number, work: (run: RunFio) => T): T {
-  const name = 'fio-file'
-  // Without --thread, a job leaves the process group and would outlive an interrupted benchmark.
-  const common = ['--thread', '--output-format=json', `--filename=${name}`, `--size=${Math.ceil(fileBytes / 2 ** 20)}m`]
-  const run: RunFio = (seconds, ...jobs) => {
-    const time = seconds === undefined ? [] : ['--time_based', `--runtime=${Math.ceil(seconds * 1000)}ms`]
-    const args = [...common, ...time, ...jobs.flatMap((job, i) => [`--name=job${i}`, ...job.split(' ')])]
-    const report = execFileSync(fio, args, { cwd: dir, encoding: 'utf8', stdio: 'pipe' })
-    // Notes may precede the JSON.
-    return (JSON.parse(report.slice(report.indexOf('{'))) as { jobs: FioJob[] }).jobs
-  }
-  try {
-    return work(run)
-  } finally {
-    rmSync(join(dir, name), { force: true })
-  }
 }

@@ -9,8 +9,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { UsageError } from './benchmark.js'
 import { childrenOf, cpuSecondsOf, procField, rssAnonBytesOf, unlessGone } from './processes.js'
-import { millraceCommand, referenceProgram } from './programs.js'
+import { findProgram, millraceCommand, referenceProgram } from './programs.js'
 
 export type PeerName =
   | 'redis'
@@ -86,7 +87,10 @@ export class Peer {
       return performance.now() - began
     }
     this.port = await freePort()
-    this.#child = spawn(...this.commandLine(), { stdio: ['ignore', 'pipe', 'pipe'], env: this.environment() })
+    const [program, args] = this.commandLine()
+    if (findProgram(program) === undefined)
+      throw new UsageError(`${program} was not found; install it, and put it on the PATH`)
+    this.#child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], env: this.environment() })
     await once(this.#child, 'spawn')
     for (const output of [this.#child.stdout!, this.#child.stderr!]) {
       output.on('data', chunk => (this.#log = (this.#log + chunk).slice(-LOG_TAIL_CHARS)))

@@ -157,13 +157,19 @@ export const CASES: Readonly<Record<string, Case>> = {
   },
   restart: {
     title: 'A restart',
-    description: 'The server holds 5,000,000 entries in 1,000 streams, and starts until it answers PING.',
+    description:
+      'The server holds 5,000,000 entries in 1,000 streams, and the file cache is warm. ' +
+      'A start lasts until PING is answered. The memory is measured after XLEN of all streams.',
     columns: [
       { figure: 'killedMs', title: 'After kill -9, ms' },
-      { figure: 'allStreamsMs', title: 'Then XLEN of all streams, ms' },
+      { figure: 'allStreamsMs', title: 'Then all XLENs, ms' },
       { figure: 'cleanMs', title: 'After a clean stop, ms' },
+      { figure: 'restartedMib', title: 'Memory, MiB' },
     ],
-    run: context => restartFigures(context.peer, scaled(5_000_000, context)),
+    async run(context) {
+      const figures = await restartFigures(context.peer, scaled(5_000_000, context))
+      return { ...figures, restartedMib: figures.rssAnonRestartedBytes / 2 ** 20 }
+    },
   },
   gateway: {
     title: 'A gateway',
@@ -177,7 +183,7 @@ export const CASES: Readonly<Record<string, Case>> = {
   mailbox: {
     title: 'Mailboxes, end to end',
     description:
-      '10,000 messages a second go to 1,000 users for 60 s. The goal is a p99 of at most 131.8 ms. ' +
+      "10,000 messages a second go to 1,000 users for 60 s. Millrace's goal is a p99 of at most 131.8 ms. " +
       'There is no p99 if more than 1 % of the messages had not arrived at the end.',
     columns: [{ figure: 'deliveredPercent', title: 'Delivered, %', isMoreBetter: true }, CPU, P99],
     notOnKvrocks: NO_LIBRARY,
@@ -188,7 +194,8 @@ export const CASES: Readonly<Record<string, Case>> = {
   },
   'queue-library': {
     title: 'The queue library, end to end',
-    description: 'One producer publishes 5,000 messages, one at a time, to 16 handlers. The goal is 1,500 a second.',
+    description:
+      "One producer publishes 5,000 messages, one at a time, to 16 handlers. Millrace's goal is 1,500 a second.",
     columns: [rate('Messages/s'), CPU, P99],
     notOnKvrocks: NO_LIBRARY,
     run: queueLibrary,

@@ -41,8 +41,9 @@ const QUICK_SCALE = 0.1
 const SCALE_MAX = 100
 const FIO_FILE_BYTES = 8 * GIB
 const FIO_SECONDS = 20
-/** The largest case, with its log and a rewrite of that log. */
-const SPACE_BYTES = 16 * GIB
+/** A case's data, with its log and a rewrite of that log. */
+const SPACE_PER_DATA_BYTE = 4
+const DATA_BYTES_MIN = GIB / 4
 /** Millrace refuses writes before a disk is full. */
 const RESERVE_BYTES = 2 * GIB
 const PACKAGES = {
@@ -51,14 +52,20 @@ const PACKAGES = {
   kvrocks: 'install Apache Kvrocks',
 }
 
+const needsLimits = (names: readonly string[]): boolean => names.some(name => CASES[name].bound !== undefined)
+
 /** @throws UsageError */
-function checkMachine(dir: string, scale: number, fio: string | undefined): asserts fio is string {
+function checkMachine(dir: string, scale: number, { only, fio }: Options): void {
   const { bavail, bsize } = statfsSync(dir)
-  const [free, needed] = [bavail * bsize, SPACE_BYTES * scale + RESERVE_BYTES].map(bytes => bytes / GIB)
+  const dataBytes = Math.max(...only.map(name => CASES[name].dataBytes ?? DATA_BYTES_MIN))
+  const bytes = Math.max(SPACE_PER_DATA_BYTE * dataBytes, needsLimits(only) ? FIO_FILE_BYTES : 0)
+  const [free, needed] = [(bavail * bsize) / GIB, (bytes * scale + RESERVE_BYTES) / GIB]
   if (free < needed) {
     throw new UsageError(`${dir} has ${formatNumber(free)} GiB free, and the run needs ${formatNumber(needed)} GiB`)
   }
-  if (fio === undefined) throw new UsageError('fio was not found; install the package fio, or name it with --fio')
+  if (fio === undefined && needsLimits(only)) {
+    throw new UsageError('fio was not found; install the package fio, or name it with --fio')
+  }
   if (findProgram('dd') === undefined) throw new UsageError('dd was not found; install the package coreutils')
 }
 
@@ -153,7 +160,7 @@ async function measureHost(options: Options, output: Output): Promise<void> {
   if (scale > SCALE_MAX) throw new UsageError(`--scale must be at most ${SCALE_MAX}`)
   // The runner has made the temporary directory in --dir.
   const host = describeHost(dirname(tmpdir()))
-  checkMachine(host.dir, scale, fio)
+  checkMachine(host.dir, scale, options)
   const notes = [deviceWarning(host) ?? []].flat()
   const servers = serversOf(options, notes)
   const steps = [...new Set(only)].flatMap(name =>
@@ -173,19 +180,23 @@ async function measureHost(options: Options, output: Output): Promise<void> {
   } catch (error) {
     throw new UsageError(`--out: ${(error as Error).message}`)
   }
-  for (const text of [table(['Fact', 'Value'], hostRows(host)), ...notes]) output.paragraph(text)
+  const report = `The report is ${join(out, 'report.html')}, and run.json beside it has all figures.`
+  const texts = [table(['Fact', 'Value'], hostRows(host)), ...notes, `${report} Both are rewritten after each step.`]
+  for (const text of texts) output.paragraph(text)
   const wanted = steps.filter(({ skip }) => skip === undefined)
   const announce = (step: number, title: string): void =>
-    console.error(`[${step}/${wanted.length + 1}, ${(process.uptime() / 60).toFixed(1)} min] ${title}`)
-  announce(1, 'The limits of the device: fio')
-  findLimits(run, fio, output)
+    console.error(`[${step}/${wanted.length}, ${(process.uptime() / 60).toFixed(1)} min] ${title}`)
+  if (needsLimits(only)) {
+    announce(0, 'The limits of the device: fio')
+    findLimits(run, fio!, output)
+  }
   for (const [i, { server, result }] of wanted.entries()) {
     save(run, out)
-    announce(i + 2, `${CASES[result.name].title}: ${server.label}`)
+    announce(i + 1, `${CASES[result.name].title}: ${server.label}`)
     await measure(run, result, server, output)
   }
   save(run, out)
-  output.paragraph(`The report is ${join(out, 'report.html')}, and run.json beside it has all figures.`)
+  output.paragraph(report)
 }
 
 export const benchmark: Benchmark<Options> = {

@@ -115,7 +115,9 @@ function section(each: Case, results: readonly Result[]): string[] {
 export function reportHtml({ date, revision, scale, host, notes, limits, results }: NvmeRun): string {
   const resultsOf = (name: string): Result[] => results.filter(result => result.name === name)
   const names = [...new Set(results.map(({ name }) => name))]
-  const sizes = `The sizes and times below were multiplied by ${scale}, which changes the weight of warming up.`
+  const sizes =
+    `The cases describe a full run. This run multiplied most sizes and times by ${scale}, ` +
+    `which changes the weight of warming up.`
   return [
     '<!doctype html><html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width">',
     `<title>Millrace on this host</title><style>${STYLE}</style>`,

@@ -10,6 +10,7 @@ import type { Figures } from '../harness/figures.js'
 import { withProbe } from '../harness/load-generator.js'
 import { onlyOption, option, positive, whole, wholeList } from '../harness/options.js'
 import { Peer } from '../harness/peer.js'
+import { findProgram, referenceProgram } from '../harness/programs.js'
 import { LOADS } from './loads.js'
 import type { Pile } from './loads.js'
 import { plotOf } from './plot.js'
@@ -76,9 +77,12 @@ export const benchmark: Benchmark<Options> = {
   ],
   columns: ['server', 'keys', ...COLUMNS.map(([, title]) => title)],
   async run(options, output) {
+    const programs = { millrace: process.execPath, kvrocks: 'kvrocks', redis: referenceProgram() }
+    const missing = options.only.filter(server => findProgram(programs[server]) === undefined)
+    for (const server of missing) output.paragraph(`${programs[server]} is not on the PATH, so it is left out.`)
     const points: Point[] = []
     for (const keys of options.keys) {
-      for (const server of options.only) {
+      for (const server of options.only.filter(name => !missing.includes(name))) {
         const peer = server === 'millrace' ? new WatchedMillrace() : new Peer(server, 'everysec')
         const entries = Math.ceil((options.gb * 1e9) / options.bytes)
         const pile = { peer, keys, entries, entryBytes: options.bytes, scale: 1, phaseSeconds: options.seconds }

@@ -45,14 +45,6 @@ const KVROCKS_SECONDS: Partial<Record<string, number>> = {
   lifecycle: 120,
   scattered: 120,
 }
-const MAILBOX_SECONDS = {
-  buckets: 28,
-  stream: 28,
-  'materializer-buckets': 130,
-  'materializer-stream': 130,
-  materializer: 130,
-  'end-to-end': 130,
-}
 const QUEUE_SECONDS: Record<QueueMode, number> = {
   batched: 26,
   each: 36,
@@ -93,8 +85,7 @@ function allSteps(servers: readonly Server[]): Step[] {
   const [millrace] = servers
   const resp = servers.filter(({ kind }) => kind !== 'rabbitmq')
   const peers = resp.filter(({ kind }) => kind !== 'millrace')
-  const inMemory = peers.filter(({ kind }) => kind !== 'kvrocks')
-  const reference = inMemory.slice(0, 1)
+  const reference = peers.filter(({ kind }) => kind !== 'kvrocks').slice(0, 1)
   const cross = (section: Section, cases: Record<string, number>, on: readonly Server[]): Step[] =>
     Object.entries(cases).flatMap(([name, seconds]) =>
       on.map(server => {
@@ -107,8 +98,6 @@ function allSteps(servers: readonly Server[]): Step[] {
       ({ name, server }) => name === 'durable' || name === 'retries' || resp.includes(server),
     ),
     ...cross('latency', { latency: 36 }, [millrace, ...peers]),
-    ...cross('restart', { restart: 62 }, [millrace, ...inMemory]),
-    ...cross('mailbox', MAILBOX_SECONDS, [millrace, ...reference]),
     ...cross('libraries', LIBRARY_SECONDS, reference),
     ...cross('commands', COMMAND_SECONDS, reference),
   ]

@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type { Figures } from '../harness/figures.js'
 
-export type Section = 'workloads' | 'latency' | 'restart' | 'mailbox' | 'libraries' | 'commands'
+export type Section = 'workloads' | 'latency' | 'libraries' | 'commands'
 export type ServerKind = 'millrace' | 'redis' | 'valkey' | 'kvrocks' | 'rabbitmq'
 
 export interface Outcome {

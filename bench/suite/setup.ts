@@ -6,6 +6,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { release, totalmem } from 'node:os'
 import { dirname, join } from 'node:path'
 import { machine } from '../commands/report.js'
+import { UsageError } from '../harness/benchmark.js'
 import { findProgram, MAIN } from '../harness/programs.js'
 import { rabbitMqRelease } from '../harness/rabbitmq.js'
 import type { Conditions, ServerKind } from './results.js'
@@ -69,7 +70,7 @@ export function findServers(options: ServerOptions): Server[] {
 }
 
 export function describeConditions(dir: string): Conditions {
-  if (!existsSync(MAIN)) throw new Error(`${MAIN} is missing; run npm run build`)
+  if (!existsSync(MAIN)) throw new UsageError(`${MAIN} is missing; run npm run build`)
   const bundle = join(dirname(MAIN), 'program.js')
   const builtWith = existsSync(`${bundle}.runtime`) ? readFileSync(`${bundle}.runtime`, 'utf8') : ''
   if (!builtWith.includes(JSON.stringify(process.versions))) {

@@ -6,8 +6,6 @@ import type { Figures } from '../harness/figures.js'
 import { Peer } from '../harness/peer.js'
 import { RabbitMq } from '../harness/rabbitmq.js'
 import type { QueueMode } from '../libraries/queue-process.js'
-import type { Layout } from '../mailbox/load.js'
-import type { ServiceCase } from '../mailbox/service.js'
 import type { WorkloadName } from '../workloads/workloads.js'
 import type { Step } from './plan.js'
 import type { Outcome, Section } from './results.js'
@@ -17,11 +15,6 @@ export interface StepRequest extends Step {
 }
 
 const CURVE_SECONDS = 6
-const RESTART_ENTRIES = 10_000_000
-const MAILBOX_RATES = [5000, 10_000]
-const MAILBOX_SECONDS = 10
-const SERVICE_RATES = [10_000, 20_000]
-const SERVICE_SECONDS = 60
 const QUEUE_MESSAGES = 20_000
 /** The modes with one caller take far longer per message. Those with a work loop have 5,000 messages. */
 const QUEUE_SHARES: Record<QueueMode, number> = {
@@ -82,28 +75,6 @@ async function compareWorkers(): Promise<Figures[]> {
   return [{ perS, cpuUs, peerPerS: peer.perS, peerCpuUs: peer.cpuUs }]
 }
 
-async function unbatchedMailbox(): Promise<Figures[]> {
-  const { measureMailbox } = await import('../mailbox/unbatched.js')
-  const points: Figures[] = []
-  for (const rate of MAILBOX_RATES) {
-    points.push(await onServer(peer => measureMailbox(peer, name as Layout, rate, MAILBOX_SECONDS * scale)))
-  }
-  return points
-}
-
-async function mailboxService(): Promise<Figures[]> {
-  const { measureMailboxService } = await import('../mailbox/service.js')
-  const points: Figures[] = []
-  for (const rate of SERVICE_RATES) {
-    points.push(
-      await onServer(peer =>
-        measureMailboxService(peer, name as ServiceCase, { rate, seconds: SERVICE_SECONDS * scale }),
-      ),
-    )
-  }
-  return points
-}
-
 const SECTIONS: Record<Section, () => Promise<Figures[]>> = {
   async workloads() {
     const { measureWorkload } = await import('../workloads/workloads.js')
@@ -113,11 +84,6 @@ const SECTIONS: Record<Section, () => Promise<Figures[]>> = {
     const { measureLatencyCurve } = await import('../workloads/workloads.js')
     return onServer(peer => measureLatencyCurve(peer, CURVE_SECONDS * scale))
   },
-  async restart() {
-    const { restartFigures } = await import('../commands/restart.js')
-    return [await onServer(peer => restartFigures(peer, Math.ceil(RESTART_ENTRIES * scale)))]
-  },
-  mailbox: name === 'buckets' || name === 'stream' ? unbatchedMailbox : mailboxService,
   libraries: name.startsWith(QUEUE_PREFIX)
     ? compareQueueLibrary
     : name.startsWith(WORKER_PREFIX)

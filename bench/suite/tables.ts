@@ -18,7 +18,6 @@ const ratio = (value: number): string => (Number.isFinite(value) ? value.toFixed
 const figure = (heading: string, name: string, unit = 1): Column => [heading, point => formatNumber(point[name], unit)]
 const share = (heading: string, name: string): Column => [heading, point => formatShare(point[name])]
 const caseName = (heading: string): Column => [heading, (_, step) => step.name]
-const SERVER: Column = ['Server', (_, step) => step.server]
 const SERVER_AND_SHARE: Column = [
   'Server',
   ({ done }, { server }) => (done < 1 ? `${server} (${formatShare(done)} done)` : server),
@@ -95,33 +94,6 @@ function latency(steps: readonly StepResult[]): string[] {
   return [tabulate(steps, [SERVER_AND_SHARE, ...rates, ...LATENCY, ...cpu])]
 }
 
-function restart(steps: readonly StepResult[]): string[] {
-  return [
-    `${formatNumber(steps[0].points[0].entries)} entries in 1,000 streams, with a warm file cache. ` +
-      'Peers have AOF rewrite on.',
-    tabulate(steps, [
-      SERVER,
-      figure('First reply after `kill -9`, s', 'killedMs', 1000),
-      ['All streams answered, s', point => formatNumber(point.killedMs + point.allStreamsMs, 1000)],
-      figure('After a clean stop, s', 'cleanMs', 1000),
-      figure('Memory after restart, MiB', 'rssAnonRestartedBytes', MIB),
-    ]),
-  ]
-}
-
-function mailbox(steps: readonly StepResult[]): string[] {
-  const rates = [figure('Offered/s', 'rate'), share('Delivered', 'done')]
-  const columns = [SERVER, ...rates, ...LATENCY, share('Server CPU', 'cpuShare')]
-  const costs = [figure('CPU, µs', 'cpuUs'), share('Client CPU', 'clientCpuShare')]
-  const services = steps.filter(({ points }) => 'clientCpuShare' in points[0])
-  const unbatched = steps.filter(step => !services.includes(step))
-  const blocks = ['A dash means that too few messages were delivered to reach the percentile.']
-  if (services.length > 0) blocks.push(tabulate(services, [caseName('Case'), ...columns, ...costs]))
-  if (services.length > 0 && unbatched.length > 0) blocks.push('Unbatched, with one script call per message:')
-  if (unbatched.length > 0) blocks.push(tabulate(unbatched, [caseName('Layout'), ...columns]))
-  return blocks
-}
-
 function comparisons(steps: readonly StepResult[]): string[] {
   return [
     'Below a ratio of 1, Millrace loses.',
@@ -141,8 +113,6 @@ function comparisons(steps: readonly StepResult[]): string[] {
 const SECTIONS: readonly [Section, title: string, blocks: (steps: readonly StepResult[]) => string[]][] = [
   ['workloads', 'Whole workloads', workloads],
   ['latency', 'Latency against offered load', latency],
-  ['restart', 'Restart', restart],
-  ['mailbox', 'Mailbox', mailbox],
   ['libraries', 'Libraries', comparisons],
   ['commands', 'Single commands', comparisons],
 ]

@@ -15,6 +15,5 @@ t.test('beyond-ram measures every case, and says what it could not compare with'
   t.equal(status, 0, 'exit status', { stderr })
   t.equal(stdout.match(/^\| [^|]+ \| [1-9][\d,.]* \| - \| - \|/gm)?.length, 11, 'cases with a rate', { stdout })
   t.match(stdout, /inboxes: kvrocks exited with 1 at startup/)
-  t.match(stdout, /The limit of the device was not measured: fio failed/)
   t.same(readdirSync(dir), [])
 })

@@ -1,6 +1,7 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, readdirSync, readFileSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, realpathSync, statfsSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
@@ -115,4 +116,25 @@ t.test('a missing fio is named with its package', SLOW, async t => {
   const options = { encoding: 'utf8', env: { ...process.env, PATH: tempDir(t) } } as const
   const { status, stderr } = spawnSync(process.execPath, command(tempDir(t), tempDir(t), '--scale 0.001'), options)
   t.match({ status, stderr }, { status: 1, stderr: /error: fio was not found; install the package fio/ })
+})
+
+const { bavail, bsize } = statfsSync(tmpdir())
+const skip = bavail * bsize > 2 ** 40 && 'the disk may have room for the largest run'
+
+t.test('too little free space is refused before anything is measured', { ...SLOW, skip }, async t => {
+  const [dir, out] = [tempDir(t), tempDir(t)]
+  const { status, stderr } = spawnSync(process.execPath, command(dir, out, '--scale 100'), { encoding: 'utf8' })
+  t.match({ status, stderr }, { status: 1, stderr: /^error: .* GiB free, and the run needs 1,600 GiB\n$/ })
+  t.same([readdirSync(dir), readdirSync(out)], [[], []])
+})
+
+t.test('the alias memory measures a restart, for which it needs no fio', SLOW, async t => {
+  const [dir, out] = [tempDir(t), tempDir(t)]
+  const args = command(dir, out, '--scale 0.001 --fio false --redis false --valkey false --kvrocks false')
+  const { status, stderr } = spawnSync(process.execPath, args.with(3, 'memory'), { encoding: 'utf8' })
+  t.equal(status, 0, stderr)
+  const { limits, results } = runIn(out)
+  t.equal(limits, undefined)
+  t.has(results[0], { name: 'restart', figures: { entries: 5000 } })
+  t.ok(results[0].figures!.restartedMib > 0)
 })

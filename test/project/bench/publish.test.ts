@@ -25,7 +25,7 @@ const run: Run = {
     step('redis', { cpuUs: 30 }),
     step('valkey', { cpuUs: 20 }),
     step('kvrocks', {}, { points: [], error: 'spawn /srv/bin/kvrocks: $&' }),
-    step('millrace', { rate: 1000, done: 0.5, p50Ms: 7, p99Ms: Infinity, cpuShare: 1 }, { section: 'mailbox' }),
+    step('millrace', { rate: 1000, perS: 500, p50Ms: 7, p99Ms: Infinity, clientCpuShare: 1 }, { section: 'latency' }),
     step('redis', { perS: 300, peerPerS: 100, cpuUs: 2, peerCpuUs: 8 }, { section: 'commands', scale: 0.25 }),
   ],
 }
@@ -40,11 +40,11 @@ t.test('publishing replaces the results section, and shows losses, failures and 
   t.notMatch(text, /Outdated|NaN|undefined/)
   t.match(text, '| jobs | millrace (99.9 % done) | 12,300 | 40 | **0.50** |')
   t.match(text, 'No result for *jobs* with kvrocks: `spawn kvrocks: $&`')
-  t.match(text, '| 1,000 | 50 % | 7 | - | 100 % |')
+  t.match(text, '| 1,000 | 500 | 7 | - | - | 100 % |')
   t.match(text, '| 300 | 100 | **3.00** | 2 | 8 | 4.00 |')
   t.match(text, '**25 %** of the full size')
   t.match(text, '](page/workloads.svg)')
-  t.same(readdirSync(join(dir, 'page')), ['commands.svg', 'run.json', 'workloads.svg'])
+  t.same(readdirSync(join(dir, 'page')), ['commands.svg', 'latency.svg', 'run.json', 'workloads.svg'])
 
   publish(readRun(join(dir, 'page/run.json')), page)
   t.equal(readFileSync(page, 'utf8'), text, 'the published JSON gives the same page')
@@ -61,7 +61,7 @@ t.test(
     const interrupted = step('redis', {}, { section: 'commands', points: [], error: 'not run' })
     publish({ ...run, revision: 'def', steps: [step('millrace', { perS: 5 }, { scale: 0.5 }), interrupted] }, page)
     const text = readFileSync(page, 'utf8')
-    t.same(readdirSync(join(dir, 'page')), ['commands.svg', 'run.json', 'tenants.svg', 'workloads.svg'])
+    t.same(readdirSync(join(dir, 'page')), ['commands.svg', 'latency.svg', 'run.json', 'tenants.svg', 'workloads.svg'])
     t.match(text, /^## Results\n\nOne run of commit def/)
     t.match(text, /\| jobs \| millrace \| 5 \|.*\n\| rooms \| millrace \| 77 \|/)
     t.notMatch(text, /valkey|kvrocks/, 'the peers of a replaced case go with it')

@@ -1,9 +1,10 @@
 import { spawnSync } from 'node:child_process'
-import { existsSync, readdirSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import t from 'tap'
 import { runIsolated } from '../../../bench/harness/isolated.js'
+import { findProgram } from '../../../bench/harness/programs.js'
 import { readRun } from '../../../bench/suite/results.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
@@ -56,6 +57,20 @@ t.test('the runner gives the help of a benchmark, and refuses bad options withou
   const refusal = /(^|\n)error: --each-second needs another --case\n$/
   t.match(bench('mailbox', '--dir', dir, '--each-second'), { status: 1, stderr: refusal })
   t.same(readdirSync(dir), [])
+})
+
+t.test('piles leaves out a missing peer, and a benchmark that needs one names it', SLOW, async t => {
+  const dir = tempDir(t)
+  symlinkSync(findProgram('sync')!, join(dir, 'sync'))
+  const options = { encoding: 'utf8', env: { ...process.env, PATH: dir } } as const
+  const withoutPeers = (args: string) =>
+    spawnSync(process.execPath, ['--import', 'tsx', 'bench/run.ts', ...args.split(' ')], options)
+  const piles = withoutPeers(`piles --gb 0.0001 --keys 10 --plot ${dir}/piles.svg`)
+  t.match(piles, {
+    status: 0,
+    stdout: /kvrocks is not on the PATH.*redis-server is not on the PATH.*\| millrace \| 10 \|/s,
+  })
+  t.match(withoutPeers('mailbox --only redis'), { status: 1, stderr: /^error: redis-server was not found; [^\n]*\n$/ })
 })
 
 t.test('the options of the single-command benchmark select it', SLOW, async t => {
