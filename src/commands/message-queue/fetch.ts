@@ -9,22 +9,9 @@ import { replyContent } from '../string/string-store.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand } from '../table/spec.js'
-import {
-  COMMON,
-  fieldText,
-  hashAt,
-  mayCall,
-  MESSAGE_FRAMING_BYTES,
-  MESSAGES_MAX,
-  readClock,
-  setFields,
-  setScores,
-  takeCount,
-  takeKeys,
-  wholeNumber,
-  zsetAt,
-} from './storage-access.js'
-import type { Key } from './storage-access.js'
+import { COMMON, MESSAGES_MAX, takeCount, takeKeys } from './arguments.js'
+import type { Key } from './arguments.js'
+import { MESSAGE_FRAMING_BYTES, StorageAccess, wholeNumber } from './storage-access.js'
 
 const KEYS = 7
 const LEASE = /"leaseMs":(\d+)/
@@ -87,21 +74,22 @@ function dueMessages(idle: ZsetValue | undefined, nowUs: number, count: number):
 }
 
 /** Reads all that move() changes. Undefined if the user lacks a right. */
-function planMove(ctx: CommandContext, from: Key, to: Key, uids: string[], atUs: number): Move | undefined {
+function planMove(access: StorageAccess, from: Key, to: Key, uids: string[], atUs: number): Move | undefined {
   const timesUs = uids.map(() => atUs)
   if (uids.length > 0) {
-    if (!mayCall(ctx, 'zrem', from.text) || !mayCall(ctx, 'zadd', to.text)) return undefined
-    zsetAt(ctx, from)?.readMembers(uids)
-    zsetAt(ctx, to)?.readMembers(uids, timesUs)
+    if (!access.mayCall('zrem', from.text) || !access.mayCall('zadd', to.text)) return undefined
+    access.zset(from)?.readMembers(uids)
+    access.zset(to)?.readMembers(uids, timesUs)
   }
   return { from, to, uids, timesUs }
 }
 
-function move(ctx: CommandContext, { from, to, uids, timesUs }: Move): void {
+function move(access: StorageAccess, { from, to, uids, timesUs }: Move): void {
+  const { ctx } = access
   if (uids.length === 0) return
   // If corruption interrupts the move, the messages are in both states, and not in neither.
-  setScores(ctx, to, uids, timesUs)
-  const zset = zsetAt(ctx, from)!
+  access.setScores(to, uids, timesUs)
+  const zset = access.zset(from)!
   ctx.db.fenced(from.text, () => {
     for (const uid of uids) zset.remove(uid)
     ctx.effect('ZREM', from.text, uids)
@@ -110,19 +98,19 @@ function move(ctx: CommandContext, { from, to, uids, timesUs }: Move): void {
 }
 
 /** Whether the user could read from a script what replyMessages() shows. */
-function mayRead(ctx: CommandContext, { idle, msgs, deliveries }: Fetch): boolean {
+function mayRead(access: StorageAccess, { idle, msgs, deliveries }: Fetch): boolean {
   return (
-    mayCall(ctx, 'zrangebyscore', idle.text) &&
-    mayCall(ctx, 'hmget', msgs.text) &&
-    mayCall(ctx, 'hmget', deliveries.text)
+    access.mayCall('zrangebyscore', idle.text) &&
+    access.mayCall('hmget', msgs.text) &&
+    access.mayCall('hmget', deliveries.text)
   )
 }
 
-function replyMessages(ctx: CommandContext, fetch: Fetch, uids: string[], atUs: number, leaseMs: number): void {
-  const { reply } = ctx
+function replyMessages(access: StorageAccess, fetch: Fetch, uids: string[], atUs: number, leaseMs: number): void {
+  const { reply } = access.ctx
   const isWaiting = uids.length === 0 && fetch.count > 0
-  const dueUs = isWaiting ? lowestScore(zsetAt(ctx, fetch.idle)) : Infinity
-  const [records, deliveries] = [hashAt(ctx, fetch.msgs), hashAt(ctx, fetch.deliveries)]
+  const dueUs = isWaiting ? lowestScore(access.zset(fetch.idle)) : Infinity
+  const [records, deliveries] = [access.hash(fetch.msgs), access.hash(fetch.deliveries)]
   records?.readMembers(uids)
   deliveries?.readMembers(uids)
   replyBeforeChange(reply, () => {
@@ -144,26 +132,27 @@ function replyMessages(ctx: CommandContext, fetch: Fetch, uids: string[], atUs: 
 }
 
 function run(ctx: CommandContext, fetch: Fetch): void {
+  const access = new StorageAccess(ctx)
   const { meta, idle, consuming, count, uids } = fetch
-  const leaseMs = wholeNumber(LEASE.exec(fieldText(hashAt(ctx, fetch.queues), fetch.queue) ?? '')?.[1])
-  const time = readClock(ctx, hashAt(ctx, meta))
-  const held = zsetAt(ctx, consuming)
+  const leaseMs = wholeNumber(LEASE.exec(access.field(fetch.queues, fetch.queue) ?? '')?.[1])
+  const time = access.readClock(meta)
+  const held = access.zset(consuming)
   if (leaseMs === undefined || time === undefined || !areHeld(held, fetch)) return ctx.reply.nullBulk()
   const fetchUs = uids.length > 0 && count > 0 ? time.nowUs + 1 : time.nowUs
   if (count > 0 && lowestScore(held) <= fetchUs - leaseMs * 1000) return ctx.reply.nullBulk()
-  const due = dueMessages(zsetAt(ctx, idle), fetchUs, count)
-  const confirming = planMove(ctx, consuming, fetch.confirmed, uids, time.nowUs)
-  const fetching = planMove(ctx, idle, consuming, due, fetchUs)
-  const isAllowed = mayCall(ctx, 'hset', meta.text) && (count === 0 || mayRead(ctx, fetch))
+  const due = dueMessages(access.zset(idle), fetchUs, count)
+  const confirming = planMove(access, consuming, fetch.confirmed, uids, time.nowUs)
+  const fetching = planMove(access, idle, consuming, due, fetchUs)
+  const isAllowed = access.mayCall('hset', meta.text) && (count === 0 || mayRead(access, fetch))
   if (confirming === undefined || fetching === undefined || !isAllowed) return ctx.reply.nullBulk()
   const namedBytes = due.reduce((sum, uid) => sum + uid.length, ctx.request.to - ctx.request.from)
   ctx.reserveEffects(2 * namedBytes + (uids.length + due.length + 2) * MESSAGE_FRAMING_BYTES)
-  replyMessages(ctx, fetch, due, fetchUs, leaseMs)
+  replyMessages(access, fetch, due, fetchUs, leaseMs)
 
-  if (time.behind !== undefined) setFields(ctx, meta, ['behind'], [time.behind])
-  if (uids.length + due.length > 0) setFields(ctx, meta, ['clock'], [String(fetchUs)])
-  move(ctx, confirming)
-  move(ctx, fetching)
+  access.writeBehind(meta, time)
+  if (uids.length + due.length > 0) access.setFields(meta, ['clock'], [String(fetchUs)])
+  move(access, confirming)
+  move(access, fetching)
 }
 
 export const mqfetch = defineCommand<Fetch>({

@@ -14,23 +14,9 @@ import { storeContent, stringEntryToWrite, stringOf } from '../string/string-sto
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand } from '../table/spec.js'
-import {
-  COMMON,
-  countable,
-  fieldText,
-  hashAt,
-  mayCall,
-  MESSAGE_FRAMING_BYTES,
-  MESSAGES_MAX,
-  readClock,
-  setFields,
-  setScores,
-  takeCount,
-  takeKeys,
-  wholeNumber,
-  zsetAt,
-} from './storage-access.js'
-import type { Key } from './storage-access.js'
+import { COMMON, MESSAGES_MAX, takeCount, takeKeys } from './arguments.js'
+import type { Key } from './arguments.js'
+import { countable, MESSAGE_FRAMING_BYTES, StorageAccess, wholeNumber } from './storage-access.js'
 
 const ROUTES_MAX = 32
 const STORAGE_KEYS = 4
@@ -107,13 +93,14 @@ function recordOf(head: string, request: Request, at: number): Content {
 }
 
 /** Reads all that add() changes. Undefined if the counter is damaged or the user lacks a right. */
-function planAddition(ctx: CommandContext, log: Log, records: Content[], firstUs: number): Addition | undefined {
+function planAddition(access: StorageAccess, log: Log, records: Content[], firstUs: number): Addition | undefined {
+  const { ctx } = access
   const counter = stringEntryToWrite(ctx, ctx.db.expect(log.counter))
   const lastUid = counter === undefined ? 0 : countable(stringOf(counter).int64())
   const mayWrite =
-    mayCall(ctx, 'incrby', log.counter.text) &&
-    mayCall(ctx, 'hset', log.msgs.text) &&
-    mayCall(ctx, 'zadd', log.times.text)
+    access.mayCall('incrby', log.counter.text) &&
+    access.mayCall('hset', log.msgs.text) &&
+    access.mayCall('zadd', log.times.text)
   if (lastUid === undefined || !mayWrite) return undefined
   const uids: string[] = []
   const timesUs: number[] = []
@@ -121,18 +108,19 @@ function planAddition(ctx: CommandContext, log: Log, records: Content[], firstUs
     uids.push(counterText(lastUid + 1 + i))
     timesUs.push(firstUs + i)
   }
-  hashAt(ctx, log.msgs)?.readMembers(uids)
-  zsetAt(ctx, log.times)?.readMembers(uids, timesUs)
+  access.hash(log.msgs)?.readMembers(uids)
+  access.zset(log.times)?.readMembers(uids, timesUs)
   return { log, uids, timesUs, records }
 }
 
-function planRouting(ctx: CommandContext, store: Store, { uids, timesUs }: Addition): Routing | undefined {
+function planRouting(access: StorageAccess, store: Store, { uids, timesUs }: Addition): Routing | undefined {
+  const { request } = access.ctx
   const served: Routing['served'][number][] = []
   const marks: (string | undefined)[] = []
   let nextUs = timesUs[0] + uids.length
-  if (store.routes.length > 0 && !mayCall(ctx, 'hget', store.watermarks.text)) return undefined
+  if (store.routes.length > 0 && !access.mayCall('hget', store.watermarks.text)) return undefined
   for (const route of store.routes) {
-    const mark = fieldText(hashAt(ctx, store.watermarks), route.queue)
+    const mark = access.field(store.watermarks, route.queue)
     const markUid = wholeNumber(mark)
     if (mark !== undefined && markUid === undefined) return undefined
     if (markUid !== Number(uids[0]) - 1) {
@@ -143,62 +131,63 @@ function planRouting(ctx: CommandContext, store: Store, { uids, timesUs }: Addit
     const records: Content[] = []
     for (let i = 0; i < uids.length; i++) {
       if (route.verdicts[i] === '0') continue
-      records.push(recordOf(`${timesUs[i]} ${uids[i]} ${nextUs + records.length}\n`, ctx.request, store.bodiesAt + i))
+      records.push(recordOf(`${timesUs[i]} ${uids[i]} ${nextUs + records.length}\n`, request, store.bodiesAt + i))
     }
-    const addition = records.length > 0 ? planAddition(ctx, route, records, nextUs) : undefined
+    const addition = records.length > 0 ? planAddition(access, route, records, nextUs) : undefined
     if (records.length > 0 && addition === undefined) return undefined
     served.push({ queue: route.queue, addition })
     nextUs += records.length
   }
-  if (served.length > 0 && !mayCall(ctx, 'hset', store.watermarks.text)) return undefined
+  if (served.length > 0 && !access.mayCall('hset', store.watermarks.text)) return undefined
   return { served, marks, lastUs: nextUs - 1 }
 }
 
-function add(ctx: CommandContext, { log, uids, timesUs, records }: Addition): void {
+function add(access: StorageAccess, { log, uids, timesUs, records }: Addition): void {
+  const { ctx } = access
   const counter = ctx.db.expect(log.counter)
   storeContent(ctx, counter, ctx.db.findToWrite(counter), uids[uids.length - 1], true)
   ctx.effect('INCRBY', counter, uids.length)
   ctx.signalModified(counter)
   ctx.notify('$', 'incrby', counter)
-  setFields(ctx, log.msgs, uids, records)
-  setScores(ctx, log.times, uids, timesUs)
+  access.setFields(log.msgs, uids, records)
+  access.setScores(log.times, uids, timesUs)
 }
 
 /** Listeners also poll, so a user without the channel only delays them. */
-function notify(ctx: CommandContext, channel: string, text: string): void {
-  if (mayCall(ctx, 'publish', channel)) publishMessage(ctx, channel, text)
+function notify(access: StorageAccess, channel: string, text: string): void {
+  if (access.mayCall('publish', channel)) publishMessage(access.ctx, channel, text)
 }
 
 function run(ctx: CommandContext, store: Store): void {
+  const access = new StorageAccess(ctx)
   const { request, reply } = ctx
   const { producerField, sequence, routes, bodiesAt } = store
   const count = request.argc - bodiesAt
   const outputBytes = (routes.length + 1) * (request.to - request.from + (count + 2) * MESSAGE_FRAMING_BYTES)
-  const meta = hashAt(ctx, store.meta)
-  const time = readClock(ctx, meta)
-  const isRepeated = fieldText(meta, producerField)?.startsWith(`${sequence} `) === true
+  const time = access.readClock(store.meta)
+  const isRepeated = access.field(store.meta, producerField)?.startsWith(`${sequence} `) === true
   if (time === undefined || isRepeated || outputBytes > OUTPUT_BYTES_MAX) return reply.nullBulk()
   const records: Content[] = []
   for (let i = 0; i < count; i++) records.push(recordOf(`${time.nowUs + i}\n`, request, bodiesAt + i))
-  const stored = planAddition(ctx, store.log, records, time.nowUs)
-  const routing = stored && planRouting(ctx, store, stored)
-  if (stored === undefined || routing === undefined || !mayCall(ctx, 'hset', store.meta.text)) return reply.nullBulk()
+  const stored = planAddition(access, store.log, records, time.nowUs)
+  const routing = stored && planRouting(access, store, stored)
+  if (stored === undefined || routing === undefined || !access.mayCall('hset', store.meta.text)) return reply.nullBulk()
   const { served, marks, lastUs } = routing
-  const servesAll = served.length > 0 && hashAt(ctx, store.queues)?.count === served.length
+  const servesAll = served.length > 0 && access.hash(store.queues)?.count === served.length
   ctx.reserveEffects(outputBytes)
   ctx.reserveOutput(outputBytes)
 
   const [firstUid, lastUid, firstUs] = [stored.uids[0], stored.uids[count - 1], String(time.nowUs)]
-  add(ctx, stored)
-  setFields(ctx, store.meta, ['clock', producerField], [String(lastUs), `${sequence} ${firstUid} ${firstUs}`])
-  if (time.behind !== undefined) setFields(ctx, store.meta, ['behind'], [time.behind])
+  add(access, stored)
+  access.setFields(store.meta, ['clock', producerField], [String(lastUs), `${sequence} ${firstUid} ${firstUs}`])
+  access.writeBehind(store.meta, time)
   for (const { queue, addition } of served) {
-    if (addition !== undefined) add(ctx, addition)
-    setFields(ctx, store.watermarks, [queue], [lastUid])
+    if (addition !== undefined) add(access, addition)
+    access.setFields(store.watermarks, [queue], [lastUid])
   }
-  for (const { addition } of served) if (addition) notify(ctx, addition.log.channel, String(addition.uids.length))
+  for (const { addition } of served) if (addition) notify(access, addition.log.channel, String(addition.uids.length))
   // Distributors have nothing to do when every queue is served.
-  if (!servesAll) notify(ctx, store.log.channel, lastUid)
+  if (!servesAll) notify(access, store.log.channel, lastUid)
   reply.array(2 + 2 * marks.length)
   reply.latin1(firstUid)
   reply.latin1(firstUs)
