@@ -37,8 +37,8 @@ local GONE = 'MQGONE the storage was destroyed'
 
 -- Lua passes at most a few thousand arguments in one call.
 local CHUNK = 2000
-local function callInChunks(command, key, words)
-  for from = 1, #words, CHUNK do
+local function callInChunks(command, key, words, first)
+  for from = first or 1, #words, CHUNK do
     redis.call(command, key, unpack(words, from, math.min(from + CHUNK - 1, #words)))
   end
 end

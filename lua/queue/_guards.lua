@@ -2,18 +2,27 @@
 -- Needs ../client/_checks.lua.
 
 -- Arguments after the key that give a command a valid arity.
-local SAMPLE_ARGUMENTS = { HSET = { 0, 0 }, ZADD = { 0, 0 }, UNLINK = {} }
+local SAMPLE_ARGUMENTS = { HSET = { 0, 0 }, ZADD = { 0, 0 }, UNLINK = {}, TYPE = {} }
 local ONE_ARGUMENT = { 0 }
 
--- Whether the user has TYPE, which is an optional right. One probe serves all keys of a run.
-local mayType
+-- Whether the user may run a command on all keys of the storage. A key pattern that admits the keys' common prefix,
+-- which is no key itself, admits what follows it too. So one probe serves a whole run.
+local everywhere, prefix = {}, string.match(KEYS[1], '^.*:')
+local function isAllowedEverywhere(command)
+  if everywhere[command] == nil then
+    everywhere[command] = allowed(command, prefix, unpack(SAMPLE_ARGUMENTS[command] or ONE_ARGUMENT)) or false
+  end
+  return everywhere[command]
+end
 
 -- Ends the script unless `command` will succeed on `key`. `kind` is left out where a read has proved the key's type.
 local function mustAllow(command, key, kind)
-  local refusal = denied(command, key, unpack(SAMPLE_ARGUMENTS[command] or ONE_ARGUMENT))
-  if refusal then error(refusal) end
-  if kind and mayType == nil then mayType = allowed('TYPE', key) or false end
-  local found = kind and mayType and redis.pcall('TYPE', key).ok
+  if not isAllowedEverywhere(command) then
+    local refusal = denied(command, key, unpack(SAMPLE_ARGUMENTS[command] or ONE_ARGUMENT))
+    if refusal then error(refusal) end
+  end
+  -- TYPE is an optional right.
+  local found = kind and (isAllowedEverywhere('TYPE') or allowed('TYPE', key)) and redis.pcall('TYPE', key).ok
   if found and found ~= kind and found ~= 'none' then error(wrongType(key, kind)) end
 end
 

@@ -7,14 +7,18 @@
 -- include _guards.lua
 -- include _clock.lua
 -- include _appending.lua
-if redis.call('HEXISTS', KEYS[2], ARGV[1]) == 0 then return { -1, '0' } end
-local mark = redis.call('HGET', KEYS[3], ARGV[1]) or '0'
+local mark = redis.call('HGET', KEYS[3], ARGV[1])
+if not mark and redis.call('HEXISTS', KEYS[2], ARGV[1]) == 0 then return { -1, '0' } end
+mark = mark or '0'
 if mark ~= ARGV[2] then return { 0, mark } end
-if tonumber(ARGV[3]) > tonumber(redis.call('GET', KEYS[7]) or '0') then return { 0, mark } end
+-- A sample that is stored shows how far the storage's counter has come at least.
+local to, reached = tonumber(ARGV[3]), 0
 for uid, published in string.gmatch(ARGV[5], '(%d+):(%d+)') do
   local stored = redis.call('ZSCORE', KEYS[8], uid)
   if stored and tonumber(stored) ~= tonumber(published) then return { 0, mark } end
+  if stored then reached = tonumber(uid) end
 end
+if to > reached and to > tonumber(redis.call('GET', KEYS[7]) or '0') then return { 0, mark } end
 local count = (#ARGV - 5) / 3
 if count > 0 then
   local now = readClock(KEYS[1])

@@ -67,12 +67,18 @@ for i, uid in ipairs(asked) do
 end
 local isFetching = ARGV[4] ~= '0'
 if #uids > 0 then
-  mustAllow('ZADD', target, 'zset')
+  mustAllow('HSET', KEYS[1])
   if step ~= 'extend' then mustAllow('ZREM', KEYS[5]) end
   if #counts > 0 then mustAllow('HSET', KEYS[8]) end
+  -- The first write needs no check, because its failure changes nothing. The check only names the cause.
+  local added = redis.pcall('ZADD', target, unpack(times, 1, math.min(#times, CHUNK)))
+  if type(added) == 'table' then
+    mustAllow('ZADD', target, 'zset')
+    return added
+  end
+  callInChunks('ZADD', target, times, CHUNK + 1)
   writeClock(KEYS[1], isFetching and now + 1 or now)
   if step ~= 'extend' then callInChunks('ZREM', KEYS[5], uids) end
-  callInChunks('ZADD', target, times)
   callInChunks('HSET', KEYS[8], counts)
   if step == 'release' then notify(ARGV[3], digits(#uids)) end
 end

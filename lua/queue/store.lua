@@ -37,10 +37,15 @@ local answer, lastUid = { digits(last - count + 1), digits(now) }, digits(last)
 -- Only an enqueued message takes a further microsecond. A clock that outran real time would end leases early.
 local nextUs = now + count
 
+-- The watermarks by queue. If they cannot be read, no route is served.
+local marks, queues = {}, {}
+for route = 1, routes do queues[route] = ARGV[2 + 3 * route] end
+for i, mark in ipairs(routes > 0 and redis.pcall('HMGET', KEYS[6], unpack(queues)) or {}) do marks[queues[i]] = mark end
+
 -- Returns the queue's watermark, and whether this call has moved the watermark.
 local function enqueue(route)
   local queue, channel, verdicts = unpack(ARGV, 2 + 3 * route, 4 + 3 * route)
-  local mark = redis.call('HGET', KEYS[6], queue)
+  local mark = marks[queue]
   if tonumber(mark) ~= last - count then return mark, false end
   local heads, bodies = {}, {}
   for i = 1, count do
@@ -56,6 +61,7 @@ local function enqueue(route)
     append(msgs, counter, idle, channel, nextUs - #heads, heads, bodies)
   end
   redis.call('HSET', KEYS[6], queue, lastUid)
+  marks[queue] = lastUid
   return lastUid, true
 end
 

@@ -145,6 +145,16 @@ const CASES: Record<string, (t: Test, deployment: Deployment) => Promise<void>> 
       t.same(await runDamaged(at, admin, () => grant(`-${command}`)), { codes: ['denied'], halfway: [] }, command)
       await grant('+@all')
     }
+    const { consuming, confirmed, idle, msgs } = queueKeys('whole', 'q')
+    const { meta, byTime } = storageKeys('whole')
+    for (const [command, keys] of Object.entries({ zadd: [byTime, idle, consuming, confirmed], hset: [meta, msgs] })) {
+      for (const key of keys) {
+        const others = KEYS.filter(other => other !== key).map(other => `~${other}`)
+        const limit = () => grant(`-${command}`).then(() => grant(`(+${command} ${others.join(' ')})`))
+        t.same(await runDamaged(at, admin, limit), { codes: ['denied'], halfway: [] }, `${command} on all but ${key}`)
+        await grant('clearselectors').then(() => grant('+@all'))
+      }
+    }
     for (const key of KEYS) {
       const replace = (): Promise<unknown> => admin.del(key).then(() => admin.rpush(key, 'x'))
       t.same(await runDamaged(at, admin, replace), { codes: ['other'], halfway: [] }, key)

@@ -6,6 +6,7 @@ import type { AddressInfo } from 'node:net'
 import { Redis } from 'ioredis'
 import t from 'tap'
 import type { Test } from 'tap'
+import { LuaScripts } from '../../../src/sdk/client/lua-scripts.js'
 import { MessageStorage, RedisBackend } from '../../../src/sdk/queue/index.js'
 import type { StorageFailure } from '../../../src/sdk/queue/index.js'
 import { onEachDeployment } from '../../support/deployments.js'
@@ -95,6 +96,45 @@ t.test('the keys are those of the layout, all in one slot', async t => {
   t.equal(await redis.hget('{mq:s}:meta', 'expirationPolicy'), '{"kind":"never"}')
   await backend.destroyStorage('s')
   t.same(await redis.keys('*'), [], 'destroying leaves nothing')
+})
+
+/** Runs a script, and returns its numbers of calls and of ACL probes before its reply. */
+const counted = (script: string): string => `
+  local calls, probes, real = 0, 0, redis
+  local redis = { error_reply = real.error_reply }
+  function redis.call(...) calls = calls + 1 return real.call(...) end
+  function redis.pcall(...) calls = calls + 1 return real.pcall(...) end
+  function redis.acl_check_cmd(...) probes = probes + 1 return real.acl_check_cmd(...) end
+  local reply = (function() ${script.replace(/^#!.*/, '')} end)()
+  return { calls, probes, reply }`
+
+t.test("a message's scripts keep to their calls, and probe each right once", async t => {
+  const { redis, backend } = await onRedis(t)
+  const costs: string[] = []
+  const run: LuaScripts['run'] = async function (this: LuaScripts, _, name, keys, args) {
+    const reply = await redis.callBuffer('EVAL', counted(this.text(name)), keys.length, ...keys, ...args)
+    const [calls, probes, result] = reply as unknown[]
+    costs.push(`${name}: ${calls} calls, ${probes} probes`)
+    return result
+  }
+  t.capture(LuaScripts.prototype, 'run', run)
+  t.capture(LuaScripts.prototype, 'runAll', async function (this: LuaScripts, client, [{ script, keys, args }]) {
+    return [{ reply: await this.run(client, script, keys, args) }]
+  } as LuaScripts['runAll'])
+  await backend.store('s', 'p', 1, [Buffer.from('a')], [{ queue: 'q' }])
+  await backend.store('s', 'p', 2, [Buffer.from('b'), Buffer.from('c')])
+  const [b, c] = (await backend.read('s', 1, 2)).messages
+  await backend.enqueue('s', [{ queue: 'q', from: 1, to: 2, accepted: [b], offered: [b] }])
+  await backend.enqueue('s', [{ queue: 'q', from: 2, to: 3, accepted: [], offered: [c] }])
+  await backend.fetch('s', 'q', 1, (await backend.fetch('s', 'q', 1)).messages)
+  t.same(costs, [
+    'store: 17 calls, 4 probes',
+    'store: 9 calls, 4 probes',
+    'enqueue: 12 calls, 4 probes',
+    'enqueue: 3 calls, 0 probes',
+    'fetch: 10 calls, 2 probes',
+    'settle: 13 calls, 3 probes',
+  ])
 })
 
 t.test('scripts that the server has forgotten are loaded again', async t => {
