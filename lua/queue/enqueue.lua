@@ -11,11 +11,18 @@ local mark = redis.call('HGET', KEYS[3], ARGV[1])
 if not mark and redis.call('HEXISTS', KEYS[2], ARGV[1]) == 0 then return { -1, '0' } end
 mark = mark or '0'
 if mark ~= ARGV[2] then return { 0, mark } end
+local uids, times = {}, {}
+for uid, published in string.gmatch(ARGV[5], '(%d+):(%d+)') do
+  uids[#uids + 1], times[#times + 1] = uid, tonumber(published)
+end
+-- A user who only distributes may lack ZMSCORE.
+local isOneCall = #uids > 1 and #uids <= CHUNK and isAllowedEverywhere('ZMSCORE')
+local scores = isOneCall and redis.call('ZMSCORE', KEYS[8], unpack(uids))
 -- A sample that is stored shows how far the storage's counter has come at least.
 local to, reached = tonumber(ARGV[3]), 0
-for uid, published in string.gmatch(ARGV[5], '(%d+):(%d+)') do
-  local stored = redis.call('ZSCORE', KEYS[8], uid)
-  if stored and tonumber(stored) ~= tonumber(published) then return { 0, mark } end
+for i, uid in ipairs(uids) do
+  local stored = scores and scores[i] or not scores and redis.call('ZSCORE', KEYS[8], uid)
+  if stored and tonumber(stored) ~= times[i] then return { 0, mark } end
   if stored then reached = tonumber(uid) end
 end
 if to > reached and to > tonumber(redis.call('GET', KEYS[7]) or '0') then return { 0, mark } end

@@ -34,6 +34,10 @@ export class GroupCommit<Item, Result> {
     })
   }
 
+  get isBusy(): boolean {
+    return this.#running !== undefined
+  }
+
   /** Resolves when nothing waits any more. */
   async idle(): Promise<void> {
     while (this.#running !== undefined) await this.#running

@@ -30,6 +30,13 @@ export function waitAtMost(work: Promise<unknown>, ms: number): Promise<boolean>
   })
 }
 
+/** Waits for all microtasks, but for no timer or socket. */
+export async function afterMicrotasks(): Promise<void> {
+  // A nextTick callback runs after all microtasks only if a microtask has queued it.
+  await Promise.resolve()
+  await new Promise(resolve => process.nextTick(resolve))
+}
+
 /** A bell with a memory: a ring nobody waits for lets the next wait return at once. */
 export class Bell {
   #rung = false

@@ -10,7 +10,7 @@
 
 import { UsageError } from '../../base/errors.js'
 import { asError, callGuarded } from '../client/events.js'
-import { Bell, doubledMs, pause } from '../client/waiting.js'
+import { afterMicrotasks, Bell, doubledMs, pause } from '../client/waiting.js'
 import { copyMessage, storedMessages } from './message-record.js'
 import { MessageWindow } from './message-window.js'
 import { checkAtLeast, checkChoice } from './option-checks.js'
@@ -44,6 +44,7 @@ export interface DistributionHost {
   readonly backend: QueueBackend
   readonly storage: string
   nowMs(): number
+  isPublishing(): boolean
   /** Ends leases, applies the policy. Reports its own failures. */
   upkeep(signal: AbortSignal): Promise<void>
   enqueued(queue: string, count: number): void
@@ -65,6 +66,7 @@ interface QueueProgress {
 }
 
 const SLICE_MESSAGES = 256
+const GATHER_MS = 1
 const FAILURE_FIRST_MS = 50
 const FAILURE_MAX_MS = 2000
 const OVERTAKEN_FIRST_MS = 2
@@ -200,6 +202,8 @@ export class Distribution {
         }
         const moved = await this.#inTurn(() => this.#round(signal))
         failures = 0
+        // A back end in memory has no round trips to save, and its callers may never yield to the event loop.
+        if (moved && !this.canRoute && this.host.backend.kind === 'redis') await this.#gather(signal)
         if (moved) continue
         const woken = await this.#bell.wait(this.#waitMs(Math.min(pollMs, upkeepMs)), signal)
         // The net below the wakes: one that got lost costs a poll.
@@ -210,6 +214,36 @@ export class Distribution {
         await pause(doubledMs(++failures, FAILURE_FIRST_MS, FAILURE_MAX_MS), signal)
       }
     }
+  }
+
+  /**
+   * Delays the next round for as long as this process publishes without a break, up to GATHER_MS, so that the round
+   * takes several messages. Neither a lone message nor a backlog waits.
+   */
+  async #gather(signal: AbortSignal): Promise<void> {
+    const untilMs = this.host.nowMs() + GATHER_MS
+    while (!signal.aborted && !this.#hasFullSlice()) {
+      // A caller that publishes one message after another has begun its next by then.
+      await afterMicrotasks()
+      const mayWait = this.host.isPublishing() && this.host.nowMs() < untilMs
+      const hasRung = mayWait && (await this.#bell.wait(GATHER_MS, signal))
+      if (signal.aborted) return this.#lastRound()
+      if (!hasRung) return
+    }
+  }
+
+  /** Enqueues what `#gather` has held back at a stop. It does not wait for an asynchronous filter. */
+  async #lastRound(): Promise<void> {
+    const round = new AbortController()
+    await this.#inTurn(() => this.#round(round.signal)).finally(() => round.abort())
+  }
+
+  #hasFullSlice(): boolean {
+    const { sliceMessages = SLICE_MESSAGES } = this.options
+    return [...this.#queues.values()].some(
+      ({ watermark, errors, isFiltering }) =>
+        errors === 0 && !isFiltering && this.#lastUid - watermark >= sliceMessages,
+    )
   }
 
   /** Until the first queue that rests may go on. */
@@ -245,7 +279,7 @@ export class Distribution {
     for (const [queue, progress] of this.#queues) {
       const isDue = progress.watermark < this.#lastUid && progress.restUntilMs <= nowMs
       if (isDue && !progress.isFiltering && progress.batch === undefined) {
-        await this.#startSlice(queue, progress).catch((error: Error) => this.#failed(progress, error))
+        await this.#startSlice(queue, progress, signal).catch((error: Error) => this.#failed(progress, error))
       }
       if (progress.batch !== undefined) batches.push(progress.batch)
       progress.batch = undefined
@@ -264,14 +298,14 @@ export class Distribution {
   }
 
   /** Does not wait for an asynchronous filter: its batch joins a later round. */
-  async #startSlice(queue: string, progress: QueueProgress): Promise<void> {
+  async #startSlice(queue: string, progress: QueueProgress, signal: AbortSignal): Promise<void> {
     const { sliceMessages = SLICE_MESSAGES } = this.options
     const from = progress.watermark
     const { messages, through } = await this.#messagesAfter(from, Math.floor(sliceMessages))
     if (through <= from) return this.wake({ kind: 'queues' })
     progress.isFiltering = true
     void filterSlice(queue, messages, this.options, {
-      signal: this.#stopping.signal,
+      signal,
       failed: (message, error) => this.host.filterFailed(queue, message, error),
       done: (accepted, heldAt) => {
         const to = heldAt === undefined ? through : heldAt - 1

@@ -44,6 +44,10 @@ export class Publisher {
     return this.#group.add(body)
   }
 
+  get isBusy(): boolean {
+    return this.#group.isBusy
+  }
+
   /** Resolves when nothing is under way. */
   idle(): Promise<void> {
     return this.#group.idle()

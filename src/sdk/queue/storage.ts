@@ -324,6 +324,7 @@ export class MessageStorage extends Events<StorageEvents> {
       backend: this.#backend,
       storage: this.name,
       nowMs: () => this.#nowMs(),
+      isPublishing: () => this.#publisher.isBusy,
       upkeep: signal => this.#upkeep(signal),
       enqueued: (queue, count) => {
         this.#metrics.add('millrace_queue_enqueued_total', count, { queue })

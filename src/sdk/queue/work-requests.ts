@@ -4,6 +4,7 @@
 // for before it, so the loop may count those handlers as free; (3) a confirm never waits for a fetch to be asked for.
 // A fetch that has been asked for may wait for its pace, and the confirms then wait with it.
 
+import { afterMicrotasks } from '../client/waiting.js'
 import type { FetchPace } from './fetch-pace.js'
 import type { FetchedBatch } from './prefetcher.js'
 import type { Receipt, SettleOutcome } from './queue-backend.js'
@@ -54,6 +55,7 @@ export class WorkRequests {
     if (this.#isSending) return
     this.#isSending = true
     while (this.#confirms.length > 0 || this.#fetch !== undefined) {
+      // Meanwhile the loop can request its fetch, and quick handlers their confirms.
       await afterMicrotasks()
       if (this.#fetch !== undefined && this.pace?.isBusy) await this.pace.pause()
       const confirms = this.#confirms.splice(0, this.confirmsMax)
@@ -91,11 +93,4 @@ export class WorkRequests {
       else fetch.reject(error)
     }
   }
-}
-
-/** Waits for all microtasks, so that the loop can request its fetch, and quick handlers their confirms. */
-async function afterMicrotasks(): Promise<void> {
-  // A nextTick callback runs after all microtasks only if a microtask has queued it.
-  await Promise.resolve()
-  await new Promise(resolve => process.nextTick(resolve))
 }

@@ -6,6 +6,7 @@ import type { AddressInfo } from 'node:net'
 import { Redis } from 'ioredis'
 import t from 'tap'
 import type { Test } from 'tap'
+import { FakeClock } from '../../../src/base/clock.js'
 import { LuaScripts } from '../../../src/sdk/client/lua-scripts.js'
 import { MessageStorage, RedisBackend } from '../../../src/sdk/queue/index.js'
 import type { StorageFailure } from '../../../src/sdk/queue/index.js'
@@ -16,6 +17,7 @@ import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { until } from '../../support/until.js'
+import { distributing } from './contract-round-trips.js'
 import { eventually, queueContract } from './contract.js'
 
 async function contractOn(t: Test, deployment: Deployment): Promise<void> {
@@ -135,6 +137,36 @@ t.test("a message's scripts keep to their calls, and probe each right once", asy
     'fetch: 10 calls, 2 probes',
     'settle: 13 calls, 3 probes',
   ])
+})
+
+t.test('an enqueue checks every sample, with or without the right to ZMSCORE', async t => {
+  const { redis, backend, storage } = await onRedis(t)
+  for (const body of 'abc') await storage.publish(body)
+  const { messages } = await backend.read('s', 0, 3)
+  const moves = async (offered: typeof messages, to = 3): Promise<unknown> =>
+    (await backend.enqueue('s', [{ queue: 'q', from: 0, to, accepted: [], offered }]))[0]?.moved
+  const replaced = messages.with(1, { ...messages[1], publishedUs: 7 })
+  for (const right of ['+zmscore', '-zmscore']) {
+    await redis.call('ACL', 'SETUSER', 'default', right)
+    await redis.hset('{mq:s}:queues:watermark', 'q', 0)
+    t.same([await moves(replaced), await moves(messages, 4), await moves(messages)], [false, false, true], right)
+  }
+})
+
+t.test('a filter shares its rounds among messages that are published without a break', async t => {
+  const { backend } = await storageOnRedis(t)
+  const storage = await MessageStorage.open('s', backend, { clock: new FakeClock(0) })
+  const queue = await storage.declareQueue('q')
+  const distribution = await distributing(storage, queue, { filter: () => true })
+  const rounds = t.capture(backend, 'enqueue', backend.enqueue)
+  // With the clock and the timers at rest, only the publisher and the stop end a delay.
+  t.capture(globalThis, 'setTimeout', () => undefined)
+  for (let i = 0; i < 50; i++) await storage.publish('x')
+  while ((await queue.counts()).idle < 50);
+  t.ok(rounds().length <= 3, 'a publisher that rests ends the delay')
+  for (let i = 0; i < 50; i++) await storage.publish('x')
+  await distribution.stop()
+  t.equal((await queue.counts()).idle, 100, 'a stop leaves nothing behind')
 })
 
 t.test('scripts that the server has forgotten are loaded again', async t => {
