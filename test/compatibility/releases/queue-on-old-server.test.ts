@@ -1,4 +1,4 @@
-// The server of 1.3.0 serves this checkout's JobQueue, queue library and mailboxes.
+// The servers of earlier releases serve this checkout's JobQueue, queue library and mailboxes.
 
 import { spawnSync } from 'node:child_process'
 import { symlinkSync } from 'node:fs'
@@ -7,9 +7,17 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { Redis } from 'ioredis'
 import { isBacklogError, JobQueue } from '../../../src/sdk/delivery/index.js'
-import { DAY_S, millraceMailbox, StreamDispatchLog, systemClock } from '../../../src/sdk/mailbox/index.js'
-import { MessageStorage, RedisBackend } from '../../../src/sdk/queue/index.js'
+import {
+  CursorRebased,
+  DAY_S,
+  millraceMailbox,
+  StreamDispatchLog,
+  systemClock,
+} from '../../../src/sdk/mailbox/index.js'
+import type { MailboxListener } from '../../../src/sdk/mailbox/index.js'
+import * as queueLibrary from '../../../src/sdk/queue/index.js'
 import { serviceOf } from '../../client/mailbox/contract/service.js'
+import { queueContract } from '../../client/queue/contract.js'
 import { SLOW } from '../../support/slow.js'
 import { ROOT } from '../../support/sources.js'
 import { startServer } from '../../support/start-server.js'
@@ -17,25 +25,37 @@ import { tempDir } from '../../support/temp-dir.js'
 import { until } from '../../support/until.js'
 import { RELEASES, unpack } from './history.js'
 
-const RELEASE = RELEASES.find(({ version }) => version === '1.3.0')!
-const skip =
-  spawnSync('git', ['cat-file', '-e', RELEASE.commit], { cwd: ROOT }).status !== 0 && 'this clone lacks 1.3.0'
+const { RedisBackend } = queueLibrary
 
-/** Runs the release's source with this checkout's addon. */
-async function startRelease(t: Test, dir: string): Promise<Redis> {
+const releaseOf = (version: string) => RELEASES.find(release => release.version === version)!
+
+function needs(version: string) {
+  const { status } = spawnSync('git', ['cat-file', '-e', releaseOf(version).commit], { cwd: ROOT })
+  return { ...SLOW, skip: status !== 0 && `this clone lacks ${version}` }
+}
+
+function sourceOf(t: Test, version: string): string {
   const source = tempDir(t)
-  unpack(RELEASE, source, ['src', 'lua', 'package.json', 'tsconfig.json'])
+  unpack(releaseOf(version), source, ['src', 'lua', 'package.json', 'tsconfig.json'])
   symlinkSync(join(ROOT, 'native'), join(source, 'native'))
-  const command = [process.execPath, '--import', 'tsx', join(source, 'src/cli/main.ts')]
-  const server = await startServer({ dir, command, args: ['--bind', '127.0.0.1'] })
+  return source
+}
+
+async function connectTo(t: Test, command?: string[]): Promise<Redis> {
+  const server = await startServer({ dir: tempDir(t), args: ['--bind', '127.0.0.1'], ...(command && { command }) })
   t.teardown(() => server.kill9())
   const redis = new Redis(server.port, '127.0.0.1', { protocol: 2 })
   t.teardown(() => redis.disconnect())
   return redis
 }
 
-t.test('JobQueue works on a server of 1.3.0', { ...SLOW, skip }, async t => {
-  const redis = await startRelease(t, tempDir(t))
+/** Runs the release's source with this checkout's addon. */
+function startRelease(t: Test, version: string): Promise<Redis> {
+  return connectTo(t, [process.execPath, '--import', 'tsx', join(sourceOf(t, version), 'src/cli/main.ts')])
+}
+
+t.test('JobQueue works on a server of 1.3.0', needs('1.3.0'), async t => {
+  const redis = await startRelease(t, '1.3.0')
   await redis.xgroup('CREATE', 'made', 'workers', 0, 'MKSTREAM')
   await t.rejects(redis.call('XCFGSET', 'made', 'QUEUE'), /syntax error/)
 
@@ -64,43 +84,83 @@ t.test('JobQueue works on a server of 1.3.0', { ...SLOW, skip }, async t => {
   t.match(await redis.call('XCFGGET', 'new'), { 0: 'maxage', 1: 3_600_000, 4: 'maxbytes', 5: 256 << 20 })
 })
 
-t.test('the queue library uses its scripts on a server without its commands', { ...SLOW, skip }, async t => {
-  const redis = await startRelease(t, tempDir(t))
-  const backend = new RedisBackend(redis)
-  const storage = await MessageStorage.open('s', backend)
-  t.teardown(() => storage.dispose().then(() => backend.dispose()))
-  const queue = await storage.declareQueue('q')
-  await storage.distribute()
-  await redis.config('RESETSTAT')
-  await storage.publishMany(['a', 'b'])
-  const stop = new AbortController()
-  const ran: string[] = []
-  await queue.work(delivery => ran.push(delivery.text()) === 2 && stop.abort(), { signal: stop.signal })
-  t.same([ran, (await queue.counts()).confirmed], [['a', 'b'], 2])
-  t.notMatch(await redis.info('errorstats'), /errorstat_ERR/, 'no unknown command is sent')
-})
+async function queuesWithScripts(t: Test, redis: Redis): Promise<void> {
+  const backends: queueLibrary.RedisBackend[] = []
+  t.teardown(() => Promise.all(backends.map(backend => backend.dispose())))
+  const opens = t.capture(RedisBackend.prototype, 'declareStorage', RedisBackend.prototype.declareStorage)
+  await queueContract(t, { backend: () => backends[backends.push(new RedisBackend(redis)) - 1] })
+  const refused = `errorstat_ERR:count=${2 * opens().length}\r`
+  t.match(await redis.info('errorstats'), refused, 'only the opening of a storage asks for the two commands')
+}
 
-t.test('an owner and a gateway ask once for the commands that a server lacks', { ...SLOW, skip }, async t => {
-  const redis = await startRelease(t, tempDir(t))
+async function mailboxesWithoutNewCommands(t: Test, redis: Redis): Promise<void> {
   const s = serviceOf(
     millraceMailbox(redis, { clock: systemClock, retentionS: 7 * DAY_S }),
-    new StreamDispatchLog(redis),
+    new StreamDispatchLog(redis, '', { batchAppends: true }),
   )
   await redis.config('RESETSTAT')
-  const [owner, stop, seen] = [await s.own(), new AbortController(), [] as unknown[]]
-  const running = owner.run(stop.signal)
+  const [stop, seen] = [new AbortController(), [] as unknown[]]
+  t.teardown(() => stop.abort())
+  const fenced = t.rejects((await s.own()).run(stop.signal), { name: 'Fenced' })
   const gateway = s.reader.gateway({ onRetry: error => seen.push(error) })
   t.teardown(() => gateway.close())
-  gateway.follow('u', await s.reader.begin('u', 0), {
+  const listener: MailboxListener = {
     onEvents: events => seen.push(...events.map(({ messageId }) => messageId)),
-    onError: error => seen.push(error),
-  })
-  for (const id of 'abc') {
-    await s.send(id)
-    await until(() => seen.includes(id))
+    onError: error =>
+      error instanceof CursorRebased ? gateway.follow('u', error.newCursor, listener) : seen.push(error),
   }
+  gateway.follow('u', await s.reader.begin('u', 0), listener)
+  for (const ids of ['a', 'bc', 'd']) {
+    await Promise.all([...ids].map(id => s.send(id)))
+    await until(() => seen.includes(ids.at(-1)))
+  }
+  t.match(await redis.info('errorstats'), /errorstat_ERR:count=2\s/, 'MBDRAIN and MBFOLLOW are sent once')
+  const running = (await s.own({ owner: 'next' })).run(stop.signal)
+  await fenced
+  await s.send('e')
+  await until(() => seen.includes('e'))
   stop.abort()
   await running
-  t.same(seen, ['a', 'b', 'c'])
-  t.match(await redis.info('errorstats'), /errorstat_ERR:count=2\s/, 'MBDRAIN and MBFOLLOW')
+  t.same(seen, [...'abcde'])
+}
+
+for (const version of ['1.3.0', '1.4.0']) {
+  t.test(`the libraries work on a server of ${version}`, needs(version), async t => {
+    const redis = await startRelease(t, version)
+    await t.test('the queue library', t => queuesWithScripts(t, redis))
+    await t.test('an owner and a gateway', t => mailboxesWithoutNewCommands(t, redis))
+  })
+}
+
+t.test('the queue library of 1.4.0 shares a storage with this one', needs('1.4.0'), async t => {
+  const old: typeof queueLibrary = await import(join(sourceOf(t, '1.4.0'), 'src/sdk/queue/index.ts'))
+  const redis = await connectTo(t)
+  for (const [name, options] of Object.entries({ routed: {}, filtered: { filter: () => true } })) {
+    const sides = await Promise.all(
+      [old, queueLibrary].map(async library => {
+        const backend = new library.RedisBackend(redis)
+        const storage = await library.MessageStorage.open(name, backend)
+        t.teardown(() => storage.dispose().then(() => backend.dispose()))
+        const queue = await storage.declareQueue('q', { leaseMs: 600_000 })
+        await storage.distribute(options)
+        return { storage, queue }
+      }),
+    )
+    const [stop, ran, published] = [new AbortController(), [] as string[], [] as string[]]
+    const handle = (delivery: queueLibrary.Delivery): void => {
+      if (delivery.uid % 5 === 0 && delivery.deliveryCount === 1) throw new Error('the first delivery fails')
+      ran.push(`${delivery.storageUid} ${delivery.text()}`)
+    }
+    const loops = sides.map(({ queue }) => queue.work(handle, { signal: stop.signal, concurrency: 4, backoffMs: 1 }))
+    await Promise.all(
+      sides.map(async ({ storage }, side) => {
+        for (let i = 0; i < 200; i++) published.push(`${(await storage.publish(`${side}:${i}`)).uid} ${side}:${i}`)
+      }),
+    )
+    await until(async () => (await sides[0].queue.counts()).confirmed === 400)
+    stop.abort()
+    await Promise.all(loops)
+    t.same(ran.sort(), published.sort(), name)
+    t.same(await sides[1].queue.counts(), { total: 400, idle: 0, consuming: 0, confirmed: 400, dropped: 0 })
+  }
 })
