@@ -9,8 +9,9 @@
 import { pause } from '../client/waiting.js'
 import type { Cursor, CursorSigner } from './cursor.js'
 import { laneOf } from './lane.js'
-import { MailboxError, Malformed, Rebuilding } from './mailbox-error.js'
+import { BadToken, MailboxError, Malformed, Rebuilding } from './mailbox-error.js'
 import { beforeEpoch, seqAt } from './mailbox-seq.js'
+import type { MailboxSeq } from './mailbox-seq.js'
 import type { Feed, FeedMember, MailboxStore, ScannedEvent } from './mailbox-store.js'
 import type { ShardWatermarks } from './watermarks.js'
 
@@ -38,7 +39,7 @@ export interface GatewayOptions {
 }
 
 export interface MailboxGateway {
-  /** Any number of listeners may follow one user. @throws BadToken, Malformed after close() */
+  /** Any number of listeners may follow one user. @throws BadToken; Malformed for other arguments, and after close() */
   follow(user: string, token: string, listener: MailboxListener): Following
   /** Ends all followings, and closes the gateway's connections. */
   close(): void
@@ -56,6 +57,8 @@ interface Source {
   readonly signer: CursorSigner
   page(user: string, cursor: Cursor, limit: number): Promise<Page>
   watermarks(shard: number): Promise<ShardWatermarks>
+  /** A feed shows no watermarks, so only its events tell how far they had come before a regression. */
+  delivered(shard: number, seq: MailboxSeq): void
 }
 
 interface Follower extends FeedMember {
@@ -77,6 +80,7 @@ export class Gateway implements MailboxGateway {
   #pulls = 0
 
   constructor(source: Source, { onRetry }: GatewayOptions) {
+    if (onRetry !== undefined && typeof onRetry !== 'function') throw new Malformed('onRetry must be a function')
     this.#source = source
     this.#onRetry = error => void (this.#stop.signal.aborted || queueMicrotask(() => onRetry?.(error)))
     this.#feed = source.store.openFeed?.<Follower>({
@@ -94,6 +98,11 @@ export class Gateway implements MailboxGateway {
 
   follow(user: string, token: string, listener: MailboxListener): Following {
     if (this.#stop.signal.aborted) throw new Malformed('the gateway is closed')
+    if (typeof user !== 'string') throw new Malformed('a user is named by a string')
+    if (typeof token !== 'string') throw new BadToken('a token is a string')
+    if (typeof listener?.onEvents !== 'function' || typeof listener.onError !== 'function') {
+      throw new Malformed('a listener needs the functions onEvents and onError')
+    }
     const follower = { user, cursor: this.#source.signer.verify(user, token), listener }
     if (!this.#feed?.add(follower)) this.#pullLater(follower)
     return { close: () => this.#end(follower) }
@@ -127,6 +136,7 @@ export class Gateway implements MailboxGateway {
   #deliver(follower: Follower, events: readonly ScannedEvent[], cursor: Cursor): void {
     follower.cursor = cursor
     if (events.length === 0 || !this.#isOpen(follower)) return
+    this.#source.delivered(cursor.shard, events[events.length - 1].seq)
     try {
       const result = follower.listener.onEvents(events, () => this.#source.signer.sign(follower.user, cursor))
       if (typeof (result as PromiseLike<unknown> | undefined)?.then !== 'function') return

@@ -10,7 +10,7 @@ import { CursorExpired, CursorRebased, Malformed, Rebuilding, ShardNotOpen } fro
 import type { Mailbox } from './mailbox-backend.js'
 import { Gateway } from './mailbox-gateway.js'
 import type { GatewayOptions, MailboxGateway, Page } from './mailbox-gateway.js'
-import { beforeEpoch, mailboxSeq } from './mailbox-seq.js'
+import { beforeEpoch, mailboxSeq, seqAt } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
 import { SCAN_LIMIT_MAX } from './mailbox-store.js'
 import type { PullWait, ScannedEvent } from './mailbox-store.js'
@@ -21,6 +21,8 @@ import type { ShardWatermarks } from './watermarks.js'
 
 /** How often a waiting pull looks again when the server cannot wait for it. */
 const POLL_MS = 50
+/** Stands for whichever lane of a shard is furthest ahead. */
+const ANY_LANE = -1
 
 export interface Pull {
   readonly events: readonly ScannedEvent[]
@@ -79,8 +81,17 @@ export class MailboxReader {
   /** Follows many users at once. With `millraceMailbox` it opens one connection to each server. */
   gateway(options: GatewayOptions = {}): MailboxGateway {
     const page = this.#page.bind(this)
-    const watermarks = async (shard: number) => (await this.#visible(shard, 0)).marks
-    return new Gateway({ store: this.#mailbox.store, signer: this.#signer, page, watermarks }, options)
+    const watermarks = this.#watermarks.bind(this)
+    const delivered = (shard: number, seq: MailboxSeq) => this.regressions.reached(`${shard}:${ANY_LANE}`, seq)
+    return new Gateway({ store: this.#mailbox.store, signer: this.#signer, page, watermarks, delivered }, options)
+  }
+
+  async #watermarks(shard: number): Promise<ShardWatermarks> {
+    const observe = this.#beforeRead(shard, ANY_LANE)
+    const marks = await this.#mailbox.watermarks.read(shard)
+    const highest = Math.max(...marks.lanes.map(lane => lane?.w ?? -1))
+    observe(seqAt(marks.epoch, highest) ?? beforeEpoch(marks.epoch))
+    return marks
   }
 
   async #page(user: string, cursor: Cursor, limit: number): Promise<Page> {

@@ -28,8 +28,13 @@ export class RegressionCount {
     const known = this.#highest.get(what)
     return seq => {
       if (known !== undefined && seq < known) this.#count++
-      else if (seq > (this.#highest.get(what) ?? -1n)) this.#highest.set(what, seq)
+      else this.reached(what, seq)
     }
+  }
+
+  /** `what` has been at `seq` or beyond, so a later read must not find it lower. */
+  reached(what: string, seq: MailboxSeq): void {
+    if (seq > (this.#highest.get(what) ?? -1n)) this.#highest.set(what, seq)
   }
 
   /** Sequences given to one client in one go, behind `after`. */

@@ -184,6 +184,38 @@ t.test('a broken connection and a rebuild lose nothing', async t => {
   t.same(u.errors, [])
 })
 
+t.test('bad arguments are refused at once, and not when the first event comes', async t => {
+  const s = setUp(t)
+  await s.own()
+  const token = await s.reader.begin('u', 0)
+  const follow = s.gateway.follow.bind(s.gateway) as (...args: unknown[]) => unknown
+  const listener = { onEvents() {}, onError() {} }
+  for (const bad of [undefined, () => {}, { onEvents() {} }, { onError() {} }]) {
+    t.throws(() => follow('u', token, bad), { code: 'MALFORMED', message: /a listener needs/ })
+  }
+  for (const bad of [null, Promise.resolve(token)]) t.throws(() => follow('u', bad, listener), { code: 'BAD_TOKEN' })
+  t.throws(() => follow(5, token, listener), { code: 'MALFORMED' })
+  t.throws(() => s.reader.gateway({ onRetry: 5 as never }), { code: 'MALFORMED' })
+})
+
+t.test('a gateway counts a regression below the events that it was fed', async t => {
+  const s = setUp(t)
+  const owner = await s.own()
+  const copy = await s.redis.dumpBuffer(s.keys.watermarks(0))
+  const u = await s.follow('u')
+  await s.send('a')
+  await drain(owner)
+  await u.gets('a')
+  t.equal(s.reader.mailboxSeqRegressionCount, 0)
+  // As when the server comes back from an old copy.
+  await s.redis.restore(s.keys.watermarks(0), 0, copy, 'REPLACE')
+  await until('it counts the regression', async () => {
+    for (const id of await readers()) await node.say(`CLIENT KILL ID ${id.slice('id='.length)}`)
+    return s.reader.mailboxSeqRegressionCount > 0
+  })
+  t.same([u.ids, u.errors], ['a', []])
+})
+
 for (const command of ['mbfollow', 'xreadfollowed']) {
   t.test(`without ${command} the gateway polls`, async t => {
     await node.say(`ACL SETUSER ${command} on nopass ~* +@all -${command}`)
