@@ -48,6 +48,11 @@ type NamedRow = [
 
 const PAGE_ENTRIES = 100
 
+/** A string must not get further, because its method `at` would pass for a time. @throws UsageError */
+function checkObject(when: unknown, names: string): void {
+  if (typeof when !== 'object' || when === null) throw new UsageError(`expected an object with ${names}`)
+}
+
 function dueArguments({ inMs, at }: AnyTime): Argument[] {
   if ((inMs === undefined) === (at === undefined)) throw new UsageError('expected either inMs or at')
   return inMs === undefined ? ['AT', Math.ceil(Number(at))] : ['IN', Math.ceil(inMs)]
@@ -55,6 +60,7 @@ function dueArguments({ inMs, at }: AnyTime): Argument[] {
 
 /** The time of a named schedule. @throws UsageError */
 export function timeArguments(when: DueTime | Repeat): { time: Argument[]; repeats: boolean } {
+  checkObject(when, 'one of inMs, at, everyMs and cron')
   const { inMs, at, everyMs, cron, timeZone = 'UTC' } = when as AnyTime
   if ([inMs, at, everyMs, cron].filter(value => value !== undefined).length !== 1) {
     throw new UsageError('expected one of inMs, at, everyMs and cron')
@@ -74,6 +80,7 @@ export async function schedule<Payload extends AnyFields = Fields>(
   idempotence?: Idempotence,
 ): Promise<string> {
   const once = idempotenceArguments(idempotence, fields)
+  checkObject(due, 'either inMs or at')
   reviewOptions('schedule', due, ['inMs', 'at'], isJobOption)
   const words = withActiveTrace(fieldWords(fields))
   return Connection.borrow(redis).textWithKey('XSCHEDULE', key, once, dueArguments(due), words)

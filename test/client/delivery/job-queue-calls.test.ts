@@ -1,7 +1,8 @@
 // What the calls of a JobQueue accept and refuse, and what they report of records and dead letters.
 
+import { Redis } from 'ioredis'
 import t from 'tap'
-import { JobQueue } from '../../../src/sdk/delivery/index.js'
+import { JobQueue, schedule, setSchedule } from '../../../src/sdk/delivery/index.js'
 import { START_MS, TimerFixture } from '../../server/delivery/timer-fixture.js'
 import { until } from '../../support/until.js'
 import { network } from './job-queue-network.js'
@@ -31,6 +32,20 @@ t.test('a bad argument gets an error that names it, and an impossible ID is unkn
   }
   await queue.close()
   await t.rejects(queue.work(String), usage(/closed/))
+})
+
+t.test('a schedule whose time is no object, or whose name is no string, gets an error that says so', async t => {
+  const r = new OptionRig(t, await TimerFixture.start(t))
+  const [queue, redis] = [r.open(), new Redis(r.address)]
+  t.teardown(() => redis.disconnect())
+  const warnings = t.capture(process, 'emitWarning')
+  for (const when of ['0 8 * * *', 5000, null, undefined] as never[]) {
+    await t.rejects(queue.setSchedule('s', when, 1), usage(/an object with .* cron/))
+    await t.rejects(setSchedule(redis, 'k', 's', when, { n: 1 }), usage(/an object with .* cron/))
+    await t.rejects(schedule(redis, 'k', when, { n: 1 }), usage(/an object with either inMs or at/))
+  }
+  await t.rejects(queue.setSchedule(7 as never, { inMs: 1 }, 1), usage(/name of a schedule must be a string/))
+  t.same([warnings(), await r.f.run('DBSIZE')], [[], 0])
 })
 
 t.test('a generated ID is a UUID of version 7, and a negative delay is none', async t => {

@@ -47,6 +47,7 @@ export class JobSchedules<Data> {
     const { overlap = 'allow', ...routing } = options
     if (overlap !== 'allow' && overlap !== 'skip') throw new UsageError("overlap must be 'allow' or 'skip'")
     const flags = overlap === 'skip' ? ['NOOVERLAP'] : []
+    if (typeof name !== 'string') throw new UsageError('the name of a schedule must be a string')
     if (!isJobId(name, NAME_BYTES_MAX)) throw new UsageError(`the name of a schedule has 1 to ${NAME_BYTES_MAX} bytes`)
     const job = encodeNewJob(data, { ...routing, id: name }, this.defaults)
     const { time, repeats } = timeArguments(when)
