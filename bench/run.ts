@@ -14,7 +14,7 @@ import type { SuiteOptions } from './suite/runner.js'
 import { PEERS } from './suite/setup.js'
 
 /** These options select `commands` without naming it. */
-const COMMANDS_OPTION = /^--(row|rounds|quick|compare|growth|growth-max|check|keep|no-restart|entries)(=|$)/
+const COMMANDS_OPTION = /^--(row|rounds|quick|compare|growth|growth-max|check|budgets|keep|no-restart|entries)(=|$)/
 const BENCHMARK_PROCESS = new URL('cli/benchmark-process.ts', import.meta.url)
 const PAGE = fileURLToPath(new URL('../docs/reference/benchmarks.md', import.meta.url))
 

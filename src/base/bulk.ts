@@ -1,7 +1,7 @@
 // Arguments of a command as RESP bulk strings.
 
 import { putLatin1 } from './copy-bytes.js'
-import { digitsOf, putDecimal, putHeader, putLineEnd } from './decimal.js'
+import { CRLF, digitsOf, putDecimal, putHeader, putHeaderWord, putLineEnd } from './decimal.js'
 import type { StreamId } from './stream-id.js'
 
 /** Strings are latin1. */
@@ -45,4 +45,11 @@ export function putBulk(target: Buffer, at: number, value: BulkValue): number {
   }
   const text = typeof value === 'string' ? value : String(value)
   return putLineEnd(target, putLatin1(text, target, putHeader(target, at, DOLLAR, text.length)))
+}
+
+/** As putBulk(), with fewer stores. @param view of all of `target` */
+export function putTextBulk(target: Buffer, view: DataView, at: number, text: string): number {
+  const end = putLatin1(text, target, putHeaderWord(target, view, at, DOLLAR, text.length))
+  view.setUint16(end, CRLF, true)
+  return end + 2
 }

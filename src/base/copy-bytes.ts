@@ -83,6 +83,11 @@ export function copyBytes(source: Buffer, from: number, to: number, target: Buff
   return copyIntoView(source, from, to, target, view, at)
 }
 
+/** A view of all of `target`, if that buffer is written to often. */
+export function targetView(target: Buffer): DataView | undefined {
+  return targets.of(target)
+}
+
 /** As copyBytes(), for who keeps a view of all of `target`. */
 export function copyIntoView(
   source: Buffer,

@@ -5,6 +5,8 @@ const ZERO = 48
 const TEN_7 = 1e7
 const CR = 13
 const LF = 10
+/** As a little-endian 16-bit word. */
+export const CRLF = CR | (LF << 8)
 
 /** Digits of a whole number in [0, 2^53]. */
 export function digitsOf(value: number): number {
@@ -46,6 +48,19 @@ export function putHeader(bytes: Uint8Array, at: number, type: number, value: nu
   if (value < 10) bytes[at + 1] = ZERO + value
   else end = putDecimal(bytes, at + 1, value, digitsOf(value))
   return putLineEnd(bytes, end)
+}
+
+/** As putHeader(), in one store for a single digit and in two for two. @param view of all of `bytes` */
+export function putHeaderWord(bytes: Uint8Array, view: DataView, at: number, type: number, value: number): number {
+  if (value >= 100) return putHeader(bytes, at, type, value)
+  if (value < 10) {
+    view.setInt32(at, type | ((ZERO + value) << 8) | (CRLF << 16), true)
+    return at + 4
+  }
+  const tens = (value / 10) | 0
+  view.setUint8(at, type)
+  view.setInt32(at + 1, (ZERO + tens) | ((ZERO + value - tens * 10) << 8) | (CRLF << 16), true)
+  return at + 5
 }
 
 /** Writes CR LF; returns the offset behind it. */

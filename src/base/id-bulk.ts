@@ -21,6 +21,33 @@ export function putIdBulk(target: Uint8Array, at: number, id: StreamId): number 
   return putLineEnd(target, putDecimal(target, dash + 1, id.seqLo, seqDigits))
 }
 
+/** The ID that putIdWords() wrote last. An XADD writes its ID three times, and the next has the same milliseconds. */
+const last = Buffer.allocUnsafeSlow(ID_BULK_BYTES_MAX)
+const lastView = new DataView(last.buffer)
+/** `seqDigits` is 0 if there is no ID, or if its sequence exceeds 32 bits. */
+const lastId = { msHi: 0, msLo: 0, seqLo: 0, seqDigits: 0, length: 0 }
+
+/** As putIdBulk(), but faster. It may overwrite all of the ID_BULK_BYTES_MAX bytes from `at` on. */
+export function putIdWords(target: DataView, at: number, id: StreamId): number {
+  const length = encodeLast(id)
+  for (let i = 0; i < length; i += 4) target.setInt32(at + i, lastView.getInt32(i, true), true)
+  return at + length
+}
+
+/** Returns the length of the bulk string. The halves are kept as signed integers, which V8 does not box. */
+function encodeLast(id: StreamId): number {
+  const isSameMs = (id.msLo | 0) === lastId.msLo && (id.msHi | 0) === lastId.msHi && id.seqHi === 0
+  if (isSameMs && (id.seqLo | 0) === lastId.seqLo && lastId.seqDigits > 0) return lastId.length
+  const seqDigits = id.seqHi === 0 ? digitsOf(id.seqLo) : 0
+  if (isSameMs && seqDigits === lastId.seqDigits) putDecimal(last, lastId.length - 2 - seqDigits, id.seqLo, seqDigits)
+  else lastId.length = putIdBulk(last, 0, id)
+  lastId.msHi = id.msHi | 0
+  lastId.msLo = id.msLo | 0
+  lastId.seqLo = id.seqLo | 0
+  lastId.seqDigits = seqDigits
+  return lastId.length
+}
+
 function putLongId(target: Uint8Array, at: number, id: StreamId): number {
   const digits = formatId(id)
   const bulk = Buffer.from(`$${digits.length}\r\n${digits}\r\n`, 'latin1')

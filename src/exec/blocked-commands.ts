@@ -111,7 +111,7 @@ export class BlockedCommands {
     if (host.dead) return false
     // Time alone can wake a reader, for a retry or a claim, and serving it is a write.
     const writes = (waiter.command.command.flags & Flag.Write) !== 0
-    if (writes) this.#shared.value = undefined
+    if (writes && waiter.wait.clearsShared !== true) this.#shared.value = undefined
     waiter.postponed = host.writesWait && writes
     if (waiter.postponed) return false
     if (host.server.cluster?.router.defersWakeup(key)) return 'later'

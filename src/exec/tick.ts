@@ -18,6 +18,9 @@ export type Commit = (done: (fault?: string) => void, clients: number) => void
 /** The end of a checkpoint or a pause may release thousands of clients. A tick resumes these, or more in time. */
 const RESUMED_AT_ONCE = 8
 const RESUMING_US = 2000
+/** Never added to. */
+const NO_SESSIONS: ClientSession[] = []
+const NO_OUTPUTS: readonly Output[] = []
 
 export class Tick {
   readonly #clock: Clock
@@ -73,7 +76,9 @@ export class Tick {
   enlist(session: ClientSession): void {
     if (session.enlisted) return
     session.enlisted = true
-    this.#output.push(session)
+    // An array that grows begins with room for seventeen.
+    if (this.#output.length === 0) this.#output = [session]
+    else this.#output.push(session)
     this.schedule()
   }
 
@@ -148,7 +153,7 @@ export class Tick {
    */
   flush(except?: ClientSession): void {
     let sessions = except === undefined ? this.#output : this.#output.filter(session => session !== except)
-    this.#output = []
+    this.#output = NO_SESSIONS
     if (except !== undefined) {
       except.enlisted = false
       this.enlist(except)
@@ -156,7 +161,7 @@ export class Tick {
     this.gate?.beforeCommit(sessions)
     const clients = sessions.length
     const syncing = this.#syncing
-    let held: Output[] | undefined
+    let held: readonly Output[] | undefined
     if (syncing !== undefined) {
       this.#syncing = undefined
       if (except !== undefined && syncing.delete(except)) this.syncFor(except)
@@ -164,7 +169,7 @@ export class Tick {
       sessions = sessions.filter(session => !syncing.has(session))
     }
     if (this.lastIdBeforeStall !== undefined) sessions = releaseAbove(this.lastIdBeforeStall, sessions)
-    let outputs: Output[] | undefined
+    let outputs: readonly Output[] | undefined
     const wasActive = this.#isActive
     this.#isActive = false
     this.#commit(fault => {
@@ -172,7 +177,8 @@ export class Tick {
       this.gate?.journaled()
       if (held !== undefined) this.#releaseAfterSync(held, fault)
       outputs ??= sealAll(sessions, fault === undefined)
-      for (const { session, sealed } of outputs) {
+      for (let i = 0; i < outputs.length; i++) {
+        const { session, sealed } = outputs[i]
         // A reply must not acknowledge a lost write. A broken connection leaves the outcome open.
         if (fault === undefined) session.release(sealed)
         else session.close('now')
@@ -211,11 +217,12 @@ function releaseAbove(lastId: number, sessions: readonly ClientSession[]): Clien
 }
 
 /** Seals all outputs before any is released, which may run commands. With `mayLeave`, sends what it can at once. */
-function sealAll(sessions: readonly ClientSession[], mayLeave: boolean): Output[] {
-  const outputs: Output[] = []
-  for (const session of sessions) {
-    if (!mayLeave || !session.sendAtOnce()) outputs.push({ session, sealed: session.seal() })
+function sealAll(sessions: readonly ClientSession[], mayLeave: boolean): readonly Output[] {
+  let outputs: Output[] | undefined
+  for (let i = 0; i < sessions.length; i++) {
+    const session = sessions[i]
+    if (!mayLeave || !session.sendAtOnce()) (outputs ??= []).push({ session, sealed: session.seal() })
   }
-  if (mayLeave) for (const { transport } of sessions) transport.endSends?.()
-  return outputs
+  if (mayLeave) for (let i = 0; i < sessions.length; i++) sessions[i].transport.endSends?.()
+  return outputs ?? NO_OUTPUTS
 }

@@ -11,8 +11,8 @@ import { assert } from '../base/assert.js'
 import { Holder, isPooled, POOLED_BYTES_MAX, PooledBuffer } from '../base/buffer-pool.js'
 import { bulkBytesMax, putBulk } from '../base/bulk.js'
 import { copyIntoView, putLatin1, viewOf } from '../base/copy-bytes.js'
-import { digitsOf, putHeader, putLineEnd } from '../base/decimal.js'
-import { ID_BULK_BYTES_MAX, putIdBulk } from '../base/id-bulk.js'
+import { digitsOf, putHeader, putHeaderWord, putLineEnd } from '../base/decimal.js'
+import { ID_BULK_BYTES_MAX, putIdWords } from '../base/id-bulk.js'
 import type { StreamId } from '../base/stream-id.js'
 import type { ByteSlice } from './reply.js'
 import './request.js'
@@ -28,8 +28,6 @@ export const BY_REFERENCE_BYTES = 2048
 const FRAMING_BYTES = 32
 /** What a deferred header leaves room for: type, one digit, CR LF. A longer count becomes a chunk of its own. */
 const DEFERRED_BYTES = 4
-/** A kind, a digit and a line end, as one little-endian word without the first two. */
-const SHORT_HEADER = 0x0a0d3000
 
 export interface Taker {
   /** Returns how many of bytes[from, to) it has used; it keeps none. @param view of all of `bytes` */
@@ -118,15 +116,8 @@ export class OutputChunks {
 
   /** `type`, a count or length in [0, 2^53], CR LF. */
   protected header(type: number, value: number): void {
-    if (value >= 10) return this.#longHeader(type, value)
-    this.#room(4)
-    this.#view.setInt32(this.#at, SHORT_HEADER | (value << 8) | type, true)
-    this.#at += 4
-  }
-
-  #longHeader(type: number, value: number): void {
-    this.#room(digitsOf(value) + 3)
-    this.#at = putHeader(this.#chunk, this.#at, type, value)
+    this.#room(value < 10 ? 4 : digitsOf(value) + 3)
+    this.#at = putHeaderWord(this.#chunk, this.#view, this.#at, type, value)
   }
 
   /** `type`, latin1 text, CR LF. */
@@ -164,7 +155,7 @@ export class OutputChunks {
   /** As a bulk string. */
   streamId(id: StreamId): void {
     this.#room(ID_BULK_BYTES_MAX)
-    this.#at = putIdBulk(this.#chunk, this.#at, id)
+    this.#at = putIdWords(this.#view, this.#at, id)
   }
 
   /** Writes bytes[from, to) verbatim. Long bytes that are not pooled are kept by reference, and must never change. */

@@ -122,7 +122,10 @@ export function useConsumer(ctx: CommandContext, key: string, group: StreamGroup
 }
 
 export function noteSeen(ctx: CommandContext, consumer: GroupConsumer): void {
-  ctx.keyspace.rows.attempt.changes.exempt('seen-time', () => consumer.setSeen(ctx.nowMs))
+  const { changes } = ctx.keyspace.rows.attempt
+  const hadChanged = changes.hasUnjournaled
+  consumer.setSeen(ctx.nowMs)
+  if (!hadChanged) changes.exempted('seen-time')
 }
 
 export interface UsedConsumer {

@@ -130,7 +130,7 @@ export interface Transaction {
   unwatch(): void
 }
 
-/** What a woken command that only reads may leave for those that are woken with it. Any write clears it. */
+/** What a woken command may leave for those that are woken with it. A write that may outdate it clears it. */
 export interface SharedResult {
   value: unknown
 }
@@ -152,6 +152,8 @@ export interface Wait extends WaitTerms {
    * returns false to go on waiting. `ctx.db`, `ctx.session` and `ctx.reply` are those of the waiting client.
    */
   serve(ctx: CommandContext, key: string, shared?: SharedResult): boolean
+  /** serve() clears the shared result itself if it must. Otherwise the result is cleared before a command that writes. */
+  readonly clearsShared?: boolean
   /**
    * Milliseconds from now after which serve() is to be called although nothing touched a key; undefined for never.
    * Asked for when the wait begins and after every serve() that returned false.

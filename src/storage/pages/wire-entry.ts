@@ -2,9 +2,9 @@
 //   *2\r\n  $<len>\r\n<ms>-<seq>\r\n  *<2 * pairs>\r\n  then $<len>\r\n<bytes>\r\n for each field and value.
 // Numbers are plain decimal without leading zeros.
 
-import { putHeader } from '../../base/decimal.js'
+import { putHeader, putHeaderWord } from '../../base/decimal.js'
 import { CorruptionError } from '../../base/errors.js'
-import { ID_BULK_BYTES_MAX, putIdBulk } from '../../base/id-bulk.js'
+import { ID_BULK_BYTES_MAX, putIdBulk, putIdWords } from '../../base/id-bulk.js'
 import { parseU64, STREAM_ID_TEXT_BYTES_MAX, type StreamId } from '../../base/stream-id.js'
 
 const CR = 13
@@ -25,6 +25,12 @@ export const ENTRY_HEADER_BYTES_MAX = 4 + ID_BULK_BYTES_MAX + (1 + PAIR_COUNT_DI
 /** Writes everything of an entry before its first field; returns the offset behind it. */
 export function putEntryHeader(bytes: Uint8Array, at: number, id: StreamId, pairs: number): number {
   return putHeader(bytes, putIdBulk(bytes, putHeader(bytes, at, ARRAY, 2), id), ARRAY, pairs * 2)
+}
+
+/** As putEntryHeader(), but faster. It may overwrite all of its ENTRY_HEADER_BYTES_MAX. @param view of all of `bytes` */
+export function putEntryHeaderWords(bytes: Buffer, view: DataView, at: number, id: StreamId, pairs: number): number {
+  const idEnd = putIdWords(view, putHeaderWord(bytes, view, at, ARRAY, 2), id)
+  return putHeaderWord(bytes, view, idEnd, ARRAY, pairs * 2)
 }
 
 /** Walks over entries in bytes that may be corrupt. After next() the four halves are the ID of the entry passed. */

@@ -7,7 +7,7 @@
 // asked of it moves it to a buffer of its own first.
 
 import { assert } from '../../base/assert.js'
-import { copyBytes, copyIntoView } from '../../base/copy-bytes.js'
+import { copyIntoView, targetView } from '../../base/copy-bytes.js'
 import { CorruptionError } from '../../base/errors.js'
 import { compareIds, type StreamId } from '../../base/stream-id.js'
 import type { CommandBuffers } from '../cache/command-buffers.js'
@@ -17,7 +17,7 @@ import { PAGE_KIND, type Page, type PageCodec } from './page.js'
 import { bodyBytesFilling, PageImage } from './page-row.js'
 import { streamIdKey } from './stream-id-key.js'
 import { applyWireChanges } from './wire-changes.js'
-import { ENTRY_HEADER_BYTES_MAX, EntryCursor, putEntryHeader } from './wire-entry.js'
+import { ENTRY_HEADER_BYTES_MAX, EntryCursor, putEntryHeader, putEntryHeaderWords } from './wire-entry.js'
 import { WireIndex } from './wire-index.js'
 
 /** Four pages of LMDB: large enough for LZ4 to find the repetition, small enough to copy when an entry is deleted. */
@@ -100,11 +100,13 @@ export class WirePage implements Page<StreamId> {
     const needed = ENTRY_HEADER_BYTES_MAX + to - from
     if (this.used + needed > this.#limit) this.#grow(needed, arena)
     const bytes = this.#bytes
-    const slab = this.#slab
-    const at = putEntryHeader(bytes, this.used, id, pairs)
+    const view = this.#slab?.view ?? targetView(bytes)
+    const at =
+      view === undefined
+        ? putEntryHeader(bytes, this.used, id, pairs)
+        : putEntryHeaderWords(bytes, view, this.used, id, pairs)
     if (this.#index !== undefined) this.#index.push(this.used, id)
-    if (slab === undefined) this.used = copyBytes(fields, from, to, bytes, at)
-    else this.used = copyIntoView(fields, from, to, bytes, slab.view, at)
+    this.used = copyIntoView(fields, from, to, bytes, view, at)
     this.count++
   }
 

@@ -7,12 +7,12 @@
 
 import { isAllocationFailure } from '../../base/allocation.js'
 import { assert } from '../../base/assert.js'
-import { bulkBytesMax, EncodedArguments, putBulk } from '../../base/bulk.js'
+import { bulkBytesMax, EncodedArguments, putBulk, putTextBulk } from '../../base/bulk.js'
 import type { BulkValue } from '../../base/bulk.js'
 import { copyIntoView, viewOf } from '../../base/copy-bytes.js'
-import { putHeader } from '../../base/decimal.js'
+import { putHeaderWord } from '../../base/decimal.js'
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import { ID_BULK_BYTES_MAX, putIdBulk } from '../../base/id-bulk.js'
+import { ID_BULK_BYTES_MAX, putIdWords } from '../../base/id-bulk.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { crc32c } from '../../native/crc32c.js'
 import { RECORD } from '../../native/journal-write.js'
@@ -129,11 +129,12 @@ export class RecordBuffer {
     assert(this.#at !== 0, 'no journal record is open')
     const from = this.#at + EFFECT.BODY
     this.#reserve(from, HEADER_BYTES_MAX)
-    this.#at = putHeader(this.bytes, from, MULTI_BULK, argumentCount(args))
+    this.#at = putHeaderWord(this.bytes, this.#view, from, MULTI_BULK, argumentCount(args))
     for (let i = 0; i < args.length; i++) {
       const arg = args[i]
-      if (arg instanceof EncodedArguments) this.#addEncoded(arg)
-      else if (typeof arg !== 'object' || arg instanceof Uint8Array) this.#addValue(arg)
+      if (typeof arg === 'string') this.#addText(arg)
+      else if (arg instanceof EncodedArguments) this.#addEncoded(arg)
+      else if (typeof arg !== 'object' || ArrayBuffer.isView(arg)) this.#addValue(arg)
       else if (isList(arg)) for (let k = 0; k < arg.length; k++) this.#addValue(arg[k])
       else this.#addId(arg)
     }
@@ -195,6 +196,11 @@ export class RecordBuffer {
     this.#at = copyIntoView(bytes, from, to, this.bytes, this.#view, this.#at)
   }
 
+  #addText(text: string): void {
+    this.#reserve(this.#at, bulkBytesMax(text))
+    this.#at = putTextBulk(this.bytes, this.#view, this.#at, text)
+  }
+
   #addValue(value: BulkValue): void {
     this.#reserve(this.#at, bulkBytesMax(value))
     this.#at = putBulk(this.bytes, this.#at, value)
@@ -202,7 +208,7 @@ export class RecordBuffer {
 
   #addId(id: StreamId): void {
     this.#reserve(this.#at, ID_BULK_BYTES_MAX)
-    this.#at = putIdBulk(this.bytes, this.#at, id)
+    this.#at = putIdWords(this.#view, this.#at, id)
   }
 
   #reserve(at: number, more: number): void {
@@ -234,7 +240,7 @@ function argumentCount(args: readonly EffectArgument[]): number {
   let count = 0
   for (let i = 0; i < args.length; i++) {
     const arg = args[i]
-    count += arg instanceof EncodedArguments ? arg.count : isList(arg) ? arg.length : 1
+    count += typeof arg === 'string' ? 1 : arg instanceof EncodedArguments ? arg.count : isList(arg) ? arg.length : 1
   }
   return count
 }

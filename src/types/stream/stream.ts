@@ -100,6 +100,11 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     return this.topId.following(nowMs)
   }
 
+  /** Whether `id` is above lastId, without the object that lastId makes. */
+  isAboveLast(id: StreamId): boolean {
+    return this.topId.isBelow(id)
+  }
+
   /** ID of the first live entry, 0-0 when empty. */
   get firstId(): StreamId {
     return (this.#firstId ??= this.entries.coldIdsAround(ID_MIN)?.[0] ?? this.entries.first()?.firstId ?? ID_MIN)

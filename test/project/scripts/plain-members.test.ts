@@ -28,3 +28,20 @@ t.test('classes do the same without private names, also where two of them use th
   t.notMatch(plain, / n\$\w+;/, 'what the constructor sets is not undefined first')
   t.match(plain, / later\$\w+;/, 'what it does not set has its place from the start')
 })
+
+t.test('declarations from an array literal do the same without the array, on the same lines', async t => {
+  const program = `
+class One { #n = 1; pair() { const [a, b] = [this.#n++, this.#n]; return [a, b] } }
+let [x, y] = [
+  new One().pair(), // first
+  (() => { const [p, q] = [(0, 3), 4]; return p + q })(),
+], z = 5
+;[x, y] = [y, x]
+const [short] = [6, 7], [long, missing = 8] = [9], [first, ...rest] = [1, 2], [u, v] = [...[3, 4]]
+var [m, n] = [1, m]
+JSON.stringify([x, y, z, short, long, missing, first, rest, u, v, m, n])`
+  const plain = withPlainMembers(program, 'a')
+  t.equal(runInNewContext(plain), runInNewContext(program))
+  t.equal(plain.split('\n').length, program.split('\n').length)
+  t.notMatch(plain, /(const|let) \[(a|x|p), /)
+})

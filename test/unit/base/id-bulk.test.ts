@@ -1,5 +1,5 @@
 import t from 'tap'
-import { ID_BULK_BYTES_MAX, putIdBulk } from '../../../src/base/id-bulk.js'
+import { ID_BULK_BYTES_MAX, putIdBulk, putIdWords } from '../../../src/base/id-bulk.js'
 import { parseId } from '../../../src/base/stream-id.js'
 
 const NUMBERS = [
@@ -18,9 +18,13 @@ const TEXTS = NUMBERS.flatMap(ms => NUMBERS.map(seq => `${ms}-${seq}`))
 
 t.test('an ID is written the same whichever came before it', async t => {
   const target = Buffer.alloc(1 + ID_BULK_BYTES_MAX)
+  const view = new DataView(target.buffer, target.byteOffset, target.length)
   const isRight = (text: string): boolean => {
-    const end = putIdBulk(target, 1, parseId(Buffer.from(text), 0, text.length)!)
-    return target.toString('latin1', 1, end) === `$${text.length}\r\n${text}\r\n`
+    const id = parseId(Buffer.from(text), 0, text.length)!
+    return [() => putIdBulk(target, 1, id), () => putIdWords(view, 1, id)].every(put => {
+      target.fill(0)
+      return target.toString('latin1', 1, put()) === `$${text.length}\r\n${text}\r\n`
+    })
   }
   for (const before of TEXTS)
     t.same(

@@ -8,7 +8,7 @@ import type { Reply } from '../../../resp/reply.js'
 import type { GroupConsumer, StreamGroup } from '../../../types/stream/stream-api.js'
 import { hasChunks, mayBeCold } from '../../../types/stream/preload.js'
 import type { Args } from '../../table/args.js'
-import type { CommandContext, Wait } from '../../table/context.js'
+import type { CommandContext, SharedResult, Wait } from '../../table/context.js'
 import { defineCommand, Flag } from '../../table/spec.js'
 import { commandExtension, extensionOf } from '../extension.js'
 import type { ReadRules } from '../extension.js'
@@ -44,7 +44,7 @@ import { coveredReply, mayTakeSteps, takeStep } from './read-steps.js'
 import { fittingRead } from '../read/reply-size.js'
 import { TimeSlice } from '../read/time-slice.js'
 import type { Request } from '../../../resp/request.js'
-import { isShortRead, serveShortRead } from './short-read.js'
+import { isShortRead, serveShortRead, wokenDelivery } from './short-read.js'
 
 function parseReadGroup(a: Args): ReadOptions {
   const options = parseRead(a, true)
@@ -250,6 +250,7 @@ class ReadGroupWait implements Wait {
   readonly keys: readonly string[]
   readonly timeoutMs: number
   readonly pool: string
+  readonly clearsShared = true
   exclusive = true
   retryMs: number | undefined
   #isExtended: boolean
@@ -275,8 +276,10 @@ class ReadGroupWait implements Wait {
     return this.options
   }
 
-  serve(ctx: CommandContext, key: string): boolean {
+  serve(ctx: CommandContext, key: string, shared?: SharedResult): boolean {
     const { options } = this
+    const last = shared?.value
+    if (shared !== undefined) shared.value = undefined
     const stream = withRoom(ctx, key, streamIfAny(ctx, key), options.consumer.length)
     if (stream === undefined) {
       ctx.reply.error(
@@ -290,6 +293,11 @@ class ReadGroupWait implements Wait {
       return true
     }
     const target = { key, stream, group, id: ID_NEW }
+    const woken = shared && wokenDelivery(ctx, options, target, last)
+    if (woken !== undefined) {
+      shared!.value = woken
+      return serveShortRead(ctx, options, target, woken.runs)
+    }
     const rules = extensionOf(stream)?.reads
     const hasWork =
       rules?.chooses(ctx, target, options) === true

@@ -1,7 +1,7 @@
 // The record of a consumer group in pages: how far it has read, its extension, and the way to what it holds.
 
 import { assert } from '../../../base/assert.js'
-import { compareIds, ID_MAX, nextId } from '../../../base/stream-id.js'
+import { ID_MAX, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { isUnloaded, Row, Table } from '../../../storage/row.js'
 import type { StoreObject } from '../../../storage/row.js'
@@ -228,9 +228,8 @@ export abstract class GroupMetadata extends Row {
   }
 
   hasNew(): boolean {
-    if (compareIds(this.stream.lastId, this.deliveredId) <= 0) return false
     const start = nextId(this.deliveredId)
-    return start !== undefined && this.stream.hasFrom(start)
+    return start !== undefined && !this.stream.isAboveLast(start) && this.stream.hasFrom(start)
   }
 
   firstUndeliveredId(): StreamId | undefined {

@@ -22,6 +22,7 @@ export interface GroupStream extends StreamCounters {
   /** As nextRuns(), a run at a time, up to `end`. */
   range(start: StreamId, end: StreamId, max: number): Iterable<WireSlice>
   countFitting(start: StreamId, max: number, bytesMax: number): number
+  isAboveLast(id: StreamId): boolean
   hasFrom(id: StreamId): boolean
   has(id: StreamId): boolean
   idsIn(start: StreamId, end: StreamId, max: number): StreamId[]

@@ -6,7 +6,7 @@ import { StreamIdList } from '../../../base/stream-id-list.js'
 import type { LongRead } from '../../long-read.js'
 import type { Consumer } from './consumer.js'
 import type { Count } from '../count.js'
-import type { WireSlice } from '../entries/entry-run.js'
+import type { EntryRun, WireSlice } from '../entries/entry-run.js'
 import { referencesMayCome } from './group-search.js'
 import type { PelMatches, PelSearch } from '../pel/pel-search.js'
 import type { Span, VisitPending } from '../pel/pel-read.js'
@@ -70,19 +70,22 @@ export abstract class PendingGroup extends GroupMetadata {
 
   deliver(consumer: Consumer, max: number, nowMs: number, noAck: boolean): WireSlice[] {
     const { stream } = this
-    if (compareIds(stream.lastId, this.deliveredId) <= 0) return []
     const start = nextId(this.deliveredId)
-    const runs = start === undefined ? [] : stream.nextRuns(start, max)
-    if (runs.length === 0) return runs
+    const runs = start === undefined || stream.isAboveLast(start) ? [] : stream.nextRuns(start, max)
+    if (runs.length > 0) this.deliverRuns(runs, consumer, nowMs, noAck)
+    return runs
+  }
+
+  /** As deliver(), of the group's next entries, which were found already. */
+  deliverRuns(runs: readonly EntryRun[], consumer: Consumer, nowMs: number, noAck: boolean): void {
     const { firstId } = runs[0]
-    const { lastId } = runs[runs.length - 1]
     let entries = 0
-    for (const run of runs) entries += run.entries
-    const delivery = describeDelivery(stream, firstId, lastId, entries)
+    for (let i = 0; i < runs.length; i++) entries += runs[i].entries
+    const lastId = entries === 1 ? firstId : runs[runs.length - 1].lastId
+    const delivery = describeDelivery(this.stream, firstId, lastId, entries)
     const pel = noAck ? undefined : this.held.pel()
     this.#advance(delivery)
-    pel?.deliver(runs, consumer, nowMs)
-    return runs
+    pel?.deliver(runs, consumer, nowMs, firstId)
   }
 
   /** As deliver() with `noAck`, without reading the entries. Returns their number. */

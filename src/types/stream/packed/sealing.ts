@@ -5,7 +5,7 @@ import { copyIntoView, viewOf } from '../../../base/copy-bytes.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { CELL_BYTES_MAX, NO_CELL } from '../../../storage/packed/cell-arena.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
-import { putEntryHeader } from '../../../storage/pages/wire-entry.js'
+import { putEntryHeaderWords } from '../../../storage/pages/wire-entry.js'
 import { packedBytesMax } from '../../key-value.js'
 import { PEL_RECORD_BYTES } from '../pel/pel-record.js'
 import { hasSealed } from './layout.js'
@@ -89,7 +89,7 @@ export function appendEntry(
     tailCount(record) === 0 &&
     (to - from >= packedBytesMax(rows) * TAIL_SHARES.next || hasOpenChunk(holder))
   if (!skipsTail) return appendToTail(record, id, pairs, fields, from, to)
-  const at = putEntryHeader(scratch, 0, id, pairs)
+  const at = putEntryHeaderWords(scratch, scratchView, 0, id, pairs)
   appendSealed(holder, id, scratch, 0, copyIntoView(fields, from, to, scratch, scratchView, at))
   sealNodes(record)
 }

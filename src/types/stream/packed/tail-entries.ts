@@ -2,10 +2,10 @@
 // their IDs. Ranks count from the first entry of this tail.
 
 import { assert } from '../../../base/assert.js'
-import { copyIntoView } from '../../../base/copy-bytes.js'
+import { copyIntoView, viewOf } from '../../../base/copy-bytes.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
-import { ENTRY_HEADER_BYTES_MAX, putEntryHeader } from '../../../storage/pages/wire-entry.js'
+import { ENTRY_HEADER_BYTES_MAX, putEntryHeaderWords } from '../../../storage/pages/wire-entry.js'
 import {
   addToField,
   compareWith,
@@ -20,6 +20,7 @@ import {
 } from './layout.js'
 
 const header = Buffer.alloc(ENTRY_HEADER_BYTES_MAX)
+const headerView = viewOf(header)
 
 export function tailCount(record: PackedRecord): number {
   return headerField(record, HEADER.LENGTH)
@@ -57,7 +58,7 @@ export function appendToTail(
   from: number,
   to: number,
 ): void {
-  const headerBytes = putEntryHeader(header, 0, id, pairs)
+  const headerBytes = putEntryHeaderWords(header, headerView, 0, id, pairs)
   const length = headerBytes + to - from
   const offset = indexOffset(record)
   const indexBytes = headerField(record, HEADER.LENGTH) * INDEX.BYTES

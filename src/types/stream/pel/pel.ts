@@ -206,9 +206,8 @@ export class Pel {
   }
 
   /** Puts the entries of `runs`, ascending, into the PEL of `consumer`, each delivered once, at `nowMs`. */
-  deliver(runs: readonly EntryRun[], consumer: Consumer, nowMs: number): void {
-    const last = this.lastId()
-    if (last === undefined || compareIds(last, runs[0].firstId) < 0) {
+  deliver(runs: readonly EntryRun[], consumer: Consumer, nowMs: number, firstId = runs[0].firstId): void {
+    if (this.#endsBefore(firstId)) {
       if (!this.#addRecent(runs, consumer, nowMs)) {
         const owned = consumer.owned()
         const ownedLast = owned.last()
@@ -223,6 +222,12 @@ export class Pel {
       }
       this.tighten()
     }
+  }
+
+  #endsBefore(id: StreamId): boolean {
+    if (this.#recent.count > 0) return this.#recent.endsBefore(id)
+    const last = this.lastId()
+    return last === undefined || compareIds(last, id) < 0
   }
 
   /** False if the delivery belongs in the trees. A tree whose descriptors are all in its root is extended unread. */

@@ -82,6 +82,11 @@ export class RecentDeliveries<Owner extends RecentOwner> {
     return readId(this.#view, (this.#to - 1) * PEL_RECORD_BYTES)
   }
 
+  /** Needs a record too. */
+  endsBefore(id: StreamId): boolean {
+    return compareWith(this.#view, (this.#to - 1) * PEL_RECORD_BYTES, id) < 0
+  }
+
   /** Whether only this array can have `id`. */
   covers(id: StreamId): boolean {
     return this.count > 0 && compareWith(this.#view, this.#from * PEL_RECORD_BYTES, id) <= 0
