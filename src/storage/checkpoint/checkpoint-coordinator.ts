@@ -277,7 +277,8 @@ export class CheckpointCoordinator {
     const count = dirty.count + Math.ceil(packed.dirtyBytes / pageBytes)
     const { removedBytes, discardedBytes } = dirty
     const bytes = dirty.bytes + packed.dirtyBytes
-    return { count, bytes, rows: dirty.count, packed: packed.dirtyCount, removedBytes, discardedBytes }
+    const growthBytesMax = packed.dirtyBytes === 0 ? Infinity : this.#loadedRowBytes
+    return { count, bytes, rows: dirty.count, packed: packed.dirtyCount, removedBytes, discardedBytes, growthBytesMax }
   }
 
   /** After a failure replay goes on without checkpoints: a full disk must not prevent startup. */

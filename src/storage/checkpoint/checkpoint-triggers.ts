@@ -19,6 +19,8 @@ export interface DirtySizes {
   /** As DirtyRows has them. */
   readonly removedBytes?: number
   readonly discardedBytes?: number
+  /** The most that the rows can have grown by. `bytes` has the present size of packed records. */
+  readonly growthBytesMax?: number
 }
 
 interface CacheSizes {
@@ -61,10 +63,11 @@ export function isTriggered(
   cache: CacheSizes,
 ): boolean {
   if (journalBytes > 0 && recordBytes >= journalBytes) return true
-  const { removedBytes = 0, discardedBytes = 0 } = dirty
+  const { removedBytes = 0, discardedBytes = 0, growthBytesMax = Infinity } = dirty
   const isRolling = removedBytes >= recordBytes * ROLLING_SHARE
   // A row is measured when it becomes dirty. It then grows by about as much as is journaled for it.
-  if (dirtyBytes > 0 && dirty.bytes + recordBytes - discardedBytes >= dirtyBytes) return true
+  const growthBytes = Math.min(recordBytes - discardedBytes, isRolling ? growthBytesMax : Infinity)
+  if (dirtyBytes > 0 && dirty.bytes + growthBytes >= dirtyBytes) return true
   if (dirtyBytes > 0 && !isRolling && paysEarly(dirtyBytes, dirty, recordBytes, cache)) return true
   if (replayRecords === 0 || records < replayRecords || last.ageMs < REPLAY_PAUSE_MS) return false
   if (records >= dirty.count * RECORDS_PER_ROW) return true

@@ -6,6 +6,7 @@
 
 import { assert } from '../../base/assert.js'
 import { viewOf } from '../../base/copy-bytes.js'
+import { LongList } from '../../base/long-list.js'
 
 /** A chunk's number, and below it the offset in granules. Positive. */
 export type Cell = number
@@ -98,6 +99,8 @@ export class CellArena {
   readonly #chunks: (Chunk | undefined)[] = [undefined]
   readonly #freeIds: number[] = []
   readonly #spares: Chunk[] = []
+  /** Further chunks serve again until they are collected. New ones would bring the next full collection forward. */
+  readonly #weakSpares = new LongList<WeakRef<Chunk>>()
   readonly #sizes = CELL_SIZES.map(bytes => new SizeClass(bytes))
   /** Where next() goes on. */
   #handSize = 0
@@ -192,7 +195,9 @@ export class CellArena {
   }
 
   #addChunk(size: SizeClass): void {
-    const chunk = this.#spares.pop() ?? new Chunk(Buffer.allocUnsafeSlow(CHUNK_BYTES))
+    let chunk = this.#spares.pop()
+    while (chunk === undefined && this.#weakSpares.length > 0) chunk = this.#weakSpares.pop()!.deref()
+    chunk ??= new Chunk(Buffer.allocUnsafeSlow(CHUNK_BYTES))
     const id = this.#freeIds.pop() ?? this.#chunks.length
     assert(id < CHUNKS_MAX, 'the memory budget keeps the arena addressable')
     chunk.size = size
@@ -204,6 +209,7 @@ export class CellArena {
     const id = size.chunkIds.pop()!
     assert(size.end === size.chunkIds.length * size.cellsPerChunk, 'only an empty chunk is released')
     if (this.#spares.length < SPARE_CHUNKS_MAX) this.#spares.push(this.#chunks[id]!)
+    else this.#weakSpares.push(new WeakRef(this.#chunks[id]!))
     this.#chunks[id] = undefined
     this.#freeIds.push(id)
   }
