@@ -26,8 +26,9 @@ interface Pass {
   findings: number
 }
 
-/** Leaves the first seconds after a start to clients. */
-const START_DELAY_MS = 3000
+/** Leaves the disk and the processor to clients while the caches are cold and workers catch up. */
+const START_DELAY_MS = 60_000
+const DISK_POLL_MS = 3000
 /** After a pass that failed, and while the data is corrupt, so that deleting the key clears the finding. */
 const RETRY_MS = 60_000
 /** Room for what checkpoints write during one step of a pass, with a wide margin. */
@@ -96,7 +97,7 @@ export class Scrub {
     clearTimeout(this.#timer)
     if (!this.#started || this.#suspended || this.#pass !== undefined) return
     const dueInMs = this.#restingSinceMs + this.#restMs - this.#nowMs
-    const waitMs = this.#requested ? 0 : dueInMs <= 0 && this.#mustWaitForDisk() ? START_DELAY_MS : dueInMs
+    const waitMs = this.#requested ? 0 : dueInMs <= 0 && this.#mustWaitForDisk() ? DISK_POLL_MS : dueInMs
     if (waitMs <= 0) this.#passEnded = this.#run()
     else if (waitMs < Infinity) this.#timer = setTimeout(() => this.schedule(), Math.min(waitMs, TIMER_MS_MAX)).unref()
   }
@@ -131,7 +132,7 @@ export class Scrub {
     const { disk } = this.#parts.store()
     const isBusy = disk.commits > this.#seenCommits + 1
     this.#seenCommits = disk.commits
-    if (isBusy && disk.figures().diskFreeBytes < ROOMY_BYTES) this.#postponedUntilMs = this.#nowMs + START_DELAY_MS
+    if (isBusy && disk.figures().diskFreeBytes < ROOMY_BYTES) this.#postponedUntilMs = this.#nowMs + DISK_POLL_MS
     return disk.fault !== undefined || this.#nowMs < this.#postponedUntilMs
   }
 

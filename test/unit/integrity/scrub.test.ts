@@ -19,7 +19,7 @@ t.test('it finds a corrupt page that nobody reads; the finding lasts until the k
   await first.server.close()
   flipText(first.dir, text)
 
-  const second = await startNode(t, {}, first.dir)
+  const second = await startNode(t, { scrubInterval: 3 }, first.dir)
   await until('a pass has ended', async () => (await storage(second)).scrub_passes === '1')
   const found = await storage(second)
   t.match(found, { data_corrupt: '1', scrub_last_status: 'corrupt', damage_refusals: '0' })
