@@ -89,9 +89,12 @@ function searchTrim(
   const rewrittenBytes = Math.min(stream.bytesFrom(from, sample) / sample, PAGE_SHARE_BYTES) + 1
   const stepSeenMax = Math.min(step, Math.ceil(STEP_BYTES / rewrittenBytes))
   const first = trim.find(stream, limits, added, { from, seenMax: stepSeenMax })
-  if (prefersSteps(ctx)) return first
-  let plan = first
-  for (let seenMax = 2 * stepSeenMax; plan?.next !== undefined; seenMax *= 2) {
+  if (first?.next === undefined || prefersSteps(ctx)) return first
+  // The search cannot end before it has seen as many entries as it may remove, or all that the groups have read.
+  const delivered = stream.length - stream.countAfter(first.end ?? ID_MIN) - first.leading
+  let plan: Trimmable | undefined = first
+  let seenMax = Math.max(2 * stepSeenMax, ctx.mayContinue ? Math.min(first.removable, delivered) : 0)
+  for (; plan?.next !== undefined; seenMax *= 2) {
     const heldBytes =
       Math.min(seenMax, stream.length) * SEEN_BYTES + 2 * plan.free.length * (HOLE_BYTES + rewrittenBytes)
     if (takesSteps(ctx, heldBytes)) return first
