@@ -100,3 +100,44 @@ t.test('readers that are woken together each get their own entries', async t => 
   )
   t.same([texts[0][0], texts[1][0]], ['*', '%'], 'each in its own protocol')
 })
+
+t.test('groups that are woken together get what each would read alone', async t => {
+  const reads = [
+    'a w STREAMS s >',
+    'b w STREAMS s >',
+    'b v STREAMS s >',
+    'c w NOACK STREAMS s >',
+    'd w COUNT 1 STREAMS s >',
+    'e w COUNT 1 STREAMS s >',
+    'e v COUNT 1 STREAMS s >',
+    'f w MAXCOUNT 2 STREAMS s >',
+    'g w WITHDELIVERY STREAMS s >',
+    'ahead w STREAMS s >',
+    'h w STREAMS t >',
+    'i w STREAMS s >',
+  ]
+  const groups = reads.map(read => `${read.split(' ').at(-2)} ${read.split(' ')[0]}`)
+  const adds = ['MULTI', 'XADD s 1 f s1', 'XADD s 2 f s2', 'XADD s 3 f s3', 'XADD t 1 f t1', 'EXEC']
+  const outcome = async (blocks: boolean) => {
+    const node = await startInProcess(t, tempDir(t), { packedMaxBytes: 0 })
+    const writer = await node.connect()
+    await writer.lines(groups.map(group => `XGROUP CREATE ${group} ${group.endsWith('ahead') ? 1 : 0} MKSTREAM`))
+    if (!blocks) await writer.lines(adds)
+    const replies: Promise<string>[] = []
+    for (const read of reads) {
+      const [group, consumer, ...rest] = read.split(' ')
+      const reply = (await node.connect()).text('XREADGROUP', 'GROUP', group, consumer, 'BLOCK', 0, ...rest)
+      replies.push(reply)
+      const waiting = blocks ? replies.length : Number(replies.length > 2)
+      if (!blocks && consumer + group !== 'vb') await reply
+      await until('it waits', async () => (await writer.text('INFO', 'clients')).includes(`ked_clients:${waiting}\r`))
+    }
+    if (blocks) await writer.lines(adds)
+    await writer.lines(['XADD s 4 f s4'])
+    const texts = await Promise.all(replies)
+    return [texts, await writer.lines(['XINFO GROUPS s', ...groups.map(group => `XPENDING ${group}`)])]
+  }
+  const woken = await outcome(true)
+  t.same(woken, await outcome(false))
+  t.equal(woken[0].map(text => text.match(/\b[st]\d\b/g)!.length).join(''), '331311123213')
+})

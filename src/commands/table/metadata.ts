@@ -126,6 +126,8 @@ export interface CommandDefinition<C, O> extends CommandMetadata {
   parse(args: Args): O
   /** Before a transaction that holds this command: reads what run() will need, and changes nothing. */
   preload?(db: Database, options: O, nowMs: number): void
+  /** As preload(), for the calls of a pipeline together. */
+  preloadAll?(db: Database, all: readonly NoInfer<O>[], nowMs: number): void
   /** Does the work and writes exactly one reply (or blocks). Throws ReplyError before any change. */
   run(ctx: C, options: O): void
 }

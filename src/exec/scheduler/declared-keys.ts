@@ -91,6 +91,23 @@ export function preloadCall(keyspace: Keyspace, { command, request, db }: Call):
   }
 }
 
+/** As preloadCall(), of one call, or of several of one database and one command with preloadAll(). */
+export function preloadCalls(keyspace: Keyspace, calls: readonly Call[]): void {
+  const [{ command, db }] = calls
+  const { spec } = command
+  if (spec.preloadAll === undefined) return preloadCall(keyspace, calls[0])
+  const all: never[] = []
+  for (const { request } of calls) {
+    try {
+      all.push(spec.parse(new Args(request, command.argsAt)) as never)
+    } catch (error) {
+      // The command reports it when it runs.
+      if (!(error instanceof ReplyError)) throw error
+    }
+  }
+  spec.preloadAll(db, all, keyspace.nowMs)
+}
+
 /** Commands about keys need only the directory, except that a packed record is rewritten with its name and expiry. */
 function preloadRewritten({ spec, flags, name }: CommandEntry, request: Request, db: Database): void {
   if ((flags & Flag.Write) === 0 || spec.keys.length === 0) return

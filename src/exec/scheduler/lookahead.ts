@@ -11,7 +11,7 @@ import { isReadError } from '../../storage/lmdb/row-reader.js'
 import { Table } from '../../storage/row.js'
 import type { ClientSession } from '../clients/session.js'
 import type { ColdHost } from './cold-reads.js'
-import { coldKeys, preloadCall, readsValue } from './declared-keys.js'
+import { coldKeys, preloadCalls, readsValue } from './declared-keys.js'
 import type { Call } from './declared-keys.js'
 
 /** Commands of one client that are looked at before their turn. More gain no speed, and delay others. */
@@ -33,19 +33,21 @@ export class Lookahead {
     const { keyspace, held } = this.#host
     if (held || !session.waitsFor('records')) return
     const rows: RowRef[] = []
+    const batches: Call[][] = []
     let db = keyspace.database(session.databaseIndex)
     while (keyspace.rows.mayPrefetch === true) {
       const next = session.transport.peek?.(COMMANDS_MAX)
       const request = next && (this.#table.renames === undefined ? next : this.#table.renames.translate(next))
       if (request === undefined) break
       if (request.argc === 2 && request.is(0, 'SELECT')) db = keyspace.databases[Number(request.text(1))] ?? db
-      else this.#collect(db, request, rows)
+      else this.#collect(db, request, rows, batches)
     }
+    for (const calls of batches) this.#preloadLater(calls, new Retry(FETCHES_MAX))
     if (rows.length > 0) void keyspace.rows.fetch(rows)
   }
 
-  /** Adds the packed records that the request needs to `rows`. */
-  #collect(db: Database, request: Request, rows: RowRef[]): void {
+  /** Adds the packed records that the request needs to `rows`, and a call that needs pages to `batches`. */
+  #collect(db: Database, request: Request, rows: RowRef[], batches: Call[][]): void {
     const command = this.#table.lookup(request)
     // Loading a value would run its deferred replay.
     if (command?.takes(request.argc) !== true || db.generation.deferred !== undefined || !readsValue(command, request))
@@ -57,28 +59,32 @@ export class Lookahead {
       if (record === undefined) hasPaged = true
       else if (command.spec.group !== 'generic') rows.push(record)
     }
-    if (hasPaged) this.#preloadLater({ command, request: request.detach(), db }, new Retry(FETCHES_MAX))
+    if (!hasPaged) return
+    const call = { command, request: request.detach(), db }
+    const batch = command.spec.preloadAll && batches.find(([first]) => first.command === command && first.db === db)
+    if (batch === undefined) batches.push([call])
+    else batch.push(call)
   }
 
-  #preloadLater(call: Call, retry: Retry): void {
+  #preloadLater(calls: readonly Call[], retry: Retry): void {
     const { keyspace, scheduler } = this.#host
     scheduler.addForeground(() => {
       if (this.#host.held || this.#host.keyspace !== keyspace || keyspace.rows.mayPrefetch !== true) return
-      const rows = this.#missed(call, retry)
+      const rows = this.#missed(calls, retry)
       if (rows.length === 0) return
       // The command takes its pages from the fetch. Loaded now, they might be evicted before its turn.
-      const isLast = (call.command.flags & Flag.ReadOnly) !== 0 && rows[0].table === Table.Pages
+      const isLast = (calls[0].command.flags & Flag.ReadOnly) !== 0 && rows[0].table === Table.Pages
       retry.fetch(keyspace.rows, rows, () => {
-        if (!isLast && retry.mayMiss) this.#preloadLater(call, retry)
+        if (!isLast && retry.mayMiss) this.#preloadLater(calls, retry)
       })
     })
   }
 
-  #missed(call: Call, retry: Retry): readonly RowRef[] {
+  #missed(calls: readonly Call[], retry: Retry): readonly RowRef[] {
     const { keyspace } = this.#host
     keyspace.releaseCursors()
     try {
-      return retry.run(keyspace.rows.attempt, () => preloadCall(keyspace, call))?.rows ?? []
+      return retry.run(keyspace.rows.attempt, () => preloadCalls(keyspace, calls))?.rows ?? []
     } catch (error) {
       // The command reports the same error when it runs.
       if (isReadError(error)) return []

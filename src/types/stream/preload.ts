@@ -28,6 +28,7 @@ const BYTES_MAX = 16 << 20
 const CACHE_SHARE_MAX = 1 / 4
 const SMALL_ENTRY_BYTES = 2048
 const GROUPS_MAX = 64
+const REQUESTED_MAX = 128
 const TRIMMED_IDS_MAX = 1024
 const RANGE_BYTES_MAX = 128 * 1024
 /** For a script, whose group, consumer and count are unknown. */
@@ -62,6 +63,18 @@ export function requestTogether(rows: Rows, count: number, request: (i: number, 
   if (!rows.misses.isCold) return
   const requests = new Requests(rows)
   rows.misses.gather(count, i => request(i, requests))
+  const { miss } = requests
+  if (miss !== undefined && rows.misses.armed) throw miss
+}
+
+/** Requests the pages of these ascending IDs, or as many as are worth one wait. @throws PageMiss */
+export function requestEach(
+  rows: Rows,
+  ids: readonly StreamId[],
+  request: (id: StreamId, requests: Requests) => void,
+): void {
+  const requests = new Requests(rows)
+  for (let i = 0; i < ids.length && requests.missingCount < REQUESTED_MAX; i++) request(ids[i], requests)
   const { miss } = requests
   if (miss !== undefined && rows.misses.armed) throw miss
 }

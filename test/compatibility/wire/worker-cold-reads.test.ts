@@ -210,6 +210,14 @@ await t.test('short ranges at random places are foreground work, and read only t
 for (const [name, commands] of [
   ['small streams', INBOXES.map(key => `XRANGE ${key} - +`)],
   ['ranges of a long stream', times(50, i => `XRANGE model ${1 + i * 130} + COUNT 5`)],
+  ['scattered claims', times(50, i => `XCLAIM s g ${i % 9 ? 'a' : 'b'} 0 ${1 + ((i * 1259) % 3000)}-0`)],
+  [
+    'claims of all kinds',
+    times(60, i => {
+      const id = `${1 + ((i * 1259) % 3000)}-0`
+      return `XCLAIM ${[`s g a 0 ${id} JUSTID`, `s g a 0 ${id} 9999-0`, `s none a 0 ${id}`, `s g a x ${id}`][i % 4]}`
+    }),
+  ],
   ['fields of a large hash', times(50, i => `HGET big f${i * 37}`)],
   ['another database', ['GET text', 'SELECT 1', ...times(50, i => `GET t${i}`), 'SELECT 0']],
   ['the keys of one command', [`XREAD STREAMS ${INBOXES.join(' ')}${' 0'.repeat(50)}`]],

@@ -18,6 +18,8 @@ import { requireConsumerRoom } from './disk-limits.js'
 import { areStreamed, entryToSend, requireEntriesFit, streamedEntries, writeAllFound } from '../read/entries-by-id.js'
 import { tryParse, unwrap, idAt, takeId } from '../arguments.js'
 import { ClaimOutcome } from './outcomes.js'
+import { preloadPipeline } from './pipeline-preload.js'
+import type { PipelinedClaim } from './pipeline-preload.js'
 import { openGroup } from './preload.js'
 
 interface ClaimOptions {
@@ -97,6 +99,11 @@ function preloadClaim({ stream, group }: FoundGroup, { consumer, claim }: ClaimO
   return justId ? [] : ids.filter((_, i) => rows[i]?.isIdle(nowMs, minIdleMs) ?? force)
 }
 
+function pipelined({ key, group, consumer, claim }: ClaimOptions): PipelinedClaim[] {
+  if (claim instanceof ReplyError) return []
+  return [{ key, group, consumer, ids: claim.ids, minIdleMs: claim.minIdleMs, justId: claim.justId }]
+}
+
 function runClaim(ctx: CommandContext, options: ClaimOptions): void {
   const { key } = options
   const target = groupOf(withRoom(ctx, key, streamAt(ctx, key), options.consumer.length), key, options.group)
@@ -164,5 +171,6 @@ export const xclaim = defineCommand<ClaimOptions>({
     const found = openGroup(db, options.key, options.group)
     if (found !== undefined) preloadEntries(found.stream, preloadClaim(found, options, nowMs))
   },
+  preloadAll: (db, all, nowMs) => preloadPipeline(db, all.flatMap(pipelined), nowMs),
   run: runClaim,
 })

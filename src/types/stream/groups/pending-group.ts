@@ -6,6 +6,7 @@ import { StreamIdList } from '../../../base/stream-id-list.js'
 import type { LongRead } from '../../long-read.js'
 import type { Consumer } from './consumer.js'
 import type { Count } from '../count.js'
+import type { Requests } from '../../../storage/cache/requests.js'
 import type { EntryRun, WireSlice } from '../entries/entry-run.js'
 import { referencesMayCome } from './group-search.js'
 import type { PelMatches, PelSearch } from '../pel/pel-search.js'
@@ -216,6 +217,10 @@ export abstract class PendingGroup extends GroupMetadata {
 
   ack(id: StreamId): boolean {
     return this.pendingCount > 0 && this.held.pel().remove(id)
+  }
+
+  requestPending(id: StreamId, requests: Requests): void {
+    if (this.pendingCount > 0) this.held.pel().request(id, requests)
   }
 
   /** See Pel.loadFor(). */

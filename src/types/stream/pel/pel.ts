@@ -9,6 +9,7 @@ import { StreamIdList } from '../../../base/stream-id-list.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import { OrderedPages } from '../../../storage/btree/ordered-pages.js'
 import type { PageNode, Position } from '../../../storage/btree/ordered-pages.js'
+import type { Requests } from '../../../storage/cache/requests.js'
 import type { RecordPage } from '../../../storage/pages/record-page.js'
 import { checkTree } from '../../../storage/btree/tree-check.js'
 import type { Consumer, ConsumerParent } from '../groups/consumer.js'
@@ -177,6 +178,11 @@ export class Pel {
   loadFor(ids: readonly StreamId[], at: number): number {
     const place = this.#pages.find(ids[at])
     return place === undefined ? 1 : this.#pages.countWithin(place.node, ids, at)
+  }
+
+  /** Requests the page that can have `id`. */
+  request(id: StreamId, requests: Requests): void {
+    if (!this.#recent.covers(id)) this.#pages.requestKey(id, requests)
   }
 
   /** Whether no page can have any of these IDs. */

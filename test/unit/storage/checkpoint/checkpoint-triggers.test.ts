@@ -51,6 +51,14 @@ t.test('a quarter of a cache that is half full starts one, unless that is little
   t.notOk(isDue(32, 5000, 64, 128, 0), 'switched off with the bytes of rows')
 })
 
+t.test('the entries of capped packed streams count once', async t => {
+  const isDue = (packedMib: number, removedMib: number) => {
+    const dirty = { ...rows(1e6, packedMib * MIB), removedBytes: removedMib * MIB, growthBytesMax: MIB }
+    return isTriggered({ ...OFF, dirtyBytes: 100 * MIB }, dirty, 1, 80 * MIB, OLD, EMPTY)
+  }
+  t.same([isDue(98, 40), isDue(99, 40), isDue(20, 39)], [false, true, true])
+})
+
 t.test('entries that are trimmed as fast as they come wait for memory or the length of the journal', async t => {
   const triggers = { ...OFF, dirtyBytes: 100 * MIB, journalBytes: 1000 * MIB }
   const isDue = (recordMib: number, removedMib: number, discardedMib: number) => {
