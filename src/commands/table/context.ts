@@ -152,7 +152,7 @@ export interface Wait extends WaitTerms {
    * returns false to go on waiting. `ctx.db`, `ctx.session` and `ctx.reply` are those of the waiting client.
    */
   serve(ctx: CommandContext, key: string, shared?: SharedResult): boolean
-  /** serve() clears the shared result itself if it must. Otherwise the result is cleared before a command that writes. */
+  /** serve() clears the shared result itself. Otherwise it is cleared before a command that writes is served. */
   readonly clearsShared?: boolean
   /**
    * Milliseconds from now after which serve() is to be called although nothing touched a key; undefined for never.
