@@ -27,7 +27,7 @@ export function putEntryHeader(bytes: Uint8Array, at: number, id: StreamId, pair
   return putHeader(bytes, putIdBulk(bytes, putHeader(bytes, at, ARRAY, 2), id), ARRAY, pairs * 2)
 }
 
-/** As putEntryHeader(), but faster. It may overwrite all of its ENTRY_HEADER_BYTES_MAX. @param view of all of `bytes` */
+/** As putEntryHeader(), but faster. It may overwrite ENTRY_HEADER_BYTES_MAX bytes. @param view of `bytes` */
 export function putEntryHeaderWords(bytes: Buffer, view: DataView, at: number, id: StreamId, pairs: number): number {
   const idEnd = putIdWords(view, putHeaderWord(bytes, view, at, ARRAY, 2), id)
   return putHeaderWord(bytes, view, idEnd, ARRAY, pairs * 2)

@@ -215,7 +215,8 @@ for (const [name, commands] of [
     'claims of all kinds',
     times(60, i => {
       const id = `${1 + ((i * 1259) % 3000)}-0`
-      return `XCLAIM ${[`s g a 0 ${id} JUSTID`, `s g a 0 ${id} 9999-0`, `s none a 0 ${id}`, `s g a x ${id}`][i % 8] ?? `s g b 0 ${id}`}`
+      const odd = [`s g a 0 ${id} JUSTID`, `s g a 0 ${id} 9999-0`, `s none a 0 ${id}`, `s g a x ${id}`]
+      return `XCLAIM ${odd[i % 8] ?? `s g b 0 ${id}`}`
     }),
   ],
   ['fields of a large hash', times(50, i => `HGET big f${i * 37}`)],
