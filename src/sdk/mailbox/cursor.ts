@@ -9,6 +9,7 @@
 // As text base64url without padding. The user is signed but not carried: another user's token is a forgery.
 
 import { createHmac, timingSafeEqual } from 'node:crypto'
+import { isUint8Array } from 'node:util/types'
 import { BadToken, Malformed } from './mailbox-error.js'
 import { seqOf } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
@@ -31,6 +32,7 @@ export class CursorSigner {
 
   /** The first key signs, all of them verify: so keys are rotated. At least 16 bytes each. */
   constructor(keys: readonly Buffer[]) {
+    if (isUint8Array(keys) || typeof keys === 'string') throw new Malformed('the keys of tokens come in an array')
     if (keys.length === 0 || keys.some(key => key.length < KEY_BYTES_MIN)) {
       throw new Malformed(`tokens need a key of at least ${KEY_BYTES_MIN} bytes`)
     }
@@ -49,6 +51,7 @@ export class CursorSigner {
 
   /** @throws BadToken when it is forged, cut, lengthened, of another version, another user or signed elsewhere */
   verify(user: string, token: string): Cursor {
+    if (typeof token !== 'string') throw new BadToken('a token is a string')
     const bytes = Buffer.from(token, 'base64url')
     // One token has one spelling: decoders forgive padding, other alphabets and stray bits.
     if (bytes.length !== TOKEN_BYTES || bytes.toString('base64url') !== token) {
@@ -68,6 +71,7 @@ export class CursorSigner {
 }
 
 function macOf(key: Buffer, user: string, bytes: Buffer): Buffer {
+  if (typeof user !== 'string' && !isUint8Array(user)) throw new Malformed('a user is named by a string')
   const name = Buffer.from(user)
   const length = Buffer.alloc(4)
   length.writeUInt32BE(name.length)

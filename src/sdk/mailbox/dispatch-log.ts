@@ -2,7 +2,7 @@
 // One partition is one shard, for ever. Offsets of a partition only grow.
 
 import type { Dispatch, DispatchRecord } from './dispatch-record.js'
-import { CorruptEntry, KeyHashRefused, LogLost } from './mailbox-error.js'
+import { CorruptEntry, KeyHashRefused, LogLost, Malformed } from './mailbox-error.js'
 
 export interface LogBounds {
   /** The first offset that was ever possible. */
@@ -70,6 +70,7 @@ export async function readPastCorruption(
  * nobody reads them. @throws KeyHashRefused
  */
 export function checkedPartition(destination: Destination): number {
+  if (typeof destination !== 'object' || destination === null) throw new Malformed('expected { partition }')
   const { partition } = destination
   if ('key' in destination || !Number.isSafeInteger(partition) || partition < 0) {
     throw new KeyHashRefused('a dispatch goes to a partition that the producer names, never to one of a hashed key')

@@ -51,13 +51,14 @@ export function groupOf(record: DispatchRecord, recipient: Recipient, shard: num
 /** @throws BadGroup when no mailbox could take it: a producer learns it before the log does */
 export function checkedDispatch(dispatch: Dispatch): Dispatch {
   const { dispatchId, recipients, committedAtMs } = dispatch
-  const idBytes = Buffer.byteLength(dispatchId)
+  const idBytes = bytesOf(dispatchId, 'a dispatch id')
   if (idBytes === 0 || idBytes > DISPATCH_ID_BYTES_MAX) {
     throw new BadGroup(`a dispatch id has 1 to ${DISPATCH_ID_BYTES_MAX} bytes`)
   }
   if (!Number.isSafeInteger(committedAtMs) || committedAtMs < 0 || committedAtMs > CREATED_AT_MS_MAX) {
     throw new BadGroup(`dispatch ${dispatchId}: committed_at ${committedAtMs} is no time in milliseconds`)
   }
+  for (const { user } of recipients) bytesOf(user, 'a user')
   // Compared as stored: UTF-8 turns every lone surrogate into the same character.
   if (hasRepeats(recipients, ({ user }) => Buffer.from(user).toString())) {
     throw new BadGroup(`dispatch ${dispatchId}: a user appears twice`)
@@ -76,12 +77,17 @@ export function checkedDispatch(dispatch: Dispatch): Dispatch {
       if (!Number.isSafeInteger(ordinal) || ordinal < 0 || ordinal > ORDINAL_MAX) {
         throw new BadGroup(`dispatch ${dispatchId}: ordinal ${ordinal} is no u32`)
       }
-      if (Buffer.byteLength(messageId) > MESSAGE_ID_BYTES_MAX) {
+      if (bytesOf(messageId, 'a message id') > MESSAGE_ID_BYTES_MAX) {
         throw new BadGroup(`dispatch ${dispatchId}: a message id is longer than ${MESSAGE_ID_BYTES_MAX} bytes`)
       }
     }
   }
   return dispatch
+}
+
+function bytesOf(text: string, what: string): number {
+  if (typeof text !== 'string' && !isUint8Array(text)) throw new BadGroup(`${what} must be a string`)
+  return Buffer.byteLength(text)
 }
 
 function hasRepeats<Item>(items: readonly Item[], keyOf: (item: Item) => unknown): boolean {

@@ -9,7 +9,7 @@
 import { pause } from '../client/waiting.js'
 import type { Cursor, CursorSigner } from './cursor.js'
 import { laneOf } from './lane.js'
-import { BadToken, MailboxError, Malformed, Rebuilding } from './mailbox-error.js'
+import { MailboxError, Malformed, Rebuilding } from './mailbox-error.js'
 import { beforeEpoch, seqAt } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
 import type { Feed, FeedMember, MailboxStore, ScannedEvent } from './mailbox-store.js'
@@ -99,7 +99,6 @@ export class Gateway implements MailboxGateway {
   follow(user: string, token: string, listener: MailboxListener): Following {
     if (this.#stop.signal.aborted) throw new Malformed('the gateway is closed')
     if (typeof user !== 'string') throw new Malformed('a user is named by a string')
-    if (typeof token !== 'string') throw new BadToken('a token is a string')
     if (typeof listener?.onEvents !== 'function' || typeof listener.onError !== 'function') {
       throw new Malformed('a listener needs the functions onEvents and onError')
     }

@@ -79,3 +79,10 @@ t.test('short keys and none are refused', async t => {
   t.throws(() => new CursorSigner([]), { code: 'MALFORMED' })
   t.throws(() => new CursorSigner([KEY, Buffer.alloc(15)]), { code: 'MALFORMED' })
 })
+
+t.test('arguments of the wrong type get errors of the library', async t => {
+  for (const token of [null, undefined, 7]) t.throws(() => signer.verify('alice', token), { code: 'BAD_TOKEN' })
+  t.throws(() => signer.verify(7, TOKEN), { code: 'MALFORMED' })
+  t.throws(() => signer.sign(undefined, cursor), { code: 'MALFORMED' })
+  for (const keys of [KEY, KEY.toString()]) t.throws(() => new CursorSigner(keys), { code: 'MALFORMED' })
+})

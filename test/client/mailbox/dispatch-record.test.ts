@@ -1,6 +1,7 @@
 // Records of the dispatch log: bytes, and what a producer is refused.
 
 import t from 'tap'
+import { checkedPartition } from '../../../src/sdk/mailbox/dispatch-log.js'
 import {
   checkedDispatch,
   decodeRecipients,
@@ -60,4 +61,16 @@ t.test('a dispatch that no mailbox could take is refused before it is in the log
   for (const [name, part] of Object.entries(odd)) {
     t.throws(() => checkedDispatch({ ...good, ...part }), { code: 'BAD_GROUP' }, name)
   }
+})
+
+t.test('a number in place of a name or a destination gets an error of the library', async t => {
+  const dispatch = { dispatchId: 'd', committedAtMs: 1, recipients }
+  for (const wrong of [
+    { dispatchId: 7 },
+    { recipients: [recipients[0], { user: 7, events: [event] }] },
+    { recipients: [{ user: 'v', events: [{ ...event, messageId: 7 }] }] },
+  ]) {
+    t.throws(() => checkedDispatch({ ...dispatch, ...wrong }), { code: 'BAD_GROUP', message: /must be a string/ })
+  }
+  t.throws(() => checkedPartition(0), { code: 'MALFORMED' })
 })
