@@ -20,9 +20,11 @@ const PROBE = fileURLToPath(new URL('heap-probe.cjs', import.meta.url))
 const QUIET = '--checkpoint-interval 100000 --checkpoint-replay-records 0 --slowlog-log-slower-than -1'.split(' ')
 const PIPELINE = 100
 const BATCHES = 20
+/** Of reads and of acknowledgements. With fewer, a timer of the server would change a figure by a quarter. */
+const MEASURED_BATCHES = 10
 const WARM_UP_ROUNDS = 16
 /** The least of so many rounds counts, because the others may include a collection or a compilation. */
-const ROUNDS = 2
+const ROUNDS = 3
 const BODY = 'x'.repeat(100)
 
 class Meter extends Peer {
@@ -97,11 +99,10 @@ class Load {
     }
     await spent()
     const costs = { add: (await each(BATCHES, add)) / count, read: 0, ack: 0, iteration: 0 }
-    // A measurement for each batch would cost too much, so only the last batch of each kind is measured.
-    for (let i = 1; i < BATCHES; i++) await read().then(ack)
+    for (let i = MEASURED_BATCHES; i < BATCHES; i++) await read().then(ack)
     await spent()
-    costs.read = (await each(1, read)) / PIPELINE
-    costs.ack = (await each(1, ack)) / PIPELINE
+    costs.read = (await each(MEASURED_BATCHES, read)) / (MEASURED_BATCHES * PIPELINE)
+    costs.ack = (await each(MEASURED_BATCHES, ack)) / (MEASURED_BATCHES * PIPELINE)
     costs.iteration = (await each(count / 2, () => this.client.send(single, 1))) / (count / 2)
     return costs
   }
