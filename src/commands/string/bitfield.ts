@@ -9,7 +9,7 @@ import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { BAD_OFFSET, checkOffset } from './bitmap.js'
-import { storeZeros, stringEntryToWrite, stringOf, stringToChange } from './string-store.js'
+import { makeRaw, storeZeros, stringEntryToWrite, stringOf, stringToChange } from './string-store.js'
 import type { AnyString } from './string-store.js'
 
 const BAD_TYPE = 'ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.'
@@ -136,7 +136,7 @@ function runWrites(ctx: CommandContext, { key, operations, writtenBytes }: Bitfi
     writeField(value, operation, result)
     changes++
   }
-  if (changes === 0 && !grows) return
+  if (changes === 0 && !grows) return makeRaw(ctx, entry!)
   ctx.changed(Math.max(changes, 1))
   ctx.signalModified(key)
   ctx.notify('$', 'setbit', key)

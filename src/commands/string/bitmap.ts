@@ -13,6 +13,7 @@ import type { CommandSpec } from '../table/spec.js'
 import {
   isLong,
   chunkBytes,
+  makeRaw,
   storeContent,
   storeChunks,
   storeZeros,
@@ -61,6 +62,7 @@ const setbit = defineCommand({
       length === before &&
       ((stringOf(entry!).byteAt(Math.floor(offset / 8)) >> (7 - (offset % 8))) & 1) === Number(bit)
     ) {
+      makeRaw(ctx, entry!)
       return ctx.reply.integer(Number(bit))
     }
     const value = entry === undefined ? storeZeros(ctx, key, length) : stringToChange(ctx, entry, length)

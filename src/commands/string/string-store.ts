@@ -69,6 +69,15 @@ export function stringToChange(ctx: CommandContext, entry: KeyEntry, lengthAfter
   return chunked
 }
 
+/** For a bit write that changes no bit. Redis then still reports the encoding `raw`, so that is a change to store. */
+export function makeRaw(ctx: CommandContext, entry: KeyEntry): void {
+  const value = stringOf(entry)
+  if (value.encoding === 'raw') return
+  const first = Buffer.of(value.byteAt(0))
+  stringToChange(ctx, entry, value.length).overwrite(0, first)
+  ctx.changed()
+}
+
 /** The entry of a key for a command that writes a string. @throws ReplyError WRONGTYPE */
 export function stringEntryToWrite(ctx: CommandContext, key: string): KeyEntry | undefined {
   const entry = ctx.db.findToWrite(key)
