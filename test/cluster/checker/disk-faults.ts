@@ -81,11 +81,15 @@ async function fillDisk({ excuse, count, wait }: Target, node: ClusterNode): Pro
 
 /** Resolves once the node's store holds the entry, which is to be corrupted. */
 async function storeMark(target: Target, node: ClusterNode, buried: boolean): Promise<Mark> {
+  // A packed stream may be Huffman-encoded, and then the store's file does not show the text.
+  const [, packedMaxBytes] = await until(`${node.name} answers`, () => node.call('CONFIG', 'GET', 'packed-max-bytes'))
+  await configure([node], 'packed-max-bytes', 0)
   const mark = await target.stream.mark(buried)
   // The consumer moves past it, or else its page would be read by the replay after the restart.
   if (buried) await target.progress()
   await target.stream.readMark(node, mark)
   await until(`${node.name} saves`, () => node.call('SAVE'))
+  await configure([node], 'packed-max-bytes', packedMaxBytes)
   target.excuse(node, 'CORRUPT')
   target.count('corrupt stores')
   return mark
