@@ -139,7 +139,7 @@ t.test('a flipped bit or a zeroed page anywhere', async t => {
     const page = rng.pick(pagesIn(tree, kind))
     const node = page.nodes.length > 0 && rng.chance(0.7) ? rng.pick(page.nodes) : undefined
     const aimed = node === undefined ? page.at + rng.below(32) : rng.between(node.at, node.valueAt + 7)
-    const at = i % 5 === 0 ? rng.below(intact.length) : aimed
+    const at = i % 5 === 0 ? rng.below(intact.length) : Math.min(aimed, intact.length - 1)
     const [isZeroed, bit] = [rng.chance(0.3), rng.below(8)]
     const what = `${isZeroed ? 'zeros' : `bit ${bit}`} at ${at}${at === aimed ? ` (a ${kind} of ${tree})` : ''}`
     await trial(t, what, file => (isZeroed ? zero(file, { at: at - (at % PAGE_BYTES) }) : (file[at] ^= 1 << bit)))

@@ -271,6 +271,8 @@ class Service {
 type Kill = () => Promise<void>
 
 async function live(service: Service, w: World, rng: Seeded, kill?: Kill): Promise<void> {
+  // A log on the server refuses times more than 30 days ahead of the real clock.
+  let daysLeft = service.log instanceof StreamDispatchLog ? 25 : Infinity
   for (let op = 0; op < OPS; op++) {
     const die = rng.fraction()
     if (op === Math.floor(OPS / 2)) await service.split()
@@ -285,7 +287,7 @@ async function live(service: Service, w: World, rng: Seeded, kill?: Kill): Promi
     else if (die < 0.93) await service.takeOver(service.hasSplit && rng.chance(0.5) ? NEW : OLD)
     else if (die < 0.95) await service.newLog(service.hasSplit && rng.chance(0.5) ? NEW : OLD)
     else if (die < 0.98) await service.truncate()
-    else await w.advanceDays(1, rng.chance(0.5))
+    else if (daysLeft-- > 0) await w.advanceDays(1, rng.chance(0.5))
   }
 }
 
