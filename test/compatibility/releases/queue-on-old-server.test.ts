@@ -3,6 +3,7 @@
 import { spawnSync } from 'node:child_process'
 import { symlinkSync } from 'node:fs'
 import { join } from 'node:path'
+import { build } from 'esbuild'
 import t from 'tap'
 import type { Test } from 'tap'
 import { Redis } from 'ioredis'
@@ -133,7 +134,10 @@ for (const version of ['1.3.0', '1.4.0']) {
 }
 
 t.test('the queue library of 1.4.0 shares a storage with this one', needs('1.4.0'), async t => {
-  const old: typeof queueLibrary = await import(join(sourceOf(t, '1.4.0'), 'src/sdk/queue/index.ts'))
+  // A precompiled test has no loader for TypeScript.
+  const src = join(sourceOf(t, '1.4.0'), 'src')
+  await build({ entryPoints: [join(src, '**/*.ts')], outbase: src, outdir: src, target: 'node20' })
+  const old: typeof queueLibrary = await import(join(src, 'sdk/queue/index.js'))
   const redis = await connectTo(t)
   for (const [name, options] of Object.entries({ routed: {}, filtered: { filter: () => true } })) {
     const sides = await Promise.all(
