@@ -44,3 +44,18 @@ t.test('a cell is freed once', async t => {
   arena.free(cell)
   t.throws(() => arena.free(cell), /freed once/)
 })
+
+t.test('chunks that one size has released serve the next size', async t => {
+  const arena = new CellArena()
+  const chunksFor = (bytes: number): Set<unknown> => {
+    const cells = Array.from({ length: (8 << 20) / bytes }, () => arena.allocate(bytes))
+    const chunks = new Set(cells.map(cell => arena.chunkOf(cell)))
+    for (const cell of cells) arena.chunkOf(cell).words[wordOf(cell)] = 1
+    for (const cell of cells) arena.free(cell)
+    arena.compact(Infinity, () => undefined)
+    return chunks
+  }
+  const [released, used] = [chunksFor(CELL_BYTES_MAX / 2), chunksFor(CELL_BYTES_MAX)]
+  t.ok(released.size >= 32, 'more than the arena keeps for certain')
+  t.equal([...used].filter(chunk => !released.has(chunk)).length, 0)
+})
