@@ -40,6 +40,8 @@ export interface ExecutorParts {
   streamTimeoutMs(): number
   /** A client was closed for that reason. */
   stalled(session: ClientSession): void
+  /** A client was closed because its long reply could not be finished. */
+  cutOff(session: ClientSession, error: Error): void
   /** Reports corrupt data, and returns the error reply. */
   corrupt(error: CorruptionError, doing: string, request: Request): string
   /** A write has failed in the middle, and its key was quarantined. */

@@ -90,6 +90,7 @@ export class Executor implements SessionHost, AdmissionState {
       corrupt: parts.corrupt,
       panic: parts.panic,
       stalled: parts.stalled,
+      cutOff: parts.cutOff,
       scheduler: this.scheduler,
       deadlines: this.deadlines,
       streamed: session => this.#streamed(session),

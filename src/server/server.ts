@@ -387,6 +387,8 @@ export class MillraceServer implements Server {
       streamTimeoutMs: () => values.replyStallTimeout * 1000,
       stalled: ({ id, address }) =>
         log.notice(`Client id=${id} addr=${address} takes nothing of a long reply: closed.`),
+      cutOff: ({ id, address }, { message }) =>
+        log.warning(`Client id=${id} addr=${address} is closed, because its long reply failed: ${message}`),
     })
   }
 

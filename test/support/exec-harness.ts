@@ -127,6 +127,7 @@ export class ExecHarness {
   readonly damages: string[] = []
   /** Clients closed for taking nothing of a long reply. */
   readonly stalled: number[] = []
+  readonly cutOff: string[] = []
 
   constructor(commands: readonly CommandSpec<never>[]) {
     this.table = new CommandTable([...transactionCommands, ...commands])
@@ -175,6 +176,7 @@ export class ExecHarness {
       },
       streamTimeoutMs: () => this.config.values.replyStallTimeout * 1000,
       stalled: session => this.stalled.push(session.id),
+      cutOff: (_session, error) => this.cutOff.push(error.message),
     })
   }
 

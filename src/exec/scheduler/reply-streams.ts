@@ -6,7 +6,8 @@
 // Invariants: (1) between two chunks, the session's own output holds nothing of the reply; (2) the reply releases its
 // pages after its last chunk, when its connection breaks, or when the client has read nothing for too long.
 
-import { CorruptionError } from '../../base/errors.js'
+import { isAllocationFailure } from '../../base/allocation.js'
+import { CorruptionError, ReplyError, StoreError } from '../../base/errors.js'
 import type { LongReply } from '../../commands/shared/long-reply.js'
 import type { Request } from '../../resp/request.js'
 import type { Deadline, Deadlines } from './deadlines.js'
@@ -36,6 +37,8 @@ export interface StreamHost {
   streamed(session: ClientSession): void
   /** The client was closed for taking nothing. */
   stalled(session: ClientSession): void
+  /** The client was closed because memory or the store failed in the middle of its reply. */
+  cutOff(session: ClientSession, error: Error): void
 }
 
 export class ReplyStreams {
@@ -136,6 +139,11 @@ export class RunningReply {
       // The reply's header has announced more than can be sent, so only closing the connection tells the client.
       if (error instanceof CorruptionError) {
         this.host.corrupt(error, this.session.lastCommand, this.request)
+        return this.#abandon()
+      }
+      // Writing a reply changes no data, so the other clients can go on.
+      if (error instanceof ReplyError || error instanceof StoreError || isAllocationFailure(error)) {
+        this.host.cutOff(this.session, error as Error)
         return this.#abandon()
       }
       this.host.panic(error, this.session.lastCommand)

@@ -193,6 +193,8 @@ export interface StreamGroup {
    * Returns the slices in order; empty when there is nothing new.
    */
   deliver(consumer: GroupConsumer, max: number, nowMs: number, noAck: boolean): WireSlice[]
+  /** As deliver(), for a caller that needs only the number of entries. */
+  deliverUnread(consumer: GroupConsumer, max: number, nowMs: number, noAck: boolean): number
   /** What deliver() would give now. */
   upcoming(max: number): Iterable<WireSlice>
 

@@ -342,6 +342,10 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     return this.entries.idsIn(start, end, max)
   }
 
+  coldIdsOrCount(start: StreamId, max: number): StreamId[] | number {
+    return this.entries.coldIdsOrCount(start, max)
+  }
+
   sizeOf(ids: readonly StreamId[]): ListSize {
     return this.entries.sizeOf(ids, Infinity)
   }

@@ -26,7 +26,7 @@ import { jobsToChange } from '../jobs/job-store.js'
 import { endRemovedAmong } from '../jobs/removed-jobs.js'
 import { NumberedReply } from '../../stream/read/numbered-reply.js'
 import { DeliveriesReply } from '../../stream/groups/claim-read.js'
-import { ClaimOutcome, deliverInBatches, journalDelivery } from '../../stream/groups/outcomes.js'
+import { ClaimOutcome, journalDelivery } from '../../stream/groups/outcomes.js'
 import type { ReadBudget } from '../../stream/read/budget.js'
 import { ID_NEW } from '../../stream/read/options.js'
 import type { ReadOptions } from '../../stream/read/options.js'
@@ -217,7 +217,7 @@ function carryOut(
     if (mayBeCold(stream)) for (const { id } of plan.deliveries) stream.entryCache.delete(id)
   } else if (plan.advance > 0) {
     const read = { group: group.name, consumer: consumer.name, noAck: options.noAck || skips }
-    deliverInBatches(group, consumer, plan.advance, nowMs, read.noAck)
+    group.deliverUnread(consumer, plan.advance, nowMs, read.noAck)
     if (!read.noAck) consumer.setActive(nowMs)
     journalDelivery(ctx, key, read, group, plan.advance)
   }

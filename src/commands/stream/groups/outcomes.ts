@@ -3,22 +3,11 @@
 
 import type { BulkValue } from '../../../base/bulk.js'
 import { CorruptionError, ReplyError, replyErrors } from '../../../base/errors.js'
-import {
-  compareIds,
-  equalIds,
-  formatId,
-  getId,
-  ID_MAX,
-  ID_MIN,
-  isZeroId,
-  nextId,
-  putId,
-} from '../../../base/stream-id.js'
+import { compareIds, equalIds, formatId, getId, ID_MIN, isZeroId, putId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Request } from '../../../resp/request.js'
 import { getCount, putCount } from '../../../types/stream/count.js'
-import type { ConsumerGroup, GroupConsumer, StreamGroup, Count } from '../../../types/stream/stream-api.js'
-import { PackedGroup } from '../../../types/stream/packed/packed-group.js'
+import type { GroupConsumer, StreamGroup, Count } from '../../../types/stream/stream-api.js'
 import { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
@@ -34,9 +23,6 @@ export const CLAIMED_ENTRY = { ID: 0, DELIVERIES: 16, REMOVED: 24, BYTES: 25 } a
 const UNKNOWN_ENTRIES_READ = -1
 /** An upper bound for the effects on one stream, without their names and entries. */
 const FRAMING_BYTES = 256
-/** The pages of one batch are in memory together. */
-const DELIVERY_BATCH = 10_000
-const DELIVERY_BATCH_BYTES = 4 << 20
 
 interface Names {
   readonly group: string
@@ -120,27 +106,6 @@ export class ClaimOutcome {
   }
 }
 
-/** Delivers up to `count` entries without keeping them in memory; returns how many. */
-export function deliverInBatches(
-  group: StreamGroup,
-  consumer: GroupConsumer,
-  count: number,
-  nowMs: number,
-  noAck: boolean,
-): number {
-  if (group instanceof PackedGroup) return group.deliverUnread(consumer, count, nowMs, noAck)
-  if (noAck) return (group as ConsumerGroup).skip(count)
-  let done = 0
-  while (done < count) {
-    const start = nextId(group.lastDeliveredId) ?? ID_MAX
-    const batch = group.stream.countFitting(start, Math.min(count - done, DELIVERY_BATCH), DELIVERY_BATCH_BYTES)
-    const slices = group.deliver(consumer, batch, nowMs, noAck)
-    if (slices.length === 0) break
-    for (const { entries } of slices) done += entries
-  }
-  return done
-}
-
 function parseOutcome(a: Args): Outcome {
   const outcome = { key: a.text(), group: a.text(), consumer: a.text(), bytes: a.bytes() }
   const { length } = outcome.bytes
@@ -160,7 +125,7 @@ function applyDelivery(group: StreamGroup, consumer: GroupConsumer, bytes: Buffe
   const lastId = getId(bytes, DELIVERED.LAST_ID)
   const count = Number(getCount(bytes, DELIVERED.COUNT))
   const noAck = bytes[DELIVERED.NO_ACK] === 1
-  if (deliverInBatches(group, consumer, count, nowMs, noAck) !== count || !equalIds(group.lastDeliveredId, lastId)) {
+  if (group.deliverUnread(consumer, count, nowMs, noAck) !== count || !equalIds(group.lastDeliveredId, lastId)) {
     throw new CorruptionError(`the stream lacks the ${count} entries that were delivered up to ${formatId(lastId)}`)
   }
   const entriesRead = getCount(bytes, DELIVERED.ENTRIES_READ)

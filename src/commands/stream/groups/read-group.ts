@@ -34,7 +34,7 @@ import {
   nextClaimMs,
 } from './claim-read.js'
 import { readHistory } from './history.js'
-import { ClaimOutcome, deliverInBatches, journalDelivery, reserveOutcomes } from './outcomes.js'
+import { ClaimOutcome, journalDelivery, reserveOutcomes } from './outcomes.js'
 import { openGroup, preloadRead, waitsForEntries } from './preload.js'
 import type { ReadBudget } from '../read/budget.js'
 import { longRead } from '../read/read.js'
@@ -135,7 +135,7 @@ function take(
     const long =
       budget === undefined ? longRead(ctx, key, target.stream, group.lastDeliveredId, max, longReply) : undefined
     const entries = long === undefined ? deliver(ctx, options, target, consumer, count) : undefined
-    if (long !== undefined) deliverInBatches(group, consumer, long.count, ctx.nowMs, options.noAck)
+    if (long !== undefined) group.deliverUnread(consumer, long.count, ctx.nowMs, options.noAck)
     if (!options.noAck) consumer.setActive(ctx.nowMs)
     reply = entries ?? long
     journalDelivery(ctx, key, options, group, entries?.count ?? long!.count)

@@ -23,7 +23,7 @@ import {
   takesSteps,
 } from '../steps.js'
 import { findHistory, preloadRedelivery, redeliver, StreamedReply } from './history.js'
-import { deliverInBatches, journalDelivery, reserveOutcomes } from './outcomes.js'
+import { journalDelivery, reserveOutcomes } from './outcomes.js'
 import { ID_NEW } from '../read/options.js'
 import type { ReadOptions } from '../read/options.js'
 import { rangeOf } from '../read/read.js'
@@ -114,7 +114,7 @@ function deliverSome(ctx: CommandContext, options: ReadOptions, target: ReadTarg
   const { consumer, created } = useConsumer(ctx, key, group, options.consumer)
   ctx.keyspace.rows.misses.disarm()
   if (created) ctx.effect('XGROUP', 'CREATECONSUMER', key, options.group, options.consumer)
-  const count = deliverInBatches(group, consumer, max, ctx.nowMs, false)
+  const count = group.deliverUnread(consumer, max, ctx.nowMs, false)
   consumer.setActive(ctx.nowMs)
   journalDelivery(ctx, key, options, group, count)
   covered.last = group.lastDeliveredId

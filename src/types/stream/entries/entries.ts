@@ -27,7 +27,7 @@ import { fieldNamesOfEntry } from '../trim/listpack-size.js'
 import { TreeRead } from '../../long-read.js'
 import type { LongRead } from '../../long-read.js'
 import type { IdSource } from '../id-source.js'
-import { coldIdsOf } from './cold-ids.js'
+import { coldIdsOf, nextColdPage } from './cold-ids.js'
 import { EntryCache } from './entry-cache.js'
 import { EntryFinder } from './entry-finder.js'
 import { sizeOfList, sizeOfRange } from './entry-sizes.js'
@@ -250,6 +250,17 @@ export class Entries {
   /** As coldIdsOf(), for the page that holds `id` or would take it. */
   coldIdsAround(id: StreamId): StreamId[] | undefined {
     return this.#metadata.object.isResident ? undefined : coldIdsOf(this.#metadata, this.#tree.nodeFor(id))
+  }
+
+  /**
+   * Of the first `max` entries from `start` on: the IDs in their first page, if coldIdsOf() knows them. Otherwise a
+   * count that ends before the next page whose IDs it knows.
+   */
+  coldIdsOrCount(start: StreamId, max: number): StreamId[] | number {
+    const cold = this.#metadata.object.isResident ? undefined : nextColdPage(this.#metadata, this.#tree, start, max)
+    if (cold === undefined) return max
+    const before = this.#tree.countBefore(cold.node) - this.rank(start)
+    return before > 0 ? Math.min(before, max) : cold.ids.slice(0, max)
   }
 
   /** For look-ups in the order of a PEL. */

@@ -26,6 +26,8 @@ export interface GroupStream extends StreamCounters {
   hasFrom(id: StreamId): boolean
   has(id: StreamId): boolean
   idsIn(start: StreamId, end: StreamId, max: number): StreamId[]
+  /** See Entries.coldIdsOrCount(). */
+  coldIdsOrCount(start: StreamId, max: number): StreamId[] | number
   rank(id: StreamId): number
   idAtRank(rank: number): StreamId
   get(id: StreamId): WireSlice | undefined

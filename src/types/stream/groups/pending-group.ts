@@ -17,6 +17,9 @@ import { describeDelivery, entriesReadAfter, positionAfter } from './read-progre
 import type { Delivery } from './read-progress.js'
 import { GroupMetadata } from './group-metadata.js'
 
+/** The pages of one batch are in memory together. */
+const DELIVERY_BATCH = 10_000
+const DELIVERY_BATCH_BYTES = 4 << 20
 const NO_SPAN: Span = { from: 0, to: 0 }
 const NOTHING_FOUND: PelMatches = { claims: [], deletedIds: [], next: undefined, rowsLeft: 0 }
 
@@ -89,8 +92,32 @@ export abstract class PendingGroup extends GroupMetadata {
     pel?.deliver(runs, consumer, nowMs, firstId)
   }
 
-  /** As deliver() with `noAck`, without reading the entries. Returns their number. */
-  skip(max: number): number {
+  /** As deliver(), but holds few entries at a time, and reads no large one. Returns their number. */
+  deliverUnread(consumer: Consumer, max: number, nowMs: number, noAck: boolean): number {
+    if (noAck) return this.#skip(max)
+    const { stream } = this
+    let done = 0
+    while (done < max) {
+      // A search from the last delivered ID would read the page of that entry.
+      const start = this.firstUndeliveredId()
+      if (start === undefined) break
+      const next = stream.coldIdsOrCount(start, Math.min(max - done, DELIVERY_BATCH))
+      if (typeof next === 'number') {
+        const runs = stream.nextRuns(start, stream.countFitting(start, next, DELIVERY_BATCH_BYTES))
+        this.deliverRuns(runs, consumer, nowMs, false)
+        for (const { entries } of runs) done += entries
+        continue
+      }
+      const pel = this.held.pel()
+      this.#advance(describeDelivery(stream, next[0], next.at(-1)!, next.length))
+      for (const id of next) pel.set(id, consumer, nowMs, 1)
+      pel.tighten()
+      done += next.length
+    }
+    return done
+  }
+
+  #skip(max: number): number {
     const { stream } = this
     const unread = stream.countAfter(this.deliveredId)
     const [from, count] = [stream.length - unread, Math.min(max, unread)]

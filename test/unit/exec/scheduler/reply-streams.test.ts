@@ -1,5 +1,6 @@
 import t from 'tap'
-import { CorruptionError } from '../../../../src/base/errors.js'
+import { allocationFailure } from '../../../../src/base/allocation.js'
+import { CorruptionError, ReplyError, replyErrors, StoreError } from '../../../../src/base/errors.js'
 import type { LongReply } from '../../../../src/commands/shared/long-reply.js'
 import { defineCommand } from '../../../../src/commands/table/spec.js'
 import { ExecHarness } from '../../../support/exec-harness.js'
@@ -213,6 +214,21 @@ t.test('damage met in the middle breaks the connection: the head has promised mo
   second.endTick()
   await turns()
   t.equal(second.panics.length, 1)
+})
+
+t.test('a lack of memory or a failed read in the middle ends that connection alone', async t => {
+  for (const error of [allocationFailure(), new ReplyError(replyErrors.noMemory), new StoreError('cannot read')]) {
+    const pieces = new Pieces(3)
+    pieces.fails = error
+    const harness = setUp(t, pieces)
+    const client = harness.client()
+    client.send('LONG')
+    harness.endTick()
+    await turns()
+    t.ok(client.transport.isOutputLost)
+    t.same([harness.cutOff, harness.panics, pieces.closed], [[error.message], [], 1])
+    t.equal(harness.client().ask('PING'), '+OK\r\n')
+  }
 })
 
 t.test('inside MULTI and while replies are off, replies are whole', async t => {
