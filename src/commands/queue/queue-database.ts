@@ -73,15 +73,20 @@ export class QueueDatabase implements DatabaseExtension, StreamDatabase {
     return policyOf(stream)!
   }
 
-  /** Tells the timer index where a stream with a policy is. */
-  indexStream(key: string, stream: Stream): void {
+  /**
+   * Tells the timer index where a stream with a policy is. An incomplete index gets the stream's timers too.
+   * Returns false if an unreadable group may have a timer that the index lacks.
+   */
+  indexStream(key: string, stream: Stream): boolean {
     const policy = policyOf(stream)
-    if (policy === undefined) return
+    if (policy === undefined) return true
     this.timers.setLocation(stream.object.id, { generation: this.generationNumber, key })
     policy.noteWrite()
-    if (!this.timers.incomplete) return
+    if (!this.timers.incomplete) return true
     policy.reindex()
-    for (const group of unlessCorrupt(() => stream.groups(), [])) policyRecordOf(group)?.reindex()
+    const groups = unlessCorrupt(() => stream.groups(), [])
+    for (const group of groups) policyRecordOf(group)?.reindex()
+    return groups.length === stream.groupCount
   }
 
   noteSettled(key: string, isSettled: boolean): void {
@@ -133,7 +138,7 @@ export class QueueDatabase implements DatabaseExtension, StreamDatabase {
   }
 
   onReformed(key: string, stream: StreamValue): void {
-    if (!(stream instanceof PackedStream)) return this.indexStream(key, stream as Stream)
+    if (!(stream instanceof PackedStream)) return void this.indexStream(key, stream as Stream)
     if (hasOwnPolicy(stream)) {
       this.countOwnPolicy(1)
       enterAlone(stream)

@@ -1,39 +1,83 @@
 // Refills an emptied timer index by visiting every stream. Streams that move meanwhile register themselves.
+//
+// A device can fail a read and serve it later. So the index stays incomplete until one pass has read every stream.
 
 import { unlessCorrupt } from '../../base/errors.js'
 import { queuesOf } from '../../commands/queue/queues-of.js'
 import type { Database, Keyspace } from '../../keyspace/keyspace.js'
+import type { TimerIndex } from '../../types/queue/policy/timer-index.js'
 import { reindexTimer } from '../../types/queue/prefix/counting.js'
 import type { Stream, StreamValue } from '../../types/stream/stream-api.js'
 
 const KEYS_PER_STEP = 16
+/** The pause between two passes doubles within these bounds, because a stream may stay corrupt. */
+const PAUSE_US = { MIN: 1_000_000, MAX: 600_000_000 } as const
 
-/** Each step runs between commands. @param databaseOf the database that has a generation now */
-export function* rebuildTimerIndex(
-  keyspace: Keyspace,
-  databaseOf: (generation: number) => Database | undefined,
-): Generator<void, void, undefined> {
-  const { timers } = queuesOf(keyspace)
-  const { resets } = timers
-  const generations = [...keyspace.allDatabases()].filter(db => db.size > 0).map(db => db.generationNumber)
-  for (const generation of generations) {
-    let cursor = 0n
-    do {
-      const db = databaseOf(generation)
-      if (db === undefined) break
-      const queues = queuesOf(db)
-      const found = db.scanner.scanAll(cursor, KEYS_PER_STEP)
-      for (const { name, isPacked } of found.entries.filter(key => key.type === 'stream')) {
-        unlessCorrupt(() => {
-          if (!isPacked) queues.indexStream(name, db.findEvenExpired(name)!.value as Stream)
-          else if (queues.isTracked({ name, isPacked })) {
-            reindexTimer(queues, name, db.findEvenExpired(name)!.value as StreamValue)
-          }
-        }, undefined)
-      }
-      cursor = found.cursor
-      yield
-    } while (cursor !== 0n)
+export class IndexRebuild {
+  readonly #keyspace: Keyspace
+  readonly #timers: TimerIndex
+  readonly #databaseOf: (generation: number) => Database | undefined
+  #pass: Generator<void, boolean, undefined> | undefined
+  /** The index's count of resets when this rebuild began. */
+  #resets = 0
+  #pauseUs: number = PAUSE_US.MIN
+  #resumeUs = -Infinity
+
+  /** @param databaseOf the database that has a generation now */
+  constructor(keyspace: Keyspace, databaseOf: (generation: number) => Database | undefined) {
+    this.#keyspace = keyspace
+    this.#timers = queuesOf(keyspace).timers
+    this.#databaseOf = databaseOf
   }
-  if (timers.resets === resets) timers.markComplete()
+
+  /** @param nowUs a monotonic time */
+  hasWork(nowUs: number): boolean {
+    return this.#timers.incomplete && (nowUs >= this.#resumeUs || this.#timers.resets !== this.#resets)
+  }
+
+  /** Runs between commands. */
+  step(nowUs: number): void {
+    const timers = this.#timers
+    if (timers.resets !== this.#resets) {
+      this.#resets = timers.resets
+      this.#pass = undefined
+      this.#pauseUs = PAUSE_US.MIN
+      this.#resumeUs = -Infinity
+    }
+    const { done, value: hasReadAll } = (this.#pass ??= this.#visitStreams()).next()
+    if (done !== true || timers.resets !== this.#resets) return
+    this.#pass = undefined
+    if (hasReadAll) return timers.markComplete()
+    this.#resumeUs = nowUs + this.#pauseUs
+    this.#pauseUs = Math.min(2 * this.#pauseUs, PAUSE_US.MAX)
+  }
+
+  /** Returns whether it could read them all. */
+  *#visitStreams(): Generator<void, boolean, undefined> {
+    const generations = [...this.#keyspace.allDatabases()].filter(db => db.size > 0).map(db => db.generationNumber)
+    let hasReadAll = true
+    for (const generation of generations) {
+      let cursor = 0n
+      do {
+        const db = this.#databaseOf(generation)
+        if (db === undefined) break
+        const found = db.scanner.scanAll(cursor, KEYS_PER_STEP)
+        for (const { name, type } of found.entries) {
+          if (type === 'stream' && !unlessCorrupt(() => enterTimers(db, name), false)) hasReadAll = false
+        }
+        cursor = found.cursor
+        yield
+      } while (cursor !== 0n)
+    }
+    return hasReadAll
+  }
+}
+
+/** Returns false if a timer may be missing. @throws CorruptionError */
+function enterTimers(db: Database, key: string): boolean {
+  const [queues, entry] = [queuesOf(db), db.findEvenExpired(key)!]
+  if (entry.quarantined) return true
+  if (!entry.isPacked) return queues.indexStream(key, entry.value as Stream)
+  if (queues.isTracked(entry)) reindexTimer(queues, key, entry.value as StreamValue)
+  return true
 }

@@ -24,7 +24,7 @@ import { NO_REQUEST } from '../context.js'
 import type { Executor } from '../executor.js'
 import { Pins } from '../scheduler/cold-reads.js'
 import { BusyTimers, timerName } from './busy-timers.js'
-import { rebuildTimerIndex } from './index-rebuild.js'
+import { IndexRebuild } from './index-rebuild.js'
 import { RetimingPass } from './retiming-pass.js'
 import { ServiceTime } from './service-time.js'
 import type { Service } from './service-time.js'
@@ -83,7 +83,7 @@ export class TimerDriver implements PolicyTimers {
   /** Due timers that wait for no fetch. One that has moved meanwhile only runs early. */
   #ready: Timer[] = []
   #keyspace: Keyspace | undefined
-  #rebuild: Iterator<void> | undefined
+  #rebuild: IndexRebuild | undefined
   #adoptionSteps = 0
   #started = false
   #timeout: NodeJS.Timeout | undefined
@@ -174,7 +174,7 @@ export class TimerDriver implements PolicyTimers {
     const { keyspace } = this.#host.executor
     if (keyspace === this.#keyspace) return keyspace
     this.#keyspace = keyspace
-    this.#rebuild = undefined
+    this.#rebuild = new IndexRebuild(keyspace, generation => this.#databaseOf(keyspace, generation))
     this.#retiming = new RetimingPass(this.#steps, keyspace, {
       databaseOf: generation => this.#databaseOf(keyspace, generation),
       run: (db, work) => this.#retime(keyspace, db, work),
@@ -260,8 +260,8 @@ export class TimerDriver implements PolicyTimers {
 
   /** Whether a pass over the keys has work. */
   #hasScan(keyspace: Keyspace): boolean {
-    if (this.#retiming!.hasWork(this.#host.executor.runner.clock.nowMs)) return true
-    return queuesOf(keyspace).timers.incomplete || this.#adopting(keyspace) !== undefined
+    const { nowMs, lastUs } = this.#host.executor.runner.clock
+    return this.#retiming!.hasWork(nowMs) || this.#rebuild!.hasWork(lastUs) || this.#adopting(keyspace) !== undefined
   }
 
   #retime(keyspace: Keyspace, db: Database, work: (ctx: CommandContext) => void): void {
@@ -305,7 +305,7 @@ export class TimerDriver implements PolicyTimers {
     const { runner } = this.#host.executor
     const index = queuesOf(keyspace).timers
     this.#host.enforceBudget()
-    if (index.incomplete) runner.background(() => this.#rebuildSome(keyspace))
+    if (this.#rebuild!.hasWork(runner.clock.lastUs)) runner.background(() => this.#rebuild!.step(runner.clock.lastUs))
     for (let i = 0; i < RETIMED_PER_STEP && this.#retiming!.hasWork(runner.clock.nowMs); i++) {
       this.#retiming!.step(runner.clock.nowMs)
     }
@@ -339,11 +339,6 @@ export class TimerDriver implements PolicyTimers {
     this.#ready = []
     this.#busy.clear()
     for (const name of this.#cold.keys()) this.#endCold(name)
-  }
-
-  #rebuildSome(keyspace: Keyspace): void {
-    this.#rebuild ??= rebuildTimerIndex(keyspace, generation => this.#databaseOf(keyspace, generation))
-    if (this.#rebuild.next().done === true) this.#rebuild = undefined
   }
 
   #fire(keyspace: Keyspace, timer: Timer, mayFetch: boolean): void {

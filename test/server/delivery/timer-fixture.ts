@@ -20,7 +20,7 @@ export class TimerFixture {
   constructor(
     readonly t: Test,
     readonly values: Partial<ConfigValues>,
-    readonly options: Pick<ServerOptions, 'journalFiles'>,
+    readonly options: Pick<ServerOptions, 'journalFiles' | 'rowFile'>,
   ) {
     this.dir = tempDir(t)
   }

@@ -85,6 +85,11 @@ const JOURNEYS: Record<string, (f: PrefixFixture) => Promise<unknown>> = {
     await f.open()
     f.t.equal(await f.read(), '', 'the read that meets it starts a rebuild')
   },
+  async 'an adoption that meets that page'(f) {
+    await corrupt(f, 'h:ready1')
+    await f.open()
+    await f.run('XPREFIXSET h:ready MAXLEN 0; XPREFIXSET h:ready GROUP extra; XPREFIXDEL h:ready')
+  },
   async 'its repair'(f) {
     await corrupt(f, 'h:ready1')
     const repaired = join(tempDir(f.t), 'repaired')

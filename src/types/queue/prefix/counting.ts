@@ -54,7 +54,8 @@ export function enter(db: StreamDatabase, stream: StreamValue, number: number): 
   assert(membershipOf(stream)?.isCounted !== true, 'a stream is counted once')
   registry.markDirty()
   profile.streams++
-  for (const id of profile.queues) registry.queues.get(id)!.count(1, 0, 0)
+  // A corrupt queue may have been replaced during the adoption. The pass that fills the new one counts the stream.
+  for (const id of profile.queues) registry.queues.get(id)?.count(1, 0, 0)
   const marks = profile.queues.map(() => NO_MARK)
   setMembership(stream, { profile: number, isCounted: true, timer: 0, timerMs: 0, marks })
 }
