@@ -109,4 +109,20 @@ export class EventLoop {
     await this.until(() => settled)
     return promise
   }
+
+  /**
+   * As settle(), for work that waits for a real thread or process. The number of its turns differs from run to run, so
+   * the other tasks do not run meanwhile, and no time passes for them.
+   */
+  async settleApart<T>(work: () => Promise<T>): Promise<T> {
+    const [tasks, nowUs] = [Array.from(this.#tasks), this.#nowUs]
+    this.#tasks.clear()
+    try {
+      return await this.settle(work())
+    } finally {
+      this.#tasks.clear()
+      for (const task of tasks) this.#tasks.add(task)
+      this.#nowUs = nowUs
+    }
+  }
 }

@@ -205,13 +205,17 @@ export class ReadErrorSimulation {
       const names = Array.from(db.scanner.keys(), ({ name }) => ['EXISTS', name])
       if (names.length > 0) await this.#send([['SELECT', String(db.index)], ...names])
     }
-    const replayed = await this.#loop.settle(Instance.start({ ...VALUES, dir: this.#copy() }, this.#loop.clock(0)))
-    assertSameState(subject.server, replayed.server, fenced)
-    await this.#loop.settle(replayed.close())
+    await this.#loop.settleApart(async () => {
+      const replayed = await Instance.start({ ...VALUES, dir: this.#copy() }, this.#loop.clock(0))
+      assertSameState(subject.server, replayed.server, fenced)
+      await replayed.close()
+    })
   }
 
   async #check(): Promise<void> {
-    const { store, journal } = await this.#loop.settle(checkDirectory(this.#copy(), SILENT, this.#loop.clock(0)))
+    const { store, journal } = await this.#loop.settleApart(() =>
+      checkDirectory(this.#copy(), SILENT, this.#loop.clock(0)),
+    )
     // The pages of a value whose records could not be read stay behind when it is deleted, so waste is no finding.
     const problems = [...store.findings.map(findingText), ...journal.findings]
     if (problems.length > 0) throw new Error(`check found: ${problems.join('; ')}`)

@@ -461,7 +461,9 @@ export class Simulation {
     this.#holes.stop(this.#subject.storage)
     await this.#loop.settle(this.#subject.close())
     rmSync(before, { recursive: true })
-    const { store, journal } = await this.#loop.settle(checkDirectory(this.#dir, SILENT, this.#loop.clock(0)))
+    const { store, journal } = await this.#loop.settleApart(() =>
+      checkDirectory(this.#dir, SILENT, this.#loop.clock(0)),
+    )
     const problems = [...store.findings.map(findingText), ...journal.findings, ...store.waste]
     if (problems.length > 0) throw new Error(`check found: ${problems.join('; ')}`)
   }
