@@ -52,7 +52,7 @@ export class IndexRebuild {
     this.#pauseUs = Math.min(2 * this.#pauseUs, PAUSE_US.MAX)
   }
 
-  /** Returns whether it could read them all. */
+  /** Returns whether every stream was readable. */
   *#visitStreams(): Generator<void, boolean, undefined> {
     const generations = [...this.#keyspace.allDatabases()].filter(db => db.size > 0).map(db => db.generationNumber)
     let hasReadAll = true

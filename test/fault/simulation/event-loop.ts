@@ -111,7 +111,7 @@ export class EventLoop {
   }
 
   /**
-   * As settle(), for work that waits for a real thread or process. The number of its turns differs from run to run, so
+   * As settle(), for work that waits for a real thread or process. Such work takes a varying number of turns, so
    * the other tasks do not run meanwhile, and no time passes for them.
    */
   async settleApart<T>(work: () => Promise<T>): Promise<T> {

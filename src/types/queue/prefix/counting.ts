@@ -54,7 +54,7 @@ export function enter(db: StreamDatabase, stream: StreamValue, number: number): 
   assert(membershipOf(stream)?.isCounted !== true, 'a stream is counted once')
   registry.markDirty()
   profile.streams++
-  // A corrupt queue may have been replaced during the adoption. The pass that fills the new one counts the stream.
+  // The adoption may have replaced a corrupt queue. The pass that fills the new queue counts this stream.
   for (const id of profile.queues) registry.queues.get(id)?.count(1, 0, 0)
   const marks = profile.queues.map(() => NO_MARK)
   setMembership(stream, { profile: number, isCounted: true, timer: 0, timerMs: 0, marks })
