@@ -4,7 +4,7 @@ import { mkdirSync } from 'node:fs'
 import { constants, tmpdir } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { Command, InvalidArgumentError, Option } from 'commander'
-import { ALIASES, BENCHMARKS } from './cli/catalog.js'
+import { BENCHMARKS } from './cli/catalog.js'
 import { runIsolated } from './harness/isolated.js'
 import { executable, positive } from './harness/options.js'
 import { medianRun } from './suite/median-run.js'
@@ -13,8 +13,6 @@ import { runSuite } from './suite/runner.js'
 import type { SuiteOptions } from './suite/runner.js'
 import { PEERS } from './suite/setup.js'
 
-/** These options select `commands` without naming it. */
-const COMMANDS_OPTION = /^--(row|rounds|quick|compare|growth|growth-max|check|budgets|keep|no-restart|entries)(=|$)/
 const BENCHMARK_PROCESS = new URL('cli/benchmark-process.ts', import.meta.url)
 const PAGE = fileURLToPath(new URL('../docs/reference/benchmarks.md', import.meta.url))
 
@@ -82,29 +80,9 @@ for (const [name, { summary, load }] of Object.entries(BENCHMARKS)) {
   })
 }
 
-for (const { name, question, runs, ignores = [] } of ALIASES) {
-  const command = withCommonOptions(program.command(name)).description(`the same as ${runs}`)
-  // An alias leaves its other options, and even --help, to what it runs.
-  command.helpOption(false).allowUnknownOption().allowExcessArguments()
-  const ignored = ignores.map(flags => new Option(flags))
-  for (const option of ignored) command.addOption(option)
-  command.action(async () => {
-    const given = ignored.filter(option => command.getOptionValue(option.attributeName()) !== undefined)
-    const note = given.length === 0 ? '' : ` It ignores ${given.map(option => option.long).join(', ')}.`
-    console.error(`${question} is measured by "npm run bench -- ${runs}", which runs now.${note}`)
-    const { dir, redis } = commonOptionsOf(command)
-    const common = ['--dir', dir, ...(redis === undefined ? [] : ['--redis', redis])]
-    await program.parseAsync([...common, ...runs.split(' '), ...command.args], { from: 'user' })
-  })
-}
-
 // The default action of these signals would skip the exit handlers that stop the servers.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
   process.on(signal, () => process.exit(128 + constants.signals[signal]))
 }
 
-const args = process.argv.slice(2)
-const firstCommandsOption = args.findIndex(arg => COMMANDS_OPTION.test(arg))
-const isCommand = (arg: string): boolean => program.commands.some(command => command.name() === arg)
-if (firstCommandsOption >= 0 && !args.slice(0, firstCommandsOption).some(isCommand)) args.unshift('commands')
-await program.parseAsync(args, { from: 'user' }).catch((error: Error) => program.error(`error: ${error.message}`))
+await program.parseAsync().catch((error: Error) => program.error(`error: ${error.message}`))

@@ -191,6 +191,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'Replica {{ $labels.replica }} sends {{ $labels.instance }} no acknowledgements.'
+      - alert: MillraceReplicaHalted
+        expr: millrace_replication_halted == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} has stopped following its primary, and may hold the last copy of the data.'
       - alert: MillracePrimaryRefusesWrites
         expr: millrace_replication_writes_refused == 1
         for: 1m

@@ -64,6 +64,7 @@
         "src/storage/row_file.cc",
         "src/storage/row_file_binding.cc",
         "src/storage/stall_alarm.cc",
+        "src/storage/window_reader.cc",
         "src/storage/wire_entries.cc"
       ],
       "include_dirs": ["src", "/usr/include/luajit-2.1", "/usr/local/include/luajit-2.1"],

@@ -1,13 +1,12 @@
-// Writes dist/cjs: the package's entry points and their types as CommonJS, for a Node or a tool without require(esm).
+// Writes dist/cjs: the package's entry point and its types as CommonJS, for a Node or a tool without require(esm).
 
 import { cpSync, rmSync, writeFileSync } from 'node:fs'
-import { isAbsolute, join, relative } from 'node:path'
-import { build } from 'esbuild'
+import { join, relative } from 'node:path'
 import { rollup } from 'rollup'
 import { listTree } from './list-tree.mjs'
+import { isExternalPackage, sharedModules } from './shared-modules.mjs'
 
-/** @param entries module paths inside `dist`, without extension */
-export async function buildCommonJs(dist, entries) {
+export async function buildCommonJs(dist) {
   const directory = join(dist, 'cjs')
   rmSync(directory, { recursive: true, force: true })
   for (const path of listTree(dist)) {
@@ -23,22 +22,11 @@ export async function buildCommonJs(dist, entries) {
       return `new URL(${path}, require('node:url').pathToFileURL(__filename)).href`
     },
   }
-  // devalue is published only as an ES module.
-  const inlined = join(dist, 'vendor/devalue.js')
-  const devalue = {
-    name: 'devalue',
-    resolveId: id => (id === 'devalue' ? inlined : null),
-    async load(id) {
-      if (id !== inlined) return null
-      const options = { entryPoints: ['devalue'], absWorkingDir: dist, bundle: true, format: 'esm', write: false }
-      return (await build(options)).outputFiles[0].text
-    },
-  }
   const bundle = await rollup({
-    input: Object.fromEntries(entries.map(entry => [entry, join(dist, `${entry}.js`)])),
-    external: id => !isAbsolute(id) && !id.startsWith('.') && id !== 'devalue',
+    input: join(dist, 'index.js'),
+    external: isExternalPackage,
     treeshake: false,
-    plugins: [moduleUrls, devalue],
+    plugins: [moduleUrls, sharedModules()],
   })
   await bundle.write({ format: 'cjs', dir: directory, preserveModules: true, preserveModulesRoot: dist })
 }

@@ -1,9 +1,9 @@
-// npm run build: compiles src/ and console/ into dist/, and joins the server's modules into one function with its
-// bytecode, which dist/millrace.js runs (docs/internals/execution.md). An installation passes --no-check, which leaves
-// out the type check.
+// npm run build: builds the client package, compiles src/ and console/ into dist/, and joins the server's modules into
+// one function with its bytecode, which dist/millrace.js runs (docs/internals/execution.md). An installation passes
+// --no-check, which leaves out the type check.
 
 import { spawnSync } from 'node:child_process'
-import { chmodSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { chmodSync, cpSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire, SourceMap } from 'node:module'
 import { isAbsolute, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -13,44 +13,39 @@ import { rollup } from 'rollup'
 import { buildBundles, bundledChildren } from './build-bundles.mjs'
 import { buildCommonJs } from './build-commonjs.mjs'
 import { buildConsole } from './build-console.mjs'
-import { withInlinedLua } from './inline-lua.mjs'
-import { listTree } from './list-tree.mjs'
-import { manifest } from './install/npm-packages.mjs'
 import { programTarget } from './install/program.mjs'
 import { withPlainMembers } from './plain-members.mjs'
+import { isExternalPackage, sharedModules } from './shared-modules.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const dist = join(root, 'dist')
 /** Those that src/millrace.ts hands in. */
 const APART = ['cli/tools.js', 'base/errors.js'].map(path => join(dist, path))
-const LIBRARIES = readdirSync(join(root, 'src/sdk')).filter(name => `./${name}` in manifest.exports)
+/**
+ * The server's package carries the built client for its tools and examples. As a dependency in package.json, its
+ * unregistered name could be fetched from a registry, and npm would leave out ioredis, the peer of a bundled package.
+ */
+const CLIENT_COPIES = ['dist', 'examples'].map(parent => join(root, parent, 'node_modules/millrace-client'))
 
 const pathInDist = path => `./${relative(dist, path).replaceAll('\\', '/')}`
 
 // This build is incremental and may leave stale files, so `npm pack` must not take it for a clean one.
 programTarget.stamp().clear()
+for (const copy of CLIENT_COPIES) rmSync(copy, { recursive: true, force: true })
 
 const compiler = createRequire(import.meta.url).resolve('typescript/bin/tsc')
 const flags = ['-p', 'tsconfig.build.json', ...(process.argv.includes('--no-check') ? ['--noCheck'] : [])]
-const compiled = spawnSync(process.execPath, [compiler, ...flags], { cwd: root, stdio: 'inherit' })
-if (compiled.status !== 0) process.exit(1)
-
-for (const file of listTree(join(dist, 'sdk')).filter(name => name.endsWith('.js'))) {
-  const path = join(dist, 'sdk', file)
-  writeFileSync(path, withInlinedLua(readFileSync(path, 'utf8')))
+for (const args of [['client/build.mjs'], [compiler, ...flags]]) {
+  if (spawnSync(process.execPath, args, { cwd: root, stdio: 'inherit' }).status !== 0) process.exit(1)
 }
 
-// The libraries' public paths do not follow the layout of src/.
-for (const library of LIBRARIES) {
-  mkdirSync(join(dist, library), { recursive: true })
-  for (const file of ['index.js', 'index.d.ts']) {
-    writeFileSync(join(dist, library, file), `export * from '../sdk/${library}/index.js'\n`)
-  }
-}
 writeFileSync(join(dist, 'main.js'), "import './cli/main.js'\n")
-await buildCommonJs(dist, ['index', ...LIBRARIES.map(library => `${library}/index`)])
+await buildCommonJs(dist)
 await buildConsole()
 await buildBundles(dist)
+for (const copy of CLIENT_COPIES) {
+  for (const name of ['package.json', 'dist']) cpSync(join(root, 'client', name), join(copy, name), { recursive: true })
+}
 
 /** Modules find the addon, the checkpoint's thread and package.json from where they lie themselves. */
 const ownPlaces = {
@@ -82,9 +77,9 @@ function lineRuns({ code, map }) {
 
 const program = await rollup({
   input: join(dist, 'cli/main.js'),
-  external: id => (isAbsolute(id) ? APART.includes(id) : !id.startsWith('.')),
+  external: id => APART.includes(id) || isExternalPackage(id),
   treeshake: false,
-  plugins: [ownPlaces, bundledChildren(dist), plainMembers],
+  plugins: [sharedModules(join(dist, 'base/errors.js')), ownPlaces, bundledChildren(dist), plainMembers],
 })
 // Node's global Buffer is a getter, which compiled code calls each time.
 const banner = "(function (require, programUrl) { 'use strict'; const { Buffer } = require('node:buffer');"

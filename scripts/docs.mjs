@@ -7,12 +7,10 @@ import { register } from 'tsx/esm/api'
 register()
 const { commandsDocument } = await import('./documents/commands.ts')
 const { configurationDocument } = await import('./documents/configuration.ts')
-const { mailboxScriptDocument } = await import('./documents/mailbox-script.ts')
 
 const DOCUMENTS = {
   'commands.md': commandsDocument,
   'configuration.md': configurationDocument,
-  'materialize_batch.lua': mailboxScriptDocument,
 }
 
 for (const [name, render] of Object.entries(DOCUMENTS)) {

@@ -5,7 +5,6 @@
 import { existsSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
-import { writeClientAliases } from './install/client-alias.mjs'
 import { addonTarget, lmdbTarget } from './install/native.mjs'
 import { requireDependencies, restoreGlobalDestination, withBuildTools } from './install/npm-packages.mjs'
 import { programTarget } from './install/program.mjs'
@@ -44,4 +43,3 @@ async function install() {
 
 const isBuilt = exists('dist/millrace.js') && (exists('native/build/Release/millrace.node') || !canRunServer())
 if (!(isBuilt && process.argv.includes('--if-missing'))) await install().catch(exitOnInstallError)
-if (exists('src')) writeClientAliases(root)

@@ -82,8 +82,8 @@ const steps = {
     await call('XREDRIVE s g')
     assert.equal(await call('XLEN s:dead'), 0)
   },
-  'the queue runs as an ES module': async () => runJobs(await import('../dist/delivery/index.js'), 'esm'),
-  'the queue runs as CommonJS': () => runJobs(createRequire(import.meta.url)('../dist/cjs/delivery/index.js'), 'cjs'),
+  'the queue runs as an ES module': async () => runJobs(await import('millrace-client'), 'esm'),
+  'the queue runs as CommonJS': () => runJobs(createRequire(import.meta.url)('millrace-client'), 'cjs'),
   async 'metrics are served'() {
     assert.match(await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text(), /^millrace_keys/m)
   },

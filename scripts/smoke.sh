@@ -10,7 +10,7 @@ fi
 root=$(realpath "$(dirname "$0")/..")
 copy=$(mktemp -d) || exit 1
 trap 'rm -rf "$copy"' EXIT
-cd "$root" && cp -r --parents package.json tsconfig*.json console lua scripts src test native/{binding.gyp,src} "$copy" || exit 1
+cd "$root" && cp -r --parents package.json tsconfig*.json client console scripts src test native/{binding.gyp,src} "$copy" || exit 1
 cd "$copy" && ln -s "$root/node_modules" . || exit 1
 
 # LMDB's build does not depend on the Node version.

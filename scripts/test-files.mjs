@@ -54,7 +54,7 @@ function sourceOf(root, path) {
     const text = readFileSync(key, 'utf8')
     const helpers = [...text.matchAll(RELATIVE_IMPORT)]
       .map(([, specifier]) => join(dirname(path), `${specifier}.ts`))
-      .filter(imported => imported.startsWith('test/') && existsSync(join(root, imported)))
+      .filter(imported => /^(client\/)?test\//.test(imported) && existsSync(join(root, imported)))
     sources.set(key, { text, helpers })
   }
   return sources.get(key)

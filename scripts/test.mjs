@@ -25,7 +25,7 @@ const TIMEOUT_MS = Number(process.env.TEST_TIMEOUT_S ?? 300) * 1000
 const RECORD_FILE = process.env.TEST_RECORD || join(root, '.tap/cases.json')
 /** Loading and warming the server's code is a large part of what the slow cases of these suites cost. */
 const SUITES_OF_SHORT_FILES = new Set([
-  'test/client/mailbox',
+  'client/test/mailbox',
   ...['delivery', 'prefix'].map(name => `test/server/${name}`),
   ...['commands', 'rdb', 'recovery', 'storage', 'types'].map(name => `test/unit/${name}`),
 ])
@@ -64,7 +64,7 @@ function modeOf({ positionals, values }) {
 }
 
 function selectedFiles({ positionals }) {
-  const files = (positionals.length > 0 ? positionals : ['test'])
+  const files = (positionals.length > 0 ? positionals : ['client/test', 'test'])
     .map(path => relative(root, resolvePath(root, path)))
     .flatMap(path => {
       if (!existsSync(join(root, path))) refuse(`${path} does not exist`)

@@ -7,7 +7,7 @@
 
 import { makeOutputDirectories } from './config/companion-files.js'
 import { Config } from './config/config.js'
-import type { ConfigValues as AllValues } from './config/config.js'
+import type { ConfigValues } from './config/config.js'
 import { directivesOf } from './config/embedded-options.js'
 import { UsageError } from './base/errors.js'
 import { silentLog } from './base/log.js'
@@ -19,17 +19,12 @@ export { CorruptionError, UsageError } from './base/errors.js'
 export { createLog } from './base/log.js'
 export type { Log, LogDestination, LogLevel } from './base/log.js'
 export { MILLRACE_VERSION } from './base/version.js'
-
-/** Directives that came after 1.4.0 are optional, so that an object written for that release still has this type. */
-type LaterDirective = 'streamStepEntries' | 'syncStallTimeout'
-export type ConfigValues = Omit<AllValues, LaterDirective> & Partial<Pick<AllValues, LaterDirective>>
+export type { ConfigValues }
 
 /** Each directive takes its typed value, or its text as on the command line. */
 type DirectiveOptions = { [Name in keyof ConfigValues]?: ConfigValues[Name] | (string & {}) }
 
 export interface EmbeddedOptions extends DirectiveOptions {
-  /** The same as `requirepass`. */
-  readonly requirePass?: string
   /** Paths of configuration files. Options that follow override them. */
   readonly include?: string | readonly string[]
   /** ACL users, as in 'ann on >secret ~* +@all'. */

@@ -1,8 +1,8 @@
 // The mailbox dataset of the beyond-ram benchmark. It sends what `millraceMailbox` sends, without the cost of ioredis.
 
 import { randomInt } from 'node:crypto'
-import { DAY_S, dayOf, MailboxKeys } from '../../src/sdk/mailbox/index.js'
-import { encodeLane } from '../../src/sdk/mailbox/lane.js'
+import { DAY_S, dayOf, MailboxKeys } from '../../client/src/mailbox/index.js'
+import { encodeLane } from '../../client/src/mailbox/lane.js'
 import { Client } from '../harness/client.js'
 import { check, payload, saturate } from '../harness/load-generator.js'
 import type { Context } from '../harness/load-generator.js'

@@ -143,7 +143,6 @@ export const benchmark: Benchmark<Options> = {
     onlyOption(datasetsOf(GIB).flatMap(({ cases }) => cases.map(({ name }) => name))),
     option('--keep <dir>', 'keeps the data there, on the same file system, and uses it again in place of a fill'),
     option('--kvrocks <program>', 'the Kvrocks server', executable, findProgram('kvrocks')),
-    option('--fio <program>', 'ignored; nvme measures the limits of the device').hideHelp(),
   ],
   columns: ['Case', 'Millrace/s', 'Kvrocks/s', 'Ratio', 'CPU, µs each', 'KiB read for each', 'Hot client p99, ms'],
   async run(options, output) {

@@ -1,4 +1,4 @@
-// npm run bench:floor [-- --rounds N]: how much is left to gain at pipeline 1. redis-server, Millrace and a server that
+// npm run bench -- floor [--rounds N]: how much is left to gain at pipeline 1. redis-server, Millrace and a server that
 // makes nothing but the system calls (floor.cc) take turns in those rows; prints a table in Markdown.
 
 import type { Benchmark } from '../harness/benchmark.js'

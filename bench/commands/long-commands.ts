@@ -1,5 +1,5 @@
-// npm run bench:long-commands: the longest that another client's PING waits beside one command on a very large value,
-// a string of 512 MiB or a stream with 100,000 consumers, and how long that command takes.
+// npm run bench -- long-commands: the longest that another client's PING waits beside one command on a very large
+// value, a string of 512 MiB or a stream with 100,000 consumers, and how long that command takes.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Benchmark } from '../harness/benchmark.js'

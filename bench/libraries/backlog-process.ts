@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Worker } from 'millrace/delivery'
+import { Worker } from 'millrace-client'
 import { check } from '../harness/load-generator.js'
 
 export interface Drain {

@@ -1,10 +1,10 @@
-// One worker process empties a backlog with a handler that does nothing: the Worker of millrace/delivery under the
+// One worker process empties a backlog with a handler that does nothing: the Worker of millrace-client under the
 // README's policy, or BullMQ's Worker on the peer.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as bullmq from 'bullmq'
 import { Redis } from 'ioredis'
-import { addMany, ensureGroup, getStreamPolicy, setStreamPolicy, Worker } from 'millrace/delivery'
+import { addMany, ensureGroup, getStreamPolicy, setStreamPolicy, Worker } from 'millrace-client'
 import type { Figures } from '../harness/figures.js'
 import { check, metered, payload } from '../harness/load-generator.js'
 import type { Peer } from '../harness/peer.js'

@@ -1,7 +1,7 @@
 // The same calls on JobQueue, and on BullMQ with Redis or PostgreSQL. All keep a record of each job.
 
 import * as bullmq from 'bullmq'
-import { JobQueue } from 'millrace/delivery'
+import { JobQueue } from 'millrace-client'
 import { payload } from '../harness/load-generator.js'
 import type { Peer } from '../harness/peer.js'
 import { POSTGRES_USER } from '../harness/postgres.js'

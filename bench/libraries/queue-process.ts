@@ -4,8 +4,8 @@
 // measured. A process serves several runs, so that the first of them warms it as the servers are warmed.
 
 import { once } from 'node:events'
-import type { DistributionOptions, MessageQueue } from '../../src/sdk/queue/index.js'
-import { MessageStorage, RedisBackend } from '../../src/sdk/queue/index.js'
+import type { DistributionOptions, MessageQueue } from '../../client/src/queue/index.js'
+import { MessageStorage, RedisBackend } from '../../client/src/queue/index.js'
 
 /** How messages are published, fetched and confirmed. */
 export type QueueMode = 'batched' | 'each' | 'work' | 'filter' | 'body-filter' | 'single'

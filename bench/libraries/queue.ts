@@ -1,4 +1,4 @@
-// Measures millrace/queue end to end, with a producer and a consumer in processes of their own.
+// Measures millrace-client/queue end to end, with a producer and a consumer in processes of their own.
 
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'

@@ -2,7 +2,7 @@
 // entries, and then handle as many that arrive at RATE per second. It sends its parent the figures of both phases.
 
 import { Redis } from 'ioredis'
-import { RedisAuthority, Worker } from '../../src/sdk/worker/index.js'
+import { RedisAuthority, Worker } from '../../client/src/worker/index.js'
 
 export interface WorkerSample {
   readonly perS: number

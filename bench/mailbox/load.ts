@@ -1,10 +1,10 @@
 // The load of a mailbox service: records with one fresh recipient each, as the commands a materializer sends.
 
-import { encodeBody, encodeMember } from '../../src/sdk/mailbox/event-body.js'
-import { DAY_S } from '../../src/sdk/mailbox/event-group.js'
-import { MailboxKeys } from '../../src/sdk/mailbox/mailbox-keys.js'
-import { MailboxScripts } from '../../src/sdk/mailbox/mailbox-scripts.js'
-import { formatSeq, mailboxSeq } from '../../src/sdk/mailbox/mailbox-seq.js'
+import { encodeBody, encodeMember } from '../../client/src/mailbox/event-body.js'
+import { DAY_S } from '../../client/src/mailbox/event-group.js'
+import { MailboxKeys } from '../../client/src/mailbox/mailbox-keys.js'
+import { MailboxScripts } from '../../client/src/mailbox/mailbox-scripts.js'
+import { formatSeq, mailboxSeq } from '../../client/src/mailbox/mailbox-seq.js'
 import { encode, WireClient } from '../harness/wire-client.js'
 
 export const SHARDS = 8

@@ -1,4 +1,4 @@
-// A mailbox service made of millrace/mailbox, under open-loop load: producers, one materializer per shard, and
+// A mailbox service made of millrace-client/mailbox, under open-loop load: producers, one materializer per shard, and
 // recipients that are told of each message once it is below the watermark.
 
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -17,8 +17,8 @@ import {
   StreamDispatchLog,
   streamsMailbox,
   systemClock,
-} from '../../src/sdk/mailbox/index.js'
-import type { Dispatch, Mailbox } from '../../src/sdk/mailbox/index.js'
+} from '../../client/src/mailbox/index.js'
+import type { Dispatch, Mailbox } from '../../client/src/mailbox/index.js'
 import { EachSecond } from './each-second.js'
 import { percentiles } from '../harness/figures.js'
 import { PAYLOAD, SHARDS, userOf, USERS } from './load.js'
@@ -146,18 +146,17 @@ async function startService(
   const backEnd = usesCommands && peer.name === 'millrace' ? millraceMailbox : scripted
   // A gateway on another server would poll all users, so there the recipients are told of each message.
   const hasGateway = isEndToEnd && backEnd === millraceMailbox
-  const log = isEndToEnd ? new StreamDispatchLog(connect(), keyPrefix, { batchAppends: true }) : new MemoryDispatchLog()
+  const log = isEndToEnd ? new StreamDispatchLog(connect(), keyPrefix) : new MemoryDispatchLog()
   /** For each shard, the messages that have not been announced, in the order of its log. */
   const unannounced = Array.from({ length: SHARDS }, (): number[] => [])
   const owners = unannounced.map((waiting, shard) => {
     let next = isEndToEnd ? 1 : 0
     const announce = (): void => {
-      for (const n of waiting.splice(0, (owner.position ?? -1) + 1 - next)) {
+      for (const n of waiting.splice(0, owner.position + 1 - next)) {
         recipient!(n, owner.ownership!.epoch, next++).catch(onFailure)
       }
       if (log instanceof MemoryDispatchLog) log.trimBefore(shard, next)
     }
-    // The position moves when this callback has returned.
     const onStep = hasGateway ? undefined : (step: string): void => void (step === 'fast' && setImmediate(announce))
     const redis = connect()
     const ownLog = isEndToEnd ? new StreamDispatchLog(redis, keyPrefix) : log

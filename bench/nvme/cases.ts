@@ -1,16 +1,17 @@
 // The cases of the NVMe benchmark. Each has a fresh server, and throws if a count of entries is wrong.
 
-import { history } from '../beyond-ram/datasets.js'
 import { restartFigures } from '../commands/restart.js'
 import { gatewayFollowed, PENDING_STEP, takeOver } from '../consumers/cases.js'
 import { Client } from '../harness/client.js'
 import type { Figures } from '../harness/figures.js'
-import { check, connectAll, metered, payload, saturate, scaled, withProbe } from '../harness/load-generator.js'
+import { check, metered, payload, saturate, scaled } from '../harness/load-generator.js'
 import type { Context } from '../harness/load-generator.js'
 import { measureQueueLibrary } from '../libraries/queue.js'
 import { measureMailboxService } from '../mailbox/service.js'
 import { WORKLOADS } from '../workloads/workloads.js'
 import type { Limits } from './limits.js'
+import { measureLog } from './logs.js'
+import type { LogShape } from './logs.js'
 
 export interface Column {
   readonly figure: string
@@ -37,8 +38,6 @@ const GIB = 2 ** 30
 const ENTRY_BYTES = 1000
 const SYNCED_SECONDS = 15
 const SYNCED_ENTRIES_MAX = 2_000_000
-const HISTORY_BYTES = 4 * GIB
-const RANGE_BYTES = 20_000
 const QUEUE_MESSAGES = 5000
 
 const rate = (title: string): Column => ({ figure: 'perS', title, isMoreBetter: true })
@@ -79,29 +78,28 @@ async function liveGroup(context: Context): Promise<Figures> {
   return figures
 }
 
-/** It reads half as many bytes as there are, so that most reads are cold although no memory is taken away. */
-async function coldReplay(context: Context): Promise<Figures> {
-  const { peer } = context
-  const dataset = history(scaled(HISTORY_BYTES, context))
-  const { connections, run } = dataset.cases.find(({ name }) => name === 'replay')!
-  await dataset.fill(context)
-  await peer.settle()
-  await peer.end('SIGTERM')
-  peer.dropFileCache()
-  await peer.start()
-  const clients = await connectAll(peer, connections)
-  const ranges = scaled(HISTORY_BYTES / RANGE_BYTES / 2, context)
-  const readBefore = peer.readBytes()
-  let started = 0
-  const replay = async (client: Client): Promise<void> => {
-    while (started++ < ranges) await run(client)
+function log(entries: string, shape: LogShape): Case {
+  const mib = (figure: string, title: string): Column => ({ figure, title: `${title}, MiB/s`, isMoreBetter: true })
+  return {
+    title: `A log of ${entries}`,
+    description:
+      `Two clients add ${shape.bytes / GIB} GiB to ${shape.streams.toLocaleString('en')} streams. After a restart ` +
+      'with a cold file cache, four clients replay it in ranges of up to 1,000 entries or 1 MiB. After another, they ' +
+      'read up to ten entries at random places. Redis and Valkey have loaded everything into memory.',
+    columns: [
+      mib('addMibPerS', 'Adds'),
+      mib('replayMibPerS', 'Replay'),
+      mib('seekMibPerS', 'Seeks'),
+      { figure: 'replayP99Ms', title: 'p99 beside replay, ms' },
+      { figure: 'seekP99Ms', title: 'p99 beside seeks, ms' },
+    ],
+    dataBytes: shape.bytes,
+    bound: {
+      limit: 'sequential reads in the replay',
+      shareOf: (figures, limits) => figures.readBytesPerS / limits.sequentialReadBytesPerS,
+    },
+    run: context => measureLog(context, shape),
   }
-  const figures = await withProbe(context, () =>
-    metered(peer, ranges, () => Promise.all(clients.map(replay)).then(() => ranges)),
-  )
-  // The other servers have loaded everything into memory.
-  const isOnDisk = peer.name === 'millrace' || peer.name === 'kvrocks'
-  return { ...figures, readBytesPerS: isOnDisk ? ((peer.readBytes() - readBefore) * figures.perS) / ranges : NaN }
 }
 
 async function queueLibrary({ peer, scale }: Context): Promise<Figures> {
@@ -137,16 +135,12 @@ export const CASES: Readonly<Record<string, Case>> = {
     notOnKvrocks: NO_TRIM,
     run: liveGroup,
   },
-  replay: {
-    title: 'A cold replay',
-    description:
-      'After a restart with a cold file cache, 64 clients read random ranges of ten 2 KB entries from 4 GiB of ' +
-      'streams. Redis and Valkey have loaded all of them into memory.',
-    columns: [rate('Ranges/s'), CPU, OTHERS_P99],
-    dataBytes: HISTORY_BYTES,
-    bound: { limit: 'randomly read bytes', shareOf: (figures, limits) => figures.readBytesPerS / limits.readBytesPerS },
-    run: coldReplay,
-  },
+  'log-200': log('events of 200 bytes', { entryBytes: 200, streams: 8, bytes: GIB / 2 }),
+  'log-1k': log('events of 1 KB', { entryBytes: 1000, streams: 8, bytes: GIB }),
+  'log-16k': log('events of 16 KB', { entryBytes: 16_000, streams: 8, bytes: 2 * GIB }),
+  'log-1m': log('events of 1 MB', { entryBytes: 1_000_000, streams: 8, bytes: 2 * GIB }),
+  'log-noise': log('random entries of 4 KB', { entryBytes: 4000, streams: 8, bytes: GIB, isRandom: true }),
+  'log-many': log('events of 1 KB in many streams', { entryBytes: 1000, streams: 20_000, bytes: GIB }),
   'take-over': {
     title: 'The take-over of a long pending list',
     description:

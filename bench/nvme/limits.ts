@@ -9,6 +9,7 @@ export interface Limits {
   readonly readsPerS: number
   readonly readBytesPerS: number
   readonly readsBesideWritesPerS: number
+  readonly sequentialReadBytesPerS: number
   /** The mean time of a small write and its sync. */
   readonly syncMs: number
 }
@@ -17,6 +18,7 @@ type FioJob = Record<'read' | 'write', { readonly iops: number; readonly bw_byte
 
 const FILE = 'fio-file'
 const RANDOM_READS = '--rw=randread --bs=8k --direct=1 --ioengine=libaio --iodepth=32'
+const SEQUENTIAL_READS = '--rw=read --bs=1m --direct=1 --ioengine=libaio --iodepth=8'
 const SEQUENTIAL_WRITES = '--rw=write --bs=1m --direct=1 --ioengine=libaio --iodepth=8 --refill_buffers'
 const SYNCED_WRITES = '--rw=write --bs=4k --ioengine=psync --fdatasync=1'
 
@@ -37,8 +39,9 @@ export function measureLimits(fio: string, dir: string, fileBytes: number, secon
     const writeBytesPerS = run([], `${SEQUENTIAL_WRITES} --end_fsync=1`).write.bw_bytes
     const { iops: readsPerS, bw_bytes: readBytesPerS } = run(timed, RANDOM_READS).read
     const readsBesideWritesPerS = run(timed, RANDOM_READS, SEQUENTIAL_WRITES).read.iops
+    const sequentialReadBytesPerS = run(timed, SEQUENTIAL_READS).read.bw_bytes
     const syncMs = 1000 / run(timed, SYNCED_WRITES).write.iops
-    return { writeBytesPerS, readsPerS, readBytesPerS, readsBesideWritesPerS, syncMs }
+    return { writeBytesPerS, readsPerS, readBytesPerS, readsBesideWritesPerS, sequentialReadBytesPerS, syncMs }
   } finally {
     rmSync(join(dir, FILE), { force: true })
   }

@@ -3,10 +3,11 @@
 
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, renameSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { volumeOf } from '../../src/storage/disk/volume.js'
 import { UsageError } from '../harness/benchmark.js'
 import type { Benchmark, Output } from '../harness/benchmark.js'
 import { memInfoMib } from '../harness/memory-holder.js'
@@ -56,10 +57,9 @@ const needsLimits = (names: readonly string[]): boolean => names.some(name => CA
 
 /** @throws UsageError */
 function checkMachine(dir: string, scale: number, { only, fio }: Options): void {
-  const { bavail, bsize } = statfsSync(dir)
   const dataBytes = Math.max(...only.map(name => CASES[name].dataBytes ?? DATA_BYTES_MIN))
   const bytes = Math.max(SPACE_PER_DATA_BYTE * dataBytes, needsLimits(only) ? FIO_FILE_BYTES : 0)
-  const [free, needed] = [(bavail * bsize) / GIB, (bytes * scale + RESERVE_BYTES) / GIB]
+  const [free, needed] = [volumeOf(dir).freeBytes / GIB, (bytes * scale + RESERVE_BYTES) / GIB]
   if (free < needed) {
     throw new UsageError(`${dir} has ${formatNumber(free)} GiB free, and the run needs ${formatNumber(needed)} GiB`)
   }
@@ -202,7 +202,7 @@ async function measureHost(options: Options, output: Output): Promise<void> {
 export const benchmark: Benchmark<Options> = {
   options: [
     option('--out <dir>', 'write report.html and run.json here', undefined, 'bench-results/nvme'),
-    option('--quick', 'a tenth of each size, in about three minutes instead of twenty'),
+    option('--quick', 'a tenth of each size, in about five minutes instead of thirty'),
     option('--scale <x>', 'multiply the full sizes by this', positive).conflicts('quick'),
     onlyOption(Object.keys(CASES)),
     option('--valkey <program>', 'the Valkey server (default: valkey-server on the PATH)', executable),

@@ -56,6 +56,7 @@ export function limitRows(limits: Limits): [limit: string, value: string][] {
   return [
     ['Random reads of 8 KiB, 32 at a time', `${formatNumber(limits.readsPerS)}/s, ${mib(limits.readBytesPerS)}`],
     ['The same reads beside sequential writes', `${formatNumber(limits.readsBesideWritesPerS)}/s`],
+    ['Sequential reads of 1 MiB, 8 at a time', mib(limits.sequentialReadBytesPerS)],
     ['Sequential writes of 1 MiB, 8 at a time', mib(limits.writeBytesPerS)],
     ['A write of 4 KiB and its sync', `${formatNumber(limits.syncMs)} ms, ${formatNumber(1000 / limits.syncMs)}/s`],
   ]

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Redis } from 'ioredis'
-import { DAY_S, Materializer, MemoryDispatchLog, millraceMailbox, systemClock } from '../../src/sdk/mailbox/index.js'
+import { DAY_S, Materializer, MemoryDispatchLog, millraceMailbox, systemClock } from '../../client/src/mailbox/index.js'
 import { Client } from '../harness/client.js'
 import type { Figures } from '../harness/figures.js'
 import { check, metered, payload, saturate, STRIDE } from '../harness/load-generator.js'
@@ -57,7 +57,7 @@ async function fillMailboxes(pile: Pile): Promise<Figures> {
   const deadlineMs = performance.now() + pile.phaseSeconds * 1000
   const produce = async (): Promise<number> => {
     for (let sent = 0; ; await sleep(1)) {
-      const stored = (owner.position ?? -1) + 1
+      const stored = owner.position + 1
       if (stored === pile.entries || performance.now() > deadlineMs) return stored
       log.trimBefore(0, stored)
       for (; sent < Math.min(stored + DISPATCHES_AHEAD, pile.entries); sent++) {

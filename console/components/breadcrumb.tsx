@@ -2,7 +2,7 @@
 
 import type { ReactNode } from 'react'
 import { href, queueHref, streamHref } from '../lib/route.js'
-import { Name } from './layout.js'
+import { NameLink } from './layout.js'
 
 export function Breadcrumb({ db, stream }: { db: number; stream?: string }): ReactNode {
   return (
@@ -10,10 +10,7 @@ export function Breadcrumb({ db, stream }: { db: number; stream?: string }): Rea
       <a href={href('streams', { db })}>Database {db}</a> /{' '}
       {stream !== undefined && (
         <>
-          <a href={streamHref({ db, stream })}>
-            <Name value={stream} />
-          </a>{' '}
-          /
+          <NameLink href={streamHref({ db, stream })} value={stream} /> /
         </>
       )}
     </>
@@ -26,10 +23,7 @@ export function QueueBreadcrumb({ db, stream }: { db: number; stream?: string })
       <a href={href('queues')}>Queues</a> / {db !== 0 && `Database ${db} / `}
       {stream !== undefined && (
         <>
-          <a href={queueHref({ db, stream })}>
-            <Name value={stream} />
-          </a>{' '}
-          /
+          <NameLink href={queueHref({ db, stream })} value={stream} /> /
         </>
       )}
     </>

@@ -9,6 +9,14 @@ export function Name({ value }: { value: string }): ReactNode {
   return value === '' ? <em>(empty name)</em> : <bdi>{value}</bdi>
 }
 
+export function NameLink({ href, value }: { href: string; value: string }): ReactNode {
+  return (
+    <a href={href}>
+      <Name value={value} />
+    </a>
+  )
+}
+
 export function Heading(props: {
   title: string
   parents?: ReactNode

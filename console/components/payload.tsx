@@ -26,7 +26,7 @@ export function EntryId({ id, stream }: { id: string; stream?: StreamRef }): Rea
 function FieldValue({ name, value }: { name: string; value: Payload }): ReactNode {
   const isBinary = value.encoding === 'base64'
   const json = isBinary ? undefined : indentJson(value.data)
-  const decoded = printRichValue(value.data, value.truncated)
+  const decoded = printRichValue(value.data)
   const textKind = decoded !== undefined ? 'decoded' : json === undefined ? 'text' : 'JSON'
   return (
     <div className="field">
@@ -59,8 +59,8 @@ export function FieldList({ entry }: { entry: Fields }): ReactNode {
   )
 }
 
-function previewOf({ data, truncated }: Payload): string {
-  return (printRichValue(data, truncated)?.replace(/\n */g, ' ') ?? data).slice(0, PREVIEW_CHARACTERS)
+function previewOf({ data }: Payload): string {
+  return (printRichValue(data)?.replace(/\n */g, ' ') ?? data).slice(0, PREVIEW_CHARACTERS)
 }
 
 export function FieldPreview({ entry }: { entry: Fields }): ReactNode {

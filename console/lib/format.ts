@@ -12,6 +12,7 @@ export const compact = (value: number): string => short.format(value)
 export const plural = (value: number, one: string, many = `${one}s`): string =>
   `${count(value)} ${value === 1 ? one : many}`
 export const entryCount = (value: number): string => plural(value, 'entry', 'entries')
+export const retries = (value: number): string => plural(value, 'retry', 'retries')
 export const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1)
 
 export function bytes(value: number | null): string {
@@ -103,8 +104,4 @@ export function hexDump(base64: string): string {
     return `${hex(index * 16, 6)}  ${codes.padEnd(47)}  ${row.replace(/[^ -~]/g, '.')}`
   })
   return lines.join('\n')
-}
-
-export function retries(total: number): string {
-  return `${count(total)} ${total === 1 ? 'retry' : 'retries'}`
 }

@@ -1,7 +1,8 @@
 // Converts the options of stream and group policies to and from the text of a form.
 
-import { optionsIn } from '../../src/base/policy-options.js'
-import type { GroupOptions, OptionKind, OptionTable, Rate } from '../../src/base/policy-options.js'
+import { optionsIn } from 'millrace-client/shared/policy-options'
+import type { GroupOptions, OptionKind, OptionTable, Rate } from 'millrace-client/shared/policy-options'
+import { parseSize } from '../../src/base/sizes.js'
 import { exactDuration, parseCount, parseDuration } from './format.js'
 
 interface Codec<T> {
@@ -36,6 +37,16 @@ function parseWeights(text: string): Map<string, number> {
       return [unlisted(tenant), parseCount(weight)]
     }),
   )
+}
+
+const SIZE: Codec<number> = {
+  example: '10mb',
+  format: String,
+  parse(text) {
+    const bytes = parseSize(text.trim().replace(/ +(?=[a-z])/i, ''))
+    if (bytes === undefined) throw new Error('Enter a number of bytes, or a size such as 10mb.')
+    return bytes
+  },
 }
 
 const RANGE: Codec<Value<'backoff'>> = {
@@ -83,6 +94,7 @@ const WEIGHTS: Codec<Value<'weights'>> = {
 
 const CODECS: Readonly<Record<OptionKind, Codec<unknown>>> = {
   count: { format: String, parse: parseCount },
+  size: SIZE,
   duration: { example: '30s or 7d', format: exactDuration, parse: parseDuration },
   name: { format: String, parse: String },
   choice: { format: String, parse: String },

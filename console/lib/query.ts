@@ -1,8 +1,9 @@
 // Loads and polls data for a component: one request at a time, and no polling while the tab is hidden.
 
 import { useEffect, useLayoutEffect, useRef, useState } from 'react'
-import type { GetRoutes } from '../../src/http/api.js'
-import { ApiError, get } from './client.js'
+import type { GetRoutes, Page, Paging } from '../../src/http/api.js'
+import { ApiError, fillPage, get } from './client.js'
+import { useRoute } from './route.js'
 import { Store, useStore } from './store.js'
 
 const POLL_MS = 2000
@@ -68,6 +69,17 @@ export function useGet<P extends keyof GetRoutes>(
   intervalMs?: number,
 ): Query<GetRoutes[P]['output']> {
   return useQuery([path, input], () => get(path, input), intervalMs)
+}
+
+/** The page of a list that the URL's cursor names. `inputs` identifies the list. @param maxMs as in fillPage() */
+export function usePage<T>(
+  inputs: unknown,
+  load: (paging: Paging) => Promise<Page<T>>,
+  intervalMs?: number,
+  maxMs?: number,
+): Query<Page<T>> {
+  const { cursor } = useRoute().params
+  return useQuery([inputs, cursor], signal => fillPage(cursor, signal, load, maxMs), intervalMs)
 }
 
 /** Lets a long-running effect call the `callback` of the latest render. */

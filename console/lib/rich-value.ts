@@ -1,78 +1,77 @@
-// Shows a value that JobQueue has stored in the form of the library devalue: a table of values that refer to each other
-// by index. The text is made from the table, so it needs neither the whole value nor its types in the browser.
+// Shows a value that JobQueue has stored in the form of the library devalue.
+
+import { parse } from 'devalue'
+import type { ParseOptions } from 'devalue'
 
 const PREFIX = 'devalue:'
-const CONSTANTS = ['undefined', 'empty', 'NaN', 'Infinity', '-Infinity', '-0']
-const SPARSE = -7
-/** Shared references could otherwise make the text grow exponentially. */
-const CHARACTERS_MAX = 1 << 20
-const DEPTH_MAX = 40
+/** Shared references can make the output exponentially longer than the stored text, and a page shows many values. */
+const GROWTH_MAX = 50
+const CHARACTERS_MAX = 2 << 20
 
-/** The complete items of a JSON array whose end is missing. */
-function closeArray(text: string): string {
-  let [depth, end] = [0, 1]
-  for (const { 0: token, index } of text.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"?|[[\]{},]/g)) {
-    if (token === '[' || token === '{') depth++
-    else if (token === ']' || token === '}') depth--
-    else if (token === ',' && depth === 1) end = index
-  }
-  return `${text.slice(0, end)}]`
+/** Stands in for a value that the browser may lack the type of, or could take long to construct. */
+class Typed {
+  constructor(
+    readonly type: string,
+    readonly parts: readonly unknown[],
+  ) {}
 }
 
-class Printer {
-  readonly #path: number[] = []
-  #characters = 0
+const typed = (type: string, ...parts: unknown[]): Typed => new Typed(type, parts)
+const REVIVERS = {
+  ArrayBuffer: (base64: unknown) => typed('ArrayBuffer', base64),
+  Buffer: ([base64]: unknown[]) => typed('Buffer', base64),
+  View: ([value]: unknown[]) => value,
+}
+const operations: ParseOptions['operations'] = {
+  box: value => typed('Object', value),
+  fromISOString: text => typed('Date', text),
+  fromRegExpInfo: (source, flags = '') => typed('RegExp', source, flags),
+  fromStringValue: typed,
+  fromViewInfo: (type, buffer) => typed(type, buffer),
+}
 
-  constructor(private readonly table: readonly unknown[]) {}
-
-  /** @throws TypeError if `index` is no reference */
-  print = (index: unknown): string => {
-    if (typeof index !== 'number' || !Number.isInteger(index) || index <= SPARSE) throw new TypeError('no reference')
-    if (index < 0) return CONSTANTS[-index - 1]
-    if (this.#path.includes(index)) return '(circular)'
-    if (index >= this.table.length || this.#characters > CHARACTERS_MAX || this.#path.length > DEPTH_MAX) return '…'
-    this.#characters += JSON.stringify(this.table[index]).length + 2 * this.#path.length
-    this.#path.push(index)
-    const text = this.#value(this.table[index])
-    this.#path.pop()
+/** @throws RangeError if the output has more than about `room` characters */
+function print(root: unknown, room: number): string {
+  const path = new Set<object>()
+  const charge = (text: string): string => {
+    if ((room -= text.length) < 0) throw new RangeError('the value is too long to show')
     return text
   }
-
-  #value(value: unknown): string {
-    if (typeof value !== 'object' || value === null) return JSON.stringify(value)
-    if (!Array.isArray(value)) return this.#pairs(Object.entries(value).flat())
-    const [tag, ...parts] = value as unknown[]
-    if (tag === SPARSE) return `Array(${parts[0]}) ${this.#pairs(parts.slice(1))}`
-    if (typeof tag !== 'string') return block('[]', value.map(this.print))
-    if (tag === 'null') return this.#pairs(parts)
-    if (tag === 'Map') return `Map ${this.#pairs(parts, this.print)}`
-    if (tag === 'Set') return `Set ${block('[]', parts.map(this.print))}`
-    if (tag === 'BigInt') return `${parts[0]}n`
-    if (typeof parts[0] !== 'number') return `${tag}(${JSON.stringify(parts).slice(1, -1)})`
-    // The library's own two tags wrap their value in an array.
-    const wrapper = tag === 'Buffer' || tag === 'View' ? this.table[parts[0]] : undefined
-    const inner = this.print(Array.isArray(wrapper) ? wrapper[0] : parts[0])
-    return tag === 'View' ? inner : `${tag}(${inner})`
+  const newLine = (depth: number): string => charge(`\n${'  '.repeat(depth)}`)
+  const block = ([open, close]: string, lines: readonly string[]): string => {
+    if (lines.length === 0) return open + close
+    return open + lines.map(text => newLine(path.size) + text).join(',') + newLine(path.size - 1) + close
   }
-
-  #pairs(parts: readonly unknown[], keyOf: (key: unknown) => string = JSON.stringify): string {
-    const lines = parts.flatMap((key, i) => (i % 2 === 0 ? `${keyOf(key)}: ${this.print(parts[i + 1])}` : []))
-    return block('{}', lines)
+  const pairs = (entries: [unknown, unknown][]): string[] => entries.map(pair => pair.map(show).join(': '))
+  const contents = (value: object): string => {
+    if (value instanceof Typed) return `${charge(value.type)}(${value.parts.map(show).join(',')})`
+    if (value instanceof Map) return `Map ${block('{}', pairs([...value]))}`
+    if (value instanceof Set) return `Set ${block('[]', [...value].map(show))}`
+    const entries = Object.entries(value)
+    if (!Array.isArray(value)) return block('{}', pairs(entries))
+    // The length of a sparse array can be billions.
+    if (entries.length < value.length) return `Array(${value.length}) ${block('{}', pairs(entries))}`
+    return block('[]', value.map(show))
   }
+  const show = (value: unknown): string => {
+    if (typeof value === 'string') return charge(JSON.stringify(value))
+    if (typeof value === 'bigint') return charge(`${value}n`)
+    if (typeof value !== 'object' || value === null) return charge(Object.is(value, -0) ? '-0' : String(value))
+    if (path.has(value)) return charge('(circular)')
+    path.add(value)
+    const text = contents(value)
+    path.delete(value)
+    return text
+  }
+  return show(root)
 }
 
-function block([open, close]: string, lines: readonly string[]): string {
-  return lines.length === 0 ? open + close : `${open}\n  ${lines.join(',\n').replaceAll('\n', '\n  ')}\n${close}`
-}
-
-/** Undefined for any other text. @param isCut only the beginning is known, and `…` stands for what is missing */
-export function printRichValue(text: string, isCut = false): string | undefined {
+/** Undefined for any other text, and for a value that is cut, damaged, of an unknown type or too long to show. */
+export function printRichValue(text: string): string | undefined {
   if (!text.startsWith(PREFIX)) return undefined
   try {
-    const json = text.slice(PREFIX.length)
-    const table: unknown = JSON.parse(isCut ? closeArray(json) : json)
-    if (Array.isArray(table)) return new Printer(table).print(0)
-    return typeof table === 'number' ? CONSTANTS[-table - 1] : undefined
+    const value: unknown = parse(text.slice(PREFIX.length), REVIVERS, { operations })
+    return print(value, Math.min(GROWTH_MAX * text.length, CHARACTERS_MAX))
   } catch {
     return undefined
   }

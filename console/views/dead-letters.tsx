@@ -1,19 +1,20 @@
 // The dead letters of a group or a prefix group, and why each one failed.
 
 import type { ReactNode } from 'react'
-import type { Action, DeadLetter, GroupDetail, PrefixQueueDetail } from '../../src/http/api.js'
+import type { DeadLetter, FieldSearch, GroupDetail, Page, Paging, PrefixQueueDetail } from '../../src/http/api.js'
 import { ActionButton } from '../components/dialog.js'
 import { FieldSearchForm, NO_MATCH, searchMsOf, useFieldSearch } from '../components/field-search.js'
-import { Card, Name } from '../components/layout.js'
+import { Card, Name, NameLink } from '../components/layout.js'
 import { EntryId, FieldPreview } from '../components/payload.js'
 import { Empty } from '../components/status.js'
 import { PagedTable } from '../components/table.js'
 import type { Column } from '../components/table.js'
-import { fillPage, get, groupRef, prefixGroupRef } from '../lib/client.js'
 import { count } from '../lib/format.js'
-import { ONCE, useQuery } from '../lib/query.js'
-import { groupHref, streamHref, useRoute } from '../lib/route.js'
-import { PurgeLetterDialog, RedriveLetterDialog } from './letter-actions.js'
+import { ONCE, usePage } from '../lib/query.js'
+import type { Query } from '../lib/query.js'
+import { groupHref, streamHref } from '../lib/route.js'
+import { getLetters, PurgeLetterDialog, RedriveLetterDialog } from './letter-actions.js'
+import type { Owner } from './letter-actions.js'
 
 const REASONS = new Map([
   ['timeout', 'Timed out'],
@@ -25,10 +26,11 @@ const REASONS = new Map([
 
 const POLL_MS = 5000
 
-interface Owner {
-  readonly db: number
-  readonly group: string
-  readonly allowed: readonly Action[]
+function useLetters(owner: Owner, search: FieldSearch | undefined): Query<Page<DeadLetter>> {
+  // Without letters of its own, each poll would walk those of all groups that share the stream.
+  const hasLetters = owner.deadLetters > 0
+  const load = (paging: Paging): Promise<Page<DeadLetter>> => getLetters(owner, { ...search, ...paging })
+  return usePage([owner.group, hasLetters, search], load, hasLetters && !search ? POLL_MS : ONCE, searchMsOf(search))
 }
 
 function Reason({ letter: { reason, consumer } }: { letter: DeadLetter }): ReactNode {
@@ -94,21 +96,8 @@ function columnsOf(owner: Owner, origin: Column<DeadLetter>): Column<DeadLetter>
 }
 
 export function PrefixLetters({ queue }: { queue: PrefixQueueDetail }): ReactNode {
-  const { cursor } = useRoute().params
-  const target = prefixGroupRef(queue)
-  const hasLetters = queue.deadLetters > 0
   const search = useFieldSearch()
-  const query = useQuery(
-    [target, cursor, hasLetters, search],
-    signal =>
-      fillPage(
-        cursor,
-        signal,
-        paging => get('/api/prefix-letters', { ...target, ...search, ...paging }),
-        searchMsOf(search),
-      ),
-    hasLetters && !search ? POLL_MS : ONCE,
-  )
+  const query = useLetters(queue, search)
   const columns = columnsOf(queue, {
     label: 'Stream / original ID',
     kind: 'name',
@@ -136,23 +125,10 @@ export function PrefixLetters({ queue }: { queue: PrefixQueueDetail }): ReactNod
 }
 
 export function DeadLetters({ group }: { group: GroupDetail }): ReactNode {
-  const { cursor } = useRoute().params
   const stream = group.policy?.deadLetter ?? null
   const target = stream === null ? undefined : { db: group.db, stream }
-  // Without letters of its own, each poll would walk those of all groups that share the stream.
-  const hasLetters = group.deadLetters > 0
   const search = useFieldSearch()
-  const query = useQuery(
-    [cursor, hasLetters, search],
-    signal =>
-      fillPage(
-        cursor,
-        signal,
-        paging => get('/api/dead-letters', { ...groupRef(group), ...search, ...paging }),
-        searchMsOf(search),
-      ),
-    hasLetters && !search ? POLL_MS : ONCE,
-  )
+  const query = useLetters(group, search)
   const columns = columnsOf(group, { label: 'Original ID', kind: 'number', cell: row => <code>{row.originalId}</code> })
   const empty = (
     <Empty title="No dead letters">
@@ -172,10 +148,7 @@ export function DeadLetters({ group }: { group: GroupDetail }): ReactNode {
       tools={
         target && (
           <span className="muted">
-            Stored in{' '}
-            <a href={streamHref(target)}>
-              <Name value={target.stream} />
-            </a>
+            Stored in <NameLink href={streamHref(target)} value={target.stream} />
           </span>
         )
       }

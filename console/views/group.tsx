@@ -6,7 +6,7 @@ import type { ConsumerInfo, GroupDetail, GroupRef } from '../../src/http/api.js'
 import { Breadcrumb } from '../components/breadcrumb.js'
 import { ActionButton } from '../components/dialog.js'
 import { SEVERITIES, SeverityBadge } from '../components/group-table.js'
-import { Card, Heading, Name, Stat, Tabs } from '../components/layout.js'
+import { Card, Heading, NameLink, Stat, Tabs } from '../components/layout.js'
 import { Badge, Empty, Loaded, Notice } from '../components/status.js'
 import { Table } from '../components/table.js'
 import type { Column } from '../components/table.js'
@@ -52,11 +52,7 @@ function Consumers({ group }: { group: GroupDetail }): ReactNode {
     {
       label: 'Consumer',
       kind: 'wide',
-      cell: ({ name }) => (
-        <a href={groupHref(group, { tab: 'pending', consumer: name })}>
-          <Name value={name} />
-        </a>
-      ),
+      cell: ({ name }) => <NameLink href={groupHref(group, { tab: 'pending', consumer: name })} value={name} />,
     },
     { label: 'Pending', kind: 'number', cell: row => count(row.pending) },
     { label: 'Last seen', kind: 'number', cell: row => ago(row.idleMs) },

@@ -1,8 +1,8 @@
 // The dialogs that retry, remove and cancel jobs, and that pause and resume their queue.
 
 import type { ReactNode } from 'react'
-import { isFinalState } from '../../src/base/job-limits.js'
-import type { JobState } from '../../src/base/job-limits.js'
+import { isFinalState } from 'millrace-client/shared/job-limits'
+import type { JobState } from 'millrace-client/shared/job-limits'
 import type { JobChange, JobDetail, QueueDetail, StreamRef } from '../../src/http/api.js'
 import type { JobFilter, JobKey } from '../../src/http/queue-api.js'
 import { BulkDialog } from '../components/bulk-dialog.js'

@@ -2,8 +2,8 @@
 
 import { useState } from 'react'
 import type { ReactNode } from 'react'
-import { isFinalState } from '../../src/base/job-limits.js'
-import type { JobState } from '../../src/base/job-limits.js'
+import { isFinalState } from 'millrace-client/shared/job-limits'
+import type { JobState } from 'millrace-client/shared/job-limits'
 import type { QueueDetail } from '../../src/http/api.js'
 import type { JobFilter, ListedJob } from '../../src/http/queue-api.js'
 import { ActionButton } from '../components/dialog.js'

@@ -2,22 +2,22 @@
 
 import { useEffect } from 'react'
 import type { ReactNode } from 'react'
-import { isFinalState } from '../../src/base/job-limits.js'
-import type { JobState } from '../../src/base/job-limits.js'
+import { isFinalState } from 'millrace-client/shared/job-limits'
+import type { JobState } from 'millrace-client/shared/job-limits'
 import type { Fields, JobDetail, JobSummary, StreamRef } from '../../src/http/api.js'
 import type { JobFailure } from '../../src/http/queue-api.js'
 import { QueueBreadcrumb } from '../components/breadcrumb.js'
 import { ActionButton } from '../components/dialog.js'
 import { useSubmit } from '../components/form.js'
-import { Card, Heading, Name, Stat } from '../components/layout.js'
+import { Card, Heading, Name, NameLink, Stat } from '../components/layout.js'
 import { FieldList } from '../components/payload.js'
 import { Badge, Empty, Loaded, Notice } from '../components/status.js'
 import type { Tone } from '../components/status.js'
 import { PagedTable } from '../components/table.js'
 import type { Column } from '../components/table.js'
-import { fillPage, get } from '../lib/client.js'
+import { get } from '../lib/client.js'
 import { capitalize, count, dueIn, duration, localTime } from '../lib/format.js'
-import { ONCE, refreshAll, useGet, useQuery } from '../lib/query.js'
+import { ONCE, refreshAll, useGet, usePage } from '../lib/query.js'
 import { groupHref, href, jobHref, navigate, queueHref, useRoute } from '../lib/route.js'
 import { CancelJobDialog, ChangeJobsDialog, changesOf, labelOf } from './job-actions.js'
 import { NO_ERROR } from './job-filter.js'
@@ -36,15 +36,7 @@ function StateBadge({ state }: { state: JobState }): ReactNode {
 }
 
 const MATCH_COLUMNS: readonly Column<JobSummary>[] = [
-  {
-    label: 'Queue',
-    kind: 'wide',
-    cell: row => (
-      <a href={jobHref(row, row.job)}>
-        <Name value={row.stream} />
-      </a>
-    ),
-  },
+  { label: 'Queue', kind: 'wide', cell: row => <NameLink href={jobHref(row, row.job)} value={row.stream} /> },
   { label: 'Database', kind: 'number', cell: row => row.db },
   { label: 'State', kind: 'text', cell: row => <StateBadge state={row.state} /> },
   { label: 'Added', kind: 'number', cell: row => localTime(row.addedAtMs) },
@@ -72,11 +64,7 @@ export function JobSearchBox(): ReactNode {
 /** A single match opens at once. */
 export function JobSearchView({ job, clustered }: { job: string; clustered: boolean }): ReactNode {
   const { cursor } = useRoute().params
-  const query = useQuery(
-    [job, cursor],
-    signal => fillPage(cursor, signal, paging => get('/api/jobs', { job, ...paging })),
-    ONCE,
-  )
+  const query = usePage(job, paging => get('/api/jobs', { job, ...paging }), ONCE)
   const { items = [], next } = query.data ?? {}
   const only = cursor === undefined && next === null && items.length === 1 ? items[0] : undefined
   useEffect(() => only && navigate(jobHref(only, only.job), 'replaceState'), [only])

@@ -1,7 +1,15 @@
 // The dialogs that redrive and purge dead letters.
 
 import type { ReactNode } from 'react'
-import type { DeadLetter, FieldSearch, GroupDetail, GroupRef, PrefixQueueDetail } from '../../src/http/api.js'
+import type {
+  DeadLetter,
+  FieldSearch,
+  GroupDetail,
+  GroupRef,
+  Page,
+  Paging,
+  PrefixQueueDetail,
+} from '../../src/http/api.js'
 import { BulkDialog } from '../components/bulk-dialog.js'
 import { Confirm } from '../components/dialog.js'
 import { useFieldSearch } from '../components/field-search.js'
@@ -13,11 +21,17 @@ import { entryCount, parseCount, plural } from '../lib/format.js'
 import { useScan } from '../lib/scan.js'
 import { purgeTenant } from './tenant.js'
 
-type Owner = GroupDetail | PrefixQueueDetail
+export type Owner = GroupDetail | PrefixQueueDetail
 
 interface Matches {
   readonly count: number
   readonly batches: readonly { readonly stream: string; readonly letters: readonly string[] }[]
+}
+
+export function getLetters(group: Owner, input: FieldSearch & Paging): Promise<Page<DeadLetter>> {
+  return 'prefix' in group
+    ? get('/api/prefix-letters', { ...prefixGroupRef(group), ...input })
+    : get('/api/dead-letters', { ...groupRef(group), ...input })
 }
 
 async function* findLetters(group: Owner, search: FieldSearch): AsyncGenerator<Matches> {
@@ -25,10 +39,7 @@ async function* findLetters(group: Owner, search: FieldSearch): AsyncGenerator<M
   let count = 0
   let cursor: string | undefined
   do {
-    const input = { ...search, cursor, count: 200 }
-    const { items, next } = await ('prefix' in group
-      ? get('/api/prefix-letters', { ...prefixGroupRef(group), ...input })
-      : get('/api/dead-letters', { ...groupRef(group), ...input }))
+    const { items, next } = await getLetters(group, { ...search, cursor, count: 200 })
     for (const stream of new Set(items.map(letter => letter.stream))) {
       batches.push({ stream, letters: items.filter(letter => letter.stream === stream).map(({ id }) => id) })
     }

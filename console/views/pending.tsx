@@ -4,25 +4,21 @@ import { useState } from 'react'
 import type { ReactNode } from 'react'
 import type { GroupDetail, PendingEntry } from '../../src/http/api.js'
 import { ActionButton } from '../components/dialog.js'
-import { Card, Name } from '../components/layout.js'
+import { Card, Name, NameLink } from '../components/layout.js'
 import { EntryId, FieldPreview } from '../components/payload.js'
 import { Badge, Empty, Notice } from '../components/status.js'
 import { PagedTable } from '../components/table.js'
 import type { Column } from '../components/table.js'
-import { fillPage, get, groupRef } from '../lib/client.js'
+import { get, groupRef } from '../lib/client.js'
 import { count, dueIn, duration, localTime } from '../lib/format.js'
-import { ONCE, useQuery } from '../lib/query.js'
+import { ONCE, usePage } from '../lib/query.js'
 import { groupHref, jobHref, useRoute } from '../lib/route.js'
 import { AckDialog, AckTrimmedDialog, ReleaseDialog } from './group-actions.js'
 
 function Contents({ group, row }: { group: GroupDetail; row: PendingEntry }): ReactNode {
   return (
     <>
-      {row.job !== null && (
-        <a href={jobHref(group, row.job)}>
-          <Name value={row.job} />
-        </a>
-      )}
+      {row.job !== null && <NameLink href={jobHref(group, row.job)} value={row.job} />}
       {row.error !== null && (
         <pre className="letter-error" tabIndex={0}>
           {row.error}
@@ -74,15 +70,11 @@ const TRIMMED_ADVICE = (
 )
 
 export function Pending({ group, trimmedOnly }: { group: GroupDetail; trimmedOnly?: boolean }): ReactNode {
-  const { consumer, cursor } = useRoute().params
+  const { consumer } = useRoute().params
   const [checked, setChecked] = useState<readonly string[]>([])
   const filter = { ...groupRef(group), consumer, trimmedOnly }
   // The search for trimmed entries may walk the whole pending list, so it is not polled.
-  const query = useQuery(
-    [filter, cursor],
-    signal => fillPage(cursor, signal, paging => get('/api/pending', { ...filter, ...paging })),
-    trimmedOnly ? ONCE : undefined,
-  )
+  const query = usePage(filter, paging => get('/api/pending', { ...filter, ...paging }), trimmedOnly ? ONCE : undefined)
   const visible = query.data?.items.map(row => row.id) ?? []
   const ids = visible.filter(id => checked.includes(id))
   const toggle = (id: string): void => setChecked(ids.includes(id) ? ids.filter(other => other !== id) : [...ids, id])

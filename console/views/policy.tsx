@@ -1,7 +1,7 @@
 // Shows and edits the policy of a stream or group, beside its counters.
 
 import type { ReactNode } from 'react'
-import { GROUP_OPTIONS, STREAM_OPTIONS } from '../../src/base/policy-options.js'
+import { GROUP_OPTIONS, STREAM_OPTIONS } from 'millrace-client/shared/policy-options'
 import type { Counters, GroupDetail, StreamDetail } from '../../src/http/api.js'
 import { ActionButton, Confirm } from '../components/dialog.js'
 import { Field } from '../components/form.js'

@@ -1,7 +1,7 @@
 // One prefix: a group of it as one queue, with its worst streams and dead letters, and its options.
 
 import type { ReactNode } from 'react'
-import { GROUP_OPTIONS, STREAM_OPTIONS } from '../../src/base/policy-options.js'
+import { GROUP_OPTIONS, STREAM_OPTIONS } from 'millrace-client/shared/policy-options'
 import type { PrefixDetail, PrefixQueueDetail, PrefixRef } from '../../src/http/api.js'
 import { ActionButton } from '../components/dialog.js'
 import { GroupTable, SEVERITIES, SeverityBadge } from '../components/group-table.js'
@@ -18,7 +18,8 @@ import { PausePrefixDialog, ResumePrefixDialog } from './prefix-actions.js'
 import { ShardNotice } from './prefixes.js'
 
 /** A group without its own DEADLETTER may still have letters, if an enclosing or a nested prefix sets that option. */
-const keepsLetters = (queue: PrefixQueueDetail): boolean => queue.policy.deadLetter !== null || queue.deadLetters > 0
+const keepsLetters = ({ policy, deadLetters }: PrefixQueueDetail): boolean =>
+  policy.deadLetter !== null || (policy.maxDeliver !== null && policy.exhausted !== 'discard') || deadLetters > 0
 
 function Figures({ queue }: { queue: PrefixQueueDetail }): ReactNode {
   const { lag, pending, readyStreams, waitingStreams, idleMs, blockedReaders } = queue

@@ -2,7 +2,7 @@
 
 import type { ReactNode } from 'react'
 import type { PrefixRef } from '../../src/http/api.js'
-import { Card, Heading, Name } from '../components/layout.js'
+import { Card, Heading, NameLink } from '../components/layout.js'
 import { PrefixTable } from '../components/prefix-table.js'
 import { Loaded, Notice } from '../components/status.js'
 import { Table } from '../components/table.js'
@@ -11,15 +11,7 @@ import { useGet } from '../lib/query.js'
 import { prefixHref } from '../lib/route.js'
 
 const PLAIN_COLUMNS: readonly Column<PrefixRef>[] = [
-  {
-    label: 'Prefix',
-    kind: 'wide',
-    cell: row => (
-      <a href={prefixHref(row)}>
-        <Name value={row.prefix} />
-      </a>
-    ),
-  },
+  { label: 'Prefix', kind: 'wide', cell: row => <NameLink href={prefixHref(row)} value={row.prefix} /> },
   { label: 'Database', kind: 'number', cell: row => row.db },
 ]
 

@@ -2,8 +2,8 @@
 
 import { useEffect } from 'react'
 import type { ReactNode } from 'react'
+import { JOB_STATES } from 'millrace-client/shared/job-limits'
 import type { ConsumerInfo, QueueDetail, StreamRef } from '../../src/http/api.js'
-import { JOB_STATES } from '../../src/http/queue-api.js'
 import { QueueBreadcrumb } from '../components/breadcrumb.js'
 import { ActionButton } from '../components/dialog.js'
 import { SeverityBadge } from '../components/group-table.js'

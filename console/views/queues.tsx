@@ -1,10 +1,10 @@
 // The job queues with their health and counts, worst first.
 
 import type { ReactNode } from 'react'
+import { JOB_STATES } from 'millrace-client/shared/job-limits'
 import type { GroupHealth } from '../../src/http/api.js'
-import { JOB_STATES } from '../../src/http/queue-api.js'
 import { Reasons, SeverityBadge } from '../components/group-table.js'
-import { Card, Heading, Name } from '../components/layout.js'
+import { Card, Heading, NameLink } from '../components/layout.js'
 import { Empty, Loaded, Notice } from '../components/status.js'
 import { Table } from '../components/table.js'
 import type { Column } from '../components/table.js'
@@ -19,9 +19,7 @@ const COLUMNS: readonly Column<GroupHealth>[] = [
     kind: 'name',
     cell: row => (
       <>
-        <a href={queueHref(row)}>
-          <Name value={row.stream} />
-        </a>
+        <NameLink href={queueHref(row)} value={row.stream} />
         {row.db !== 0 && <small>database {row.db}</small>}
       </>
     ),

@@ -1,9 +1,9 @@
 // What a group's scheduler is doing: the limit that holds entries back, its indexing, and its tenants.
 
 import type { ReactNode } from 'react'
-import { GROUP_OPTIONS } from '../../src/base/policy-options.js'
+import { GROUP_OPTIONS } from 'millrace-client/shared/policy-options'
 import type { GroupDetail, Tenant } from '../../src/http/api.js'
-import { Card, Name } from '../components/layout.js'
+import { Card, NameLink } from '../components/layout.js'
 import { Badge, Empty, Loaded, Notice } from '../components/status.js'
 import { Table } from '../components/table.js'
 import type { Column } from '../components/table.js'
@@ -64,9 +64,7 @@ function TenantCard({ group, by, title }: { group: GroupDetail; by: 'size' | 'ag
         value === null ? (
           <em>(without the field)</em>
         ) : (
-          <a href={groupHref(group, { tab: 'tenants', tenant: value })}>
-            <Name value={value} />
-          </a>
+          <NameLink href={groupHref(group, { tab: 'tenants', tenant: value })} value={value} />
         ),
     },
     {

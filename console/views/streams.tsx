@@ -3,27 +3,19 @@
 import { useEffect, useState } from 'react'
 import type { ReactNode } from 'react'
 import type { StreamSummary } from '../../src/http/api.js'
-import { Card, Heading, Name } from '../components/layout.js'
+import { Card, Heading, NameLink } from '../components/layout.js'
 import { Empty } from '../components/status.js'
 import { PagedTable } from '../components/table.js'
 import type { Column } from '../components/table.js'
-import { fillPage, get } from '../lib/client.js'
+import { get } from '../lib/client.js'
 import { bytes, count, timeOfId } from '../lib/format.js'
-import { ONCE, refreshAll, useQuery } from '../lib/query.js'
+import { ONCE, refreshAll, usePage } from '../lib/query.js'
 import { setParams, streamHref, useRoute } from '../lib/route.js'
 
 const TYPING_PAUSE_MS = 200
 
 const COLUMNS: readonly Column<StreamSummary>[] = [
-  {
-    label: 'Stream',
-    kind: 'wide',
-    cell: row => (
-      <a href={streamHref(row)}>
-        <Name value={row.stream} />
-      </a>
-    ),
-  },
+  { label: 'Stream', kind: 'wide', cell: row => <NameLink href={streamHref(row)} value={row.stream} /> },
   { label: 'Entries', kind: 'number', cell: row => count(row.length) },
   { label: 'Groups', kind: 'number', cell: row => count(row.groups) },
   { label: 'Pending', kind: 'number', cell: row => count(row.pending) },
@@ -51,14 +43,10 @@ function useDebounced<T>(value: T): T {
 }
 
 export function StreamsView({ db, databases }: { db: number; databases: number }): ReactNode {
-  const { search: typed, cursor } = useRoute().params
+  const { search: typed } = useRoute().params
   const search = useDebounced(typed)
   // A search may walk every key name, so it is not polled.
-  const query = useQuery(
-    [db, search, cursor],
-    signal => fillPage(cursor, signal, paging => get('/api/streams', { db, search, ...paging })),
-    ONCE,
-  )
+  const query = usePage([db, search], paging => get('/api/streams', { db, search, ...paging }), ONCE)
   const empty = search ? (
     <Empty title="No stream matches">
       Search is case-sensitive. Try a part of the name, or a pattern such as <code>jobs:*</code>.

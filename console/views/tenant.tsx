@@ -1,7 +1,7 @@
 // One tenant of a group, found by its name, and the dialogs that pause, resume and purge it.
 
 import type { ReactNode } from 'react'
-import { PURGED_RETRIES_MAX, TENANT_OPTIONS } from '../../src/base/policy-options.js'
+import { PURGED_RETRIES_MAX, TENANT_OPTIONS } from 'millrace-client/shared/policy-options'
 import type { GroupDetail, TenantDetail, TenantRef } from '../../src/http/api.js'
 import { ActionButton, Confirm } from '../components/dialog.js'
 import { Field, useSubmit } from '../components/form.js'

@@ -70,6 +70,9 @@ async function relay() {
   for (const client of [reader, control])
     client.on('error', error => console.error(error.message)).on('end', disconnect)
   try {
+    // Only a connection that has followed a key may read.
+    await reader.call('XFOLLOW', 'STREAMS', 'events:', '$')
+    await reader.call('XUNFOLLOW', 'STREAMS', 'events:')
     link = { control, readerId: await reader.client('ID') }
     for (const key of listeners.keys()) follow(key)
     for (;;) {

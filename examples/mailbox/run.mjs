@@ -34,7 +34,7 @@ const onMillrace = (await deciding.info('server')).includes('millrace_version')
 if (!onMillrace) options.durability = 'trusted'
 const service = streamsMailbox(owning, options)
 const { registry } = streamsMailbox(deciding, options)
-const log = new StreamDispatchLog(producing, options.keyPrefix, { batchAppends: true })
+const log = new StreamDispatchLog(producing, options.keyPrefix)
 const reader = new MailboxReader(
   streamsMailbox(reading, options),
   new CursorSigner([Buffer.from('a key of the service, kept secret')]),
@@ -136,7 +136,7 @@ let open
 gate = new Promise(resolve => (open = resolve))
 await Promise.all(inFlight)
 const end = (await log.bounds(OLD)).next
-while ((current.owner.position ?? 0) < end - 1) await sleep(5)
+while (end > 1 && current.owner.position < end - 1) await sleep(5)
 await registry.split({ oldShard: OLD, newShard: NEW, lanes: MOVING, splitAtOffset: end })
 hasSplit = true
 await current.done
@@ -147,7 +147,7 @@ console.log(`after ${counts.appended} messages half of the lanes moved to shard 
 await Promise.all(producers)
 for (const [i, { owner }] of ownersNow.entries()) {
   const { next: last } = await log.bounds([OLD, NEW][i])
-  while ((owner.position ?? 0) < last - 1) await sleep(5)
+  while (last > 1 && owner.position < last - 1) await sleep(5)
 }
 isProducing = false
 await Promise.all(readers)

@@ -26,10 +26,11 @@ export function npmInstall(title, cwd, flags = []) {
 }
 
 export async function requireDependencies() {
-  const names = Object.keys(manifest.dependencies)
+  // The last is the link to the workspace.
+  const names = [...Object.keys(manifest.dependencies), 'millrace-client']
   if (names.every(name => fs.existsSync(localPath(name)))) return
   const hasDevDependencies = fs.existsSync(localPath('typescript'))
-  await npmInstall(`installing ${names.join(', ')} with npm`, root, hasDevDependencies ? [] : ['--omit=dev'])
+  await npmInstall('installing the dependencies with npm', root, hasDevDependencies ? [] : ['--omit=dev'])
 }
 
 /** Calls `build` with these packages in node_modules. Those that were missing are removed afterwards. */

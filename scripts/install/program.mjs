@@ -1,14 +1,18 @@
-// The build target for dist/. A step that is added to scripts/build.mjs lists its sources and tools here.
+// The build target for dist/ and client/dist/. A step that is added to scripts/build.mjs lists its sources and
+// tools here.
 
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { Stamp } from './stamp.mjs'
 import { root, runStep } from './steps.mjs'
 
-const INPUTS = ['src', 'lua', 'console', 'scripts', 'package.json', 'tsconfig.json', 'tsconfig.build.json']
+const CLIENT_INPUTS = ['src', 'lua', 'build.mjs', 'package.json', 'tsconfig.json'].map(name => `client/${name}`)
+const INPUTS = ['src', 'console', 'scripts', 'package.json', 'tsconfig.json', 'tsconfig.build.json', ...CLIENT_INPUTS]
+
+export const CLIENT_TOOLS = ['typescript', 'esbuild', '@types/node', 'devalue']
 
 export const programTarget = {
-  tools: ['typescript', 'rollup', '@types/node', '@types/redis-parser', 'esbuild', 'react', 'react-dom', 'uplot'],
+  tools: [...CLIENT_TOOLS, 'rollup', '@types/redis-parser', 'react', 'react-dom', 'uplot'],
   stamp: () => new Stamp('dist/millrace.js', INPUTS, process.version),
   async build() {
     // The output of a deleted source file must not be packed.

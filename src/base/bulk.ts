@@ -1,7 +1,7 @@
 // Arguments of a command as RESP bulk strings.
 
+import { CRLF, digitsOf, putDecimal, putHeader, putHeaderWord, putLineEnd } from 'millrace-client/shared/decimal'
 import { putLatin1 } from './copy-bytes.js'
-import { CRLF, digitsOf, putDecimal, putHeader, putHeaderWord, putLineEnd } from './decimal.js'
 import type { StreamId } from './stream-id.js'
 
 /** Strings are latin1. */

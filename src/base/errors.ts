@@ -1,6 +1,10 @@
 // Every reply text that means "the client's mistake", and the kinds of failure of our own. Clients match on the words:
 // each text is Redis' own, to the byte, the code included.
 
+import { UsageError } from 'millrace-client/shared/usage-error'
+
+export { UsageError }
+
 /** The client's mistake: answered with `message`, changes nothing. */
 export class ReplyError extends Error {
   override readonly name = 'ReplyError'
@@ -25,11 +29,6 @@ export function unlessCorrupt<T>(work: () => T, otherwise: T): T {
     if (error instanceof CorruptionError) return otherwise
     throw error
   }
-}
-
-/** Bad flag, configuration or data directory: one sentence for the operator; exit status 1. */
-export class UsageError extends Error {
-  override readonly name: string = 'UsageError'
 }
 
 /** The store cannot be used, for a reason other than corruption. */

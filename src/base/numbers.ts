@@ -247,3 +247,7 @@ function isWord(bytes: Uint8Array, from: number, to: number, word: string): bool
 function latin1(bytes: Uint8Array, from: number, to: number): string {
   return Buffer.prototype.latin1Slice.call(bytes, from, to)
 }
+
+export function clamp(value: number, min: number, max: number): number {
+  return Math.min(Math.max(value, min), max)
+}

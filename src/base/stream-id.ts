@@ -2,6 +2,8 @@
 // a double loses bits above 2^53 and a bigint allocates on every step of the hot path.
 // Encoded it is 16 bytes, big-endian, so that byte order is ID order.
 
+import { TIMESTAMP_MIN_MS } from 'millrace-client/shared/clock'
+
 export interface StreamId {
   readonly msHi: number
   readonly msLo: number
@@ -55,6 +57,12 @@ export function idOf(ms: number, seq = 0): StreamId {
   const msHi = Math.floor(ms / TWO_32) >>> 0
   const seqHi = Math.floor(seq / TWO_32) >>> 0
   return { msHi, msLo: (ms - msHi * TWO_32) >>> 0, seqHi, seqLo: (seq - seqHi * TWO_32) >>> 0 }
+}
+
+/** Undefined for an ID below TIMESTAMP_MIN_MS, and 0 for one in the future. */
+export function ageOfId(id: StreamId, nowMs: number): number | undefined {
+  const ms = id.msHi * TWO_32 + id.msLo
+  return ms < TIMESTAMP_MIN_MS ? undefined : Math.max(nowMs - ms, 0)
 }
 
 /** The next ID, or undefined after the last possible one. */

@@ -6,6 +6,7 @@ import { closeSync, readFileSync, writeSync } from 'node:fs'
 import type { Duplex } from 'node:stream'
 import { UsageError } from '../base/errors.js'
 import type { CommandLine } from '../config/command-line.js'
+import { beforeSecrets } from '../config/redaction.js'
 
 const DAEMON_VARIABLE = 'MILLRACE_DAEMON'
 const CHANNEL_FD = 3
@@ -16,11 +17,15 @@ let launcherWaits = false
 
 /** Resolves to the daemon's ready line. @throws UsageError with the reason why it did not start */
 export async function launchDaemon(commandLine: CommandLine): Promise<string> {
-  const child = spawn(process.execPath, [...process.execArgv, ...process.argv.slice(1)], {
-    detached: true,
-    stdio: ['ignore', 'ignore', 'ignore', 'pipe'],
-    env: { ...process.env, [DAEMON_VARIABLE]: '1' },
-  })
+  const child = spawn(
+    process.execPath,
+    [...process.execArgv, process.argv[1], ...beforeSecrets(process.argv.slice(2))],
+    {
+      detached: true,
+      stdio: ['ignore', 'ignore', 'ignore', 'pipe'],
+      env: { ...process.env, [DAEMON_VARIABLE]: '1' },
+    },
+  )
   const text = await new Promise<string>((resolve, reject) => {
     child.on('error', reject).unref()
     let received = ''

@@ -3,10 +3,11 @@
 // What the operator must know goes to standard error as one sentence, with exit status 1.
 
 import { fileURLToPath } from 'node:url'
-import { systemClock } from '../base/clock.js'
+import { systemClock } from 'millrace-client/shared/clock'
 import { askedFor, readCommandLine, USAGE } from '../config/command-line.js'
 import { makeOutputDirectories } from '../config/companion-files.js'
 import { withEnvironmentDefaults } from '../config/environment.js'
+import { beforeSecrets, redacted } from '../config/redaction.js'
 import { systemdSocket } from '../config/supervision.js'
 import { Config } from '../config/config.js'
 import { hasCode } from '../base/durable-file.js'
@@ -46,6 +47,9 @@ async function main(): Promise<void> {
   ignoreInspectorSignal()
   if (!import.meta.url.endsWith('.ts')) mapStackTraces(fileURLToPath(new URL('..', import.meta.url)))
   const argv = process.argv.slice(2)
+  const shown = beforeSecrets(argv)
+  // Every local user can read a command line. The title overwrites it.
+  if (shown.length < argv.length) process.title = ['millrace', ...shown, '...'].join(' ')
   const asked = askedFor(argv)
   if (asked !== undefined) {
     process.stdout.write(asked === 'version' ? `millrace ${MILLRACE_VERSION}\n` : USAGE + toolsUsage())
@@ -65,7 +69,7 @@ async function main(): Promise<void> {
     process.exitCode = await run(argv.slice(1), {
       // The worker table draws with its own escape sequences, and escapes names itself.
       out: text => process.stdout.write(argv[0] === 'worker' ? text : printable(text)),
-      err: text => process.stderr.write(printableLines(text)),
+      err: text => process.stderr.write(printableLines(redacted(text))),
     })
     return
   }
@@ -117,9 +121,6 @@ async function serve(config: Config, supervisor: SupervisorChannel | undefined):
   const tookMs = Math.round((systemClock.monotonicUs() - startedUs) / 1000)
   log.notice(`Ready to accept connections on ${server.place}`)
   if (values.tlsPort !== 0) log.notice(`TLS is on port ${values.tlsPort}`)
-  else if (values.port === 0 && values.unixsocket !== '' && server.tcpPort !== 0) {
-    log.warning('port 0 picked a free TCP port. To listen only on the Unix socket, set bind "".')
-  }
   notify('STATUS=Ready to accept connections\nREADY=1')
   return (
     `millrace ${MILLRACE_VERSION} ready on ${server.place}: ${keys} keys loaded in ${tookMs} ms, ` +
@@ -154,6 +155,6 @@ main().catch((error: unknown) => {
   let text = error instanceof Error ? error.stack : String(error)
   if (known || (error instanceof Error && 'syscall' in error)) text = error.message
   reportToLauncher({ error: String(text) })
-  process.stderr.write(printableLines(`millrace: ${text}\n`))
+  process.stderr.write(printableLines(redacted(`millrace: ${text}\n`)))
   process.exit(1)
 })

@@ -3,8 +3,6 @@
 
 import type { ToolRun } from '../base/tool.js'
 
-export type { ToolOutput, ToolRun } from '../base/tool.js'
-
 export interface Tool {
   /** For '--help', after the name: the arguments it takes. */
   readonly takes: string
@@ -122,7 +120,7 @@ export const TOOLS: ReadonlyMap<string, Tool> = new Map<string, Tool>([
   [
     'cluster',
     {
-      takes: 'create|status|add|remove|rebalance|failover|import|host|dev [--etcd <url>] [host:port...]',
+      takes: 'create|status|add|remove|rebalance|failover|recover|import|host|dev [--etcd <url>] [host:port...]',
       summary: 'Forms, inspects and changes a cluster, or runs one on the cores of this machine.',
       load: async () => (await import('./cluster/cluster-tool.js')).clusterTool,
     },
@@ -132,7 +130,7 @@ export const TOOLS: ReadonlyMap<string, Tool> = new Map<string, Tool>([
     {
       takes: '[stream...] [--url <url>] [--interval <s>] [--count <n>] [--json]',
       summary: 'A live table of consumer groups: consumers, lag, pending entries, oldest age, rates.',
-      load: async () => (await import('../sdk/worker/worker-command.js')).runWorkerCommand,
+      load: async () => (await import('./admin/worker.js')).runWorkerCommand,
     },
   ],
   [
@@ -140,7 +138,7 @@ export const TOOLS: ReadonlyMap<string, Tool> = new Map<string, Tool>([
     {
       takes: 'convert|fence|show --shard <n> [--url <url>] [--to packed-v1|packed-v2] [--dry-run]',
       summary: 'Looks at the watermarks of a mailbox shard, fences its owner, converts its layout offline.',
-      load: async () => (await import('../sdk/mailbox/mailbox-tool.js')).runMailboxTool,
+      load: async () => (await import('./admin/mailbox.js')).runMailboxTool,
     },
   ],
 ])
@@ -148,5 +146,5 @@ export const TOOLS: ReadonlyMap<string, Tool> = new Map<string, Tool>([
 /** The part of '--help' that lists the tools. */
 export function toolsUsage(): string {
   const lines = [...TOOLS].flatMap(([name, tool]) => [`  millrace ${name} ${tool.takes}`, `      ${tool.summary}`])
-  return lines.length === 0 ? '' : `\nTools:\n\n${lines.join('\n')}\n`
+  return `\nTools:\n\n${lines.join('\n')}\n`
 }

@@ -128,7 +128,7 @@ export class ClusterAgent implements LocalNode {
       heardFromPrimary: () => void (this.#hasServed = true),
       filesReplaced: () => this.#saveIdentity(() => identity.filesReplaced()),
     })
-    store.onChange(this.#step)
+    store.onChange = this.#step
   }
 
   // --- lifecycle

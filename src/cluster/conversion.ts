@@ -1,13 +1,15 @@
 // Finds the dead-letter settings of a single server's data that would stop working in a cluster, where a letter must
 // be in the slot of its entry.
 
+import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { deadLetterSuffix } from 'millrace-client/shared/queue-defaults'
 import { deadLetterKey, familyOf, isReachableFrom } from '../base/dead-letter-key.js'
 import { unlessCorrupt } from '../base/errors.js'
-import { hashSlot } from '../base/hash-slot.js'
 import { queuesOf } from '../commands/queue/queues-of.js'
 import { quoted } from '../integrity/finding-text.js'
 import type { Database } from '../keyspace/keyspace.js'
 import { deliveryOf } from '../types/queue/accessors.js'
+import { usesDefaultTarget } from '../types/queue/delivery/group-policy.js'
 import { ownSettings } from '../types/queue/prefix/resolve.js'
 import type { StreamValue } from '../types/stream/stream-api.js'
 
@@ -61,6 +63,12 @@ function* streamProblems(db: Database, freeMemory: () => void): Generator<string
 function groupProblems(db: Database, key: string): string[] {
   return (streamAt(db, key)?.groups() ?? []).flatMap(group => {
     const [{ name }, target] = [group, ownSettings(deliveryOf(group)?.policy).deadLetter]
+    const former = key + deadLetterSuffix(key, false)
+    const isLeftBehind = usesDefaultTarget(deliveryOf(group)?.policy ?? {}) && hashSlot(former) !== hashSlot(key)
+    if (isLeftBehind && (streamAt(db, former)?.length ?? 0) > 0) {
+      const renamed = quoted(key + deadLetterSuffix(key, true))
+      return `group ${quoted(name)} of ${quoted(key)} has dead letters in ${quoted(former)} (rename that to ${renamed})`
+    }
     if (typeof target !== 'string' || hashSlot(target) === hashSlot(key)) return []
     const fitting = quoted(deadLetterKey('dead', key))
     return `group ${quoted(name)} of ${quoted(key)} has DEADLETTER ${quoted(target)} (use a name such as ${fitting})`

@@ -1,6 +1,7 @@
 // This server as a node of the cluster: what routing, resharding and monitoring build on.
 
 import type { Address } from '../commands/table/replication.js'
+import type { ReplicationParts } from '../replication/parts.js'
 import type { NodeAccount } from './evidence/account.js'
 import type { NodeRecord, ShardRecord } from './records.js'
 import type { ClusterStore } from './store.js'
@@ -36,4 +37,8 @@ export interface LocalNode {
   refresh(): Promise<void>
   /** Fields for CLUSTER INFO. */
   info(): Record<string, string | number>
+}
+
+export interface PeerParts extends ReplicationParts {
+  readonly node: LocalNode
 }

@@ -27,11 +27,10 @@ export interface NodeRecord {
   readonly incarnation: string
   /** Counts registrations, to expose a data directory that was put back to an earlier state. */
   readonly starts: number
-  /** What the node's release understands that earlier ones do not. */
+  /** Only nodes of 1.5.0 read it: they refuse to define prefixes unless every node lists `prefixes`. */
   readonly features?: readonly string[]
 }
 
-/** A node of an earlier release publishes none of this. */
 export interface NodeHealth {
   /** `replica-priority`. */
   readonly priority?: number

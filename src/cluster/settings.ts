@@ -5,6 +5,7 @@ import { UsageError } from '../base/errors.js'
 import type { Address } from '../commands/table/replication.js'
 import type { Server } from '../commands/table/server.js'
 import type { ConfigValues } from '../config/config.js'
+import { plainPort } from '../config/plain-port.js'
 import { tlsPath } from '../config/tls-options.js'
 import type { NodeRecord, ShardRecord } from './records.js'
 import type { StoreOptions } from './store.js'
@@ -19,7 +20,9 @@ const WILDCARD = /^(\*|0\.0\.0\.0|::\*?)$/
 export function storeOptions(values: ConfigValues): StoreOptions {
   if (values.clusterEtcd === '') throw new UsageError('cluster-enabled needs cluster-etcd URL[,URL...]')
   if (values.replicaof !== '') throw new UsageError('replicaof is not allowed in cluster mode')
-  if (values.bind.length === 0) throw new UsageError('A cluster node needs a TCP address to bind')
+  if (values.bind.length === 0 || (plainPort(values) === undefined && values.tlsPort === 0)) {
+    throw new UsageError('A cluster node needs a TCP address to bind, and a port')
+  }
   if (!values.tlsReplication && (values.tlsCluster || isTlsOnly(values))) {
     throw new UsageError('TLS between the nodes of a cluster needs tls-replication yes')
   }

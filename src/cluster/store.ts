@@ -39,8 +39,9 @@ export class ClusterStore {
   failure: string | undefined = 'etcd has not answered yet'
   /** Why etcd takes no writes although it can be read. Known only after follow(). */
   writeFailure: string | undefined
+  /** Called as soon as the view is replaced. Views may skip revisions. */
+  onChange: (() => void) | undefined
   readonly #prefix: string
-  readonly #listeners = new Set<(topology: Topology) => void>()
   readonly #closing = new AbortController()
   #reading: Promise<unknown> = Promise.resolve()
   #nextRead: Promise<Topology> | undefined
@@ -98,12 +99,6 @@ export class ClusterStore {
     }
   }
 
-  /** Listeners run in order as soon as the view is replaced. Views may skip revisions. Returns how to unsubscribe. */
-  onChange(listener: (topology: Topology) => void): () => void {
-    this.#listeners.add(listener)
-    return () => void this.#listeners.delete(listener)
-  }
-
   /** Keeps the view current until close(). */
   follow(): void {
     void this.#repeat(POLL_MS, () => this.refresh())
@@ -113,7 +108,7 @@ export class ClusterStore {
 
   close(): void {
     this.#closing.abort()
-    this.#listeners.clear()
+    this.onChange = undefined
     this.etcd.close()
   }
 
@@ -158,7 +153,7 @@ export class ClusterStore {
     this.#readAtMs = startMs
     if (topology === this.topology) return topology
     this.topology = topology
-    for (const listener of this.#listeners) listener(topology)
+    this.onChange?.()
     return topology
   }
 

@@ -69,14 +69,13 @@ function readOptions(args: readonly string[]): Directive[] {
 
 /** '--name', '--name=value', '--name value' in one argument, and 'name value' without dashes as Redis tolerates it. */
 function optionWords(arg: string): string[] {
-  if (/^-[^-]/.test(arg)) {
-    throw new UsageError(`command line, '${arg}': an option begins with two dashes; only -v and -h have one`)
-  }
+  const where = `command line, '${/^(-\w|--[\w-]*)?/.exec(arg)![0]}...'`
+  if (/^-[^-]/.test(arg)) throw new UsageError(`${where}: an option begins with two dashes; only -v and -h have one`)
   const body = arg.startsWith('--') ? arg.slice(2) : arg
   const assigned = /^([\w-]+)=([^]*)$/i.exec(body)
   if (assigned !== null) return [assigned[1], assigned[2]]
   const words = splitWords(body)
-  if (words === undefined) throw new UsageError(`command line, '${arg}': unbalanced quotes`)
-  if (words.length === 0) throw new UsageError(`command line, '${arg}': the name of the option is missing`)
+  if (words === undefined) throw new UsageError(`${where}: unbalanced quotes`)
+  if (words.length === 0) throw new UsageError(`${where}: the name of the option is missing`)
   return words
 }

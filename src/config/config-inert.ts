@@ -4,13 +4,8 @@
 import { INT32_MAX, count, integer, memory, oneOf, text, yesNo } from './config-types.js'
 import { NEWER_INERT } from './config-newer.js'
 import { oomScores, savePoints, titleFault } from './config-special.js'
-import { option } from './option.js'
+import { option, FIXED, LONG_MAX, MIB, PORT_MAX } from './option.js'
 import type { Option } from './option.js'
-
-const FIXED = { immutable: true } as const
-const MIB = 1024 * 1024
-const LONG_MAX = 2 ** 63
-const PORT_MAX = 65535
 
 const int = (initial: number, why: string, min = 0, max = INT32_MAX) => option(integer(min, max), initial, why)
 const flag = (initial: boolean, why: string, traits = {}) => option(yesNo(), initial, why, traits)

@@ -3,6 +3,7 @@
 //
 // Names of Config.values follow from the row: 'slowlog-max-len' is slowlogMaxLen.
 
+import { clamp } from '../base/numbers.js'
 import { memoryLimit } from '../base/process-limits.js'
 import { REDIS_VERSION } from '../base/version.js'
 import {
@@ -32,11 +33,11 @@ export function defaultMemoryBudget(limitBytes: number): number {
 const permission = () => oneOf('no', 'yes', 'local')
 
 const network = {
-  port: option(integer(0, PORT_MAX), 6379, 'TCP port to listen on; 0 picks a free one, or none if `tls-port` is set.'),
+  port: option(integer(0, PORT_MAX), 6379, 'TCP port; 0 picks a free one, or none beside `tls-port` or `unixsocket`.'),
   bind: option(
     list('addresses; a leading - makes one optional', 16),
     ['127.0.0.1', '-::1'],
-    'Addresses to listen on. An empty list disables TCP and leaves only the Unix socket.',
+    'Addresses to listen on. An empty list disables TCP.',
   ),
   'protected-mode': option(
     yesNo(),
@@ -194,6 +195,7 @@ const memoryOptions = {
     'auto',
     'The version of Redis replicas and other readers that state none. See [Migration](../guides/migration.md).',
   ),
+  'repl-allow-loss': option(yesNo(), false, 'Whether Redis replicas may go without what Redis cannot hold.'),
   'page-cache-bytes': option(
     budgetedSize(),
     0,
@@ -205,8 +207,6 @@ const memoryOptions = {
     'Whether the allocator and background threads are [tuned](../internals/execution.md#runtime) for the server.',
     { ...FIXED, hidden: true, documented: true },
   ),
-  'heap-side-by-side': option(yesNo(), true, 'Accepted for compatibility; has no effect.', INERT),
-  'huge-pages': option(yesNo(), true, 'Accepted for compatibility; has no effect.', INERT),
 }
 
 const dataTypes = {
@@ -361,10 +361,6 @@ const observability = {
   ),
   'latency-tracking': option(yesNo(), true, 'Whether the time of each command is counted for LATENCY HISTOGRAM.'),
   'latency-tracking-info-percentiles': option(percentiles, [50, 99, 99.9], 'Percentiles that INFO latencystats shows.'),
-}
-
-function clamp(value: number, min: number, max: number): number {
-  return Math.min(Math.max(value, min), max)
 }
 
 /** By part, for the documentation. */

@@ -2,7 +2,8 @@
 // latency-tracking-info-percentiles, oom-score-adj-values, proc-title-template. See config-types for the common kinds
 // and the invariant that all of them share.
 
-import { OptionError, parseMemory } from './config-types.js'
+import { parseMemory } from '../base/sizes.js'
+import { OptionError } from './config-types.js'
 import type { OptionType } from './config-types.js'
 
 export interface SavePoint {
@@ -156,6 +157,7 @@ export const master: OptionType<string> = {
     if (words.length === 0) return ''
     if (words.length !== 2) throw new OptionError('wrong number of arguments')
     if (words.join(' ').toLowerCase() === 'no one') return ''
+    if (words[0].includes('@')) throw new OptionError('Invalid master host')
     const port = wholeNumber(words[1])
     if (!(port >= 0 && port <= 65535)) throw new OptionError('Invalid master port')
     return words.join(' ')

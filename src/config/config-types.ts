@@ -3,6 +3,8 @@
 //
 // Invariant: parse([format(value)]) gives the value back, so that everything CONFIG GET says can be SET.
 
+import { parseMemory } from '../base/sizes.js'
+
 /** Why a value was refused; the words of CONFIG SET's reply. */
 export class OptionError extends Error {
   override readonly name = 'OptionError'
@@ -81,25 +83,6 @@ function within(value: number, min: number, max: number): number {
     throw new OptionError(`argument must be between ${printWhole(min)} and ${printWhole(max)} inclusive`)
   }
   return value
-}
-
-const UNITS: Record<string, number> = {
-  '': 1,
-  b: 1,
-  k: 1e3,
-  kb: 1024,
-  m: 1e6,
-  mb: 1024 ** 2,
-  g: 1e9,
-  gb: 1024 ** 3,
-}
-
-/** Bytes in '10mb', '10M', '10'; undefined when it is none. The empty text is 0, as Redis has it. */
-export function parseMemory(text: string): number | undefined {
-  const found = /^(\d*)([a-z]{0,2})$/i.exec(text)
-  const unit = found === null ? undefined : UNITS[found[2].toLowerCase()]
-  if (found === null || unit === undefined) return undefined
-  return Math.min(Number(found[1]) * unit, Number(UINT64_MAX))
 }
 
 export function memory(min = 0, max = Number(INT64_MAX)): OptionType<number> {

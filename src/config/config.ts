@@ -26,12 +26,15 @@ import type { ConfigValues } from './config-options.js'
 import type { Option } from './option.js'
 import { outputLimits, savePoints } from './config-special.js'
 import { OptionError } from './config-types.js'
+import { CREDENTIALS, linesByFile, refuseCopy, settingOf } from './credentials.js'
 import { withoutOverridden } from './overrides.js'
+import { beforeSecrets } from './redaction.js'
 import { globMatch, isLiteral } from '../base/glob.js'
 
 export type { ConfigValues } from './config-options.js'
 
 type Listener = (value: never) => void
+type ValueOf<K extends keyof typeof OPTIONS> = (typeof OPTIONS)[K] extends Option<infer V> ? V : never
 
 /** What a successful set() did. */
 export interface ConfigChange {
@@ -41,10 +44,13 @@ export interface ConfigChange {
   undo(): void
 }
 
+const REMOVED = 'this directive had no effect and no longer exists; remove it'
 const REFUSED: Record<string, string> = {
   loadmodule: 'modules are not supported, and this one might enforce security; remove the line to run without it',
   role: 'ACL roles are not supported; give each user the rules of the role as a selector',
   sentinel: 'sentinel mode is not supported',
+  'heap-side-by-side': REMOVED,
+  'huge-pages': REMOVED,
 }
 
 export class Config {
@@ -57,8 +63,6 @@ export class Config {
   readonly ignored = new Set<string>()
   /** The configuration file and those it includes. */
   readonly files = new Set<string>()
-  /** What a rewrite writes as `user` lines; whoever keeps the users sets it. */
-  userLines: (() => readonly string[]) | undefined
   /** Absolute path of the file it was read from. */
   readonly file: string | undefined
   readonly #options = new Map<string, Option>()
@@ -68,6 +72,10 @@ export class Config {
   readonly #defaults = new Map<string, unknown>()
   readonly #listeners = new Map<string, Listener[]>()
   readonly #fields = new Map<string, string>()
+  readonly #givenCredentials: Directive[] = []
+  /** The credentials as of the start or the last rewrite. */
+  #saved = new Map<string, string>()
+  #userLines = (): readonly string[] => []
 
   /** @param given values that differ from the defaults; for embedding and tests */
   constructor(given: Partial<ConfigValues> = {}, file?: string) {
@@ -104,17 +112,21 @@ export class Config {
   static fromParsed({ file, directives }: CommandLine): Config {
     const config = new Config({}, file)
     config.#load(directives)
+    config.#noteCredentials(directives)
     return config
   }
 
   /** Calls `fn` after each change of a directive (not now). What it throws refuses the change with its message. */
-  onChange<K extends keyof typeof OPTIONS>(
-    name: K,
-    fn: (value: (typeof OPTIONS)[K] extends Option<infer V> ? V : never) => void,
-  ): void {
+  onChange<K extends keyof typeof OPTIONS>(name: K, fn: (value: ValueOf<K>) => void): void {
     const listeners = this.#listeners.get(name) ?? []
     listeners.push(fn)
     this.#listeners.set(name, listeners)
+  }
+
+  /** As onChange(), and calls `fn` now too. */
+  follow<K extends keyof typeof OPTIONS>(name: K, fn: (value: ValueOf<K>) => void): void {
+    fn(this.#all.get(name) as ValueOf<K>)
+    this.onChange(name, fn)
   }
 
   /** REPLICAOF changes this directive, which CONFIG SET may not. */
@@ -188,34 +200,77 @@ export class Config {
     return { changed, undo }
   }
 
+  /** Call once the users are loaded. `lines` gives their `user` lines, and may refuse a rewrite by a ReplyError. */
+  trackUsers(lines: () => readonly string[]): void {
+    this.#userLines = lines
+    this.#saved = this.#credentials()
+  }
+
+  /** Whether a credential has changed since the start or the last rewrite. */
+  isUnsaved(name: string): boolean {
+    return this.#saved.get(name) !== this.#lines(name)[0]
+  }
+
   /**
-   * CONFIG REWRITE: the file again, with every value that is not the default. Comments and order stay.
+   * CONFIG REWRITE: the file again, with every value that is not the default. Comments and order stay. A credential is
+   * written only if it has changed, since the operator may have put a newer one in its place.
    * @param all also what is the default
    */
   rewrite(all = false): void {
-    if (this.file === undefined) throw new ReplyError('ERR The server is running without a config file')
+    const { file } = this
+    if (file === undefined) throw new ReplyError('ERR The server is running without a config file')
+    const credentials = this.#credentials()
+    const settings = [...this.#saved.keys(), ...credentials.keys()]
+    const changed = settings.filter(setting => credentials.get(setting) !== this.#saved.get(setting))
+    const edits = linesByFile(new Map(changed.map(one => [one, credentials.get(one)])), this.#givenCredentials, file)
     try {
-      const text = readConfigFile(this.file)
-      const wanted = new Map<string, readonly string[]>()
-      const canonical = (name: string) => this.#names.get(name) ?? name
-      const present = rewriteNames(text, canonical)
-      for (const [name, option] of this.#options) {
-        const isDefault = option.type.format(this.#defaults.get(name)) === this.#text(name)
-        if (all ? !option.hidden : !isDefault || present.has(name)) wanted.set(name, this.#lines(name))
-      }
-      if (this.userLines !== undefined) wanted.set('user', this.userLines())
-      const rewritten = rewriteText(text, wanted, canonical, (name, lines) => this.#says(name, lines))
-      const overrides = present.has('include') ? this.#overrides(rewritten, this.file) : new Map<string, string[]>()
-      // Removed and added again, so that they stand behind every include.
-      const removals = new Map(Array.from(overrides.keys(), name => [name, []]))
-      const without = rewriteText(rewritten, removals, canonical, () => false)
-      replaceFile(
-        this.file,
-        rewriteText(without, overrides, canonical, () => false),
-      )
+      const texts = [...new Set([...edits.keys(), file])].map(path => {
+        const old = readConfigFile(path)
+        const text = this.#rewriteText(old, edits.get(path) ?? new Map())
+        return { path, old, text: path === file ? this.#withValues(text, file, all) : text }
+      })
+      for (const { path, old, text } of texts) if (path === file || text.trim() !== old.trim()) replaceFile(path, text)
     } catch (error) {
       throw new ReplyError(`ERR Rewriting config file: ${systemReason(error)}`)
     }
+    this.#saved = credentials
+  }
+
+  /** The present line of each, by setting. */
+  #credentials(): Map<string, string> {
+    const lines = [...CREDENTIALS].filter(name => this.#options.has(name)).map(name => this.#lines(name)[0])
+    return new Map(
+      [...lines, ...this.#userLines()].map(line => {
+        const [name, ...words] = splitWords(line)!
+        return [settingOf(name, words), line]
+      }),
+    )
+  }
+
+  #rewriteText(text: string, wanted: ReadonlyMap<string, readonly string[]>): string {
+    const canonical = (name: string, words: readonly string[]) => settingOf(this.#names.get(name) ?? name, words)
+    return rewriteText(
+      text,
+      wanted,
+      canonical,
+      (name, lines) => wanted.get(name)!.length > 0 && this.#says(name, lines),
+    )
+  }
+
+  /** The text of the main file with the present values, other than credentials. */
+  #withValues(text: string, file: string, all: boolean): string {
+    const wanted = new Map<string, readonly string[]>()
+    const present = rewriteNames(text, name => this.#names.get(name) ?? name)
+    for (const [name, option] of this.#options) {
+      const isDefault = option.type.format(this.#defaults.get(name)) === this.#text(name)
+      const isWanted = all ? !option.hidden : !isDefault || present.has(name)
+      if (isWanted && !CREDENTIALS.has(name)) wanted.set(name, this.#lines(name))
+    }
+    const rewritten = this.#rewriteText(text, wanted)
+    const overrides = this.#overrides(rewritten, file)
+    // Removed and added again, so that they stand behind every include.
+    const removals = new Map(Array.from(overrides.keys(), name => [name, []]))
+    return this.#rewriteText(this.#rewriteText(rewritten, removals), overrides)
   }
 
   /** Lines for the directives that an included file would otherwise set back at the next start. */
@@ -225,16 +280,11 @@ export class Config {
     const overrides = new Map<string, string[]>()
     for (const name of new Set(included.map(directive => this.#names.get(directive.name)))) {
       const lines = directives.filter(directive => this.#names.get(directive.name) === name).map(({ words }) => words)
-      if (name === undefined || this.#says(name, lines)) continue
+      if (name === undefined || CREDENTIALS.has(name) || this.#says(name, lines)) continue
       const reset = this.#options.get(name)!.accumulates ? [`${name} ""`] : []
       overrides.set(name, [...reset, ...this.#lines(name)])
     }
-    const users = new Set(included.filter(({ name }) => name === 'user').map(({ words }) => words[0]))
-    if (users.size === 0 || this.userLines === undefined) return overrides
-    const userLines = this.userLines()
-    for (const line of userLines) users.delete(splitWords(line)![1])
-    // No directive deletes a user, so a deleted one is disabled.
-    return overrides.set('user', [...userLines, ...Array.from(users, name => `user ${quoteWord(name)} off`)])
+    return overrides
   }
 
   #addOption(name: string, option: Option): void {
@@ -285,7 +335,7 @@ export class Config {
     const seen = new Set<string>()
     for (const directive of directives) if (directive.where.startsWith('line ')) this.files.add(sourceOf(directive))
     for (const directive of withoutOverridden(directives, name => this.#options.get(this.#names.get(name) ?? ''))) {
-      const { name: given, words, where } = directive
+      const { name: given, words } = directive
       const unchecked = given === 'user' ? this.users : given === 'rename-command' ? this.renames : undefined
       if (unchecked !== undefined) {
         unchecked.push(directive)
@@ -296,19 +346,13 @@ export class Config {
         this.ignored.add(given)
         continue
       }
-      const shown = `${where}, '${[given, ...words.map(word => `"${word}"`)].join(' ')}'`
-      if (name === undefined) {
-        const why =
-          REFUSED[given] ??
-          'Bad directive or wrong number of arguments; docs/reference/configuration.md lists all directives'
-        throw new UsageError(`${shown}: ${why}`)
-      }
+      if (name === undefined) throw unknownDirective(directive)
       const option = this.#options.get(name)!
       try {
         const split = option.type.words && words.length === 1 ? splitText(words[0]) : words
         if (!option.type.words && words.length !== 1) throw new OptionError('wrong number of arguments')
         const supported = split.map(word => option.supportedPart?.(word) ?? word)
-        const value = directive.value ?? parseOption(option, supported, this.#all.get(name))
+        const value = parseOption(option, supported, this.#all.get(name))
         if (option.inert?.(value) ?? !this.#fields.has(name)) this.ignored.add(given)
         else if (supported.some((word, i) => word !== split[i])) this.ignored.add(`${given} (in part)`)
         const adds = option.accumulates && seen.has(name) && split.length > 0
@@ -317,11 +361,24 @@ export class Config {
       } catch (error) {
         if (!(error instanceof OptionError)) throw error
         const hint = error instanceof RefusedValue ? '' : `; ${name} takes ${option.type.description}`
-        throw new UsageError(`${shown}: ${error.message}${hint}`)
+        throw new UsageError(`${shown(directive)}: ${error.message}${hint}`)
       }
     }
     this.#put('dir', resolve(this.values.dir))
     if (this.values.archiveDir !== '') this.#put('archive-dir', resolve(this.values.archiveDir))
+  }
+
+  /** @throws UsageError */
+  #noteCredentials(directives: readonly Directive[]): void {
+    for (const directive of directives) {
+      const name = this.#names.get(directive.name) ?? directive.name
+      if (name === 'user' || CREDENTIALS.has(name)) this.#givenCredentials.push({ ...directive, name })
+    }
+    for (const name of CREDENTIALS) {
+      const [last, earlier] = this.#givenCredentials.filter(one => one.name === name).reverse()
+      if (earlier !== undefined && earlier.words[0] !== last.words[0]) refuseCopy(earlier, last)
+    }
+    this.#saved = this.#credentials()
   }
 
   /** Lines of a directive as they stand in a file. */
@@ -336,7 +393,7 @@ export class Config {
 
   /** Whether lines of a file give the present value. */
   #says(name: string, lines: readonly (readonly string[])[]): boolean {
-    if (name === 'user') return false
+    if (!this.#options.has(name)) return false
     const reread = new Config()
     try {
       reread.#load(lines.map(words => ({ name, words, where: '' })))
@@ -349,6 +406,20 @@ export class Config {
 
 /** The value is well formed, so a description of the directive's type would offer it again. */
 class RefusedValue extends OptionError {}
+
+function shown({ name, words, where }: Directive): string {
+  const values = beforeSecrets([name, ...words]).slice(1)
+  const rest = values.length < words.length ? ['...'] : []
+  return `${where}, '${[name, ...values.map(word => `"${word}"`), ...rest].join(' ')}'`
+}
+
+/** Its values may be the password of a misspelled directive. In a file, so may a line that is unlike a directive. */
+function unknownDirective({ name, words, where }: Directive): UsageError {
+  const isName = !where.startsWith('line ') || (words.length > 0 && /^[a-z-]+$/.test(name))
+  const why =
+    REFUSED[name] ?? 'Bad directive or wrong number of arguments; docs/reference/configuration.md lists all directives'
+  return new UsageError(`${where}${isName ? `, '${/^[\w-]*/.exec(name)![0]}'` : ''}: ${why}`)
+}
 
 function parseOption(option: Option, words: readonly string[], previous: unknown): unknown {
   const value = option.type.parse(words, previous)

@@ -4,46 +4,35 @@ import { UsageError } from '../base/errors.js'
 import { quoteWord, readDirectives, splitWords } from './config-file.js'
 import type { Directive } from './config-file.js'
 import { INERT_PARTS } from './config-inert.js'
-import { OPTIONS } from './config-options.js'
+import { camelCase, OPTIONS } from './config-options.js'
 import type { Option } from './option.js'
 import { INT32_MAX } from './config-types.js'
 
 /** Directives without a single value. They take the rest of one line, or an array of such lines. */
 const REPEATABLE = ['include', 'user', 'rename-command']
-/** A typed value of these may be any positive number, although their text has a minimum. */
-const WITHOUT_MINIMUM = [
-  'checkpoint-interval',
-  'page-cache-bytes',
-  'checkpoint-dirty-bytes',
-  'journal-max-bytes',
-  'string-row-max-bytes',
-  'proto-max-bulk-len',
-  'client-query-buffer-limit',
-]
 
 const normalize = (name: string): string => name.replace(/[-_]/g, '').toLowerCase()
 const toLatin1 = (text: string): string => Buffer.from(text).toString('latin1')
 
-/** Names match regardless of case, dashes and underscores. Undefined values are skipped. @throws UsageError */
+/** Undefined values are skipped. @throws UsageError */
 export function directivesOf(options: object): Directive[] {
-  const known = new Map<string, [name: string, option?: Option]>(REPEATABLE.map(name => [normalize(name), [name]]))
+  const known = new Map<string, [name: string, option?: Option]>(REPEATABLE.map(name => [camelCase(name), [name]]))
   for (const table of [OPTIONS, ...Object.values(INERT_PARTS)]) {
     for (const [name, option] of Object.entries<Option>(table)) {
-      for (const alias of [name, ...option.aliases]) known.set(normalize(alias), [name, option])
+      for (const alias of [name, ...option.aliases]) known.set(camelCase(alias), [name, option])
     }
   }
   return Object.entries(options).flatMap(([key, value]: [string, unknown]): Directive[] => {
     const where = `option ${key}`
-    const [name, option] = known.get(normalize(key)) ?? []
-    if (name === undefined)
-      throw new UsageError(`Unknown ${where}; docs/reference/configuration.md lists all directives`)
+    const [name, option] = known.get(camelCase(key)) ?? []
+    if (name === undefined) {
+      const meant = [...known.keys()].find(other => normalize(other) === normalize(key))
+      const remedy = meant === undefined ? 'docs/reference/configuration.md lists all directives' : `write ${meant}`
+      throw new UsageError(`Unknown ${where}; ${remedy}`)
+    }
     if (value === undefined || (value === null && name.endsWith('file'))) return []
     if (option === undefined) return [value].flat().flatMap(line => directivesOfLine(name, line, where))
-    const limit = limitOf(name, option, value)
-    if (limit !== undefined && WITHOUT_MINIMUM.includes(name)) {
-      return [{ name, words: [String(limit)], where, value: limit }]
-    }
-    const text = textOf(option, limit ?? value)
+    const text = textOf(option, limitOf(name, option, value) ?? value)
     if (text === undefined) throw new UsageError(`${where}: invalid value; ${name} takes ${option.type.description}`)
     return [{ name, words: [toLatin1(text)], where }]
   })
@@ -52,7 +41,6 @@ export function directivesOf(options: object): Directive[] {
 /** Programs compute their limits (`totalmem() / 3`) or lift them (`Infinity`). Undefined for any other value. */
 function limitOf(name: string, { type: { max = 0 } }: Option, value: unknown): number | undefined {
   if (typeof value !== 'number' || max < INT32_MAX || name === 'databases') return undefined
-  if (name === 'checkpoint-interval' && value >= 0) return Math.min(value, max)
   return value > 0 ? Math.min(Math.ceil(value), max) : undefined
 }
 

@@ -42,7 +42,7 @@ export const durability = {
   'scan-share-percent': option(
     integer(1, 100),
     10,
-    'Share of the main thread for cold scans and large replies while other clients are active; 100 for no limit.',
+    'Share of the main thread for cold scans, except entry ranges, while other clients are active; 100 for no limit.',
   ),
   'reply-stall-timeout': option(
     integer(0, INT32_MAX),

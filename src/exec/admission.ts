@@ -88,7 +88,7 @@ export class Admission {
     if ((command.flags & Flag.Write) === 0) return true
     if (session.isScript && this.#overdraftRefusal(command, request) !== undefined) return false
     const { server, keyspace } = this.#state
-    const refusal = server.durability.growthRefusal?.(storedBytes(command, request))
+    const refusal = server.durability.disk?.growthRefusal(storedBytes(command, request))
     return refusal === undefined && fitsDirectory(keyspace, request)
   }
 
@@ -135,6 +135,7 @@ export class Admission {
   /** Why the command may not run at all; undefined when it may. */
   refusal(session: ClientSession, command: CommandEntry, request: Request): string | undefined {
     const state = this.#state
+    if (session.isHalfDone) return this.#stepRefusal(session, command, request)
     if (!command.takes(request.argc)) return replyErrors.wrongArity(command.name)
     if (!session.authenticated && state.passwordRequired && (command.flags & Flag.NoAuth) === 0)
       return NOT_AUTHENTICATED
@@ -165,6 +166,22 @@ export class Admission {
     if (state.loading && (flags & Flag.Loading) === 0) return LOADING
     if ((session.monitoring || session.following) && (flags & TOUCHES_KEYS) !== 0) return NOT_FOR_FOLLOWERS
     return undefined
+  }
+
+  /** A command that has begun to change data finishes, for as long as this node may serve its keys. */
+  #stepRefusal(session: ClientSession, command: CommandEntry, request: Request): string | undefined {
+    const { server, tick } = this.#state
+    const { cluster, replication } = server
+    if (cluster?.router.holds(session, command, request) === true) return undefined
+    const refusal = cluster?.router.refusal(session, command, request) ?? tick.gate?.refusal(command)
+    if (refusal !== undefined || (command.flags & Flag.Write) === 0) return refusal
+    return replication.isReplica ? replication.admitWrite() : undefined
+  }
+
+  /** Whether such a command waits for something that would have refused it at its start. */
+  stepWaits({ isHalfDone }: ClientSession, { flags }: CommandEntry): boolean {
+    const { loading, server } = this.#state
+    return isHalfDone && (loading || ((flags & Flag.Write) !== 0 && server.durability.writeFault !== undefined))
   }
 
   /** As refusal(), for a command that a script calls. Redis has another order and other texts there. */
@@ -230,7 +247,7 @@ export class Admission {
   /** A command waits during CLIENT PAUSE and a reload. A write also waits while checkpoints are behind. */
   mustWait(session: ClientSession, command: CommandEntry, request: Request): boolean {
     const state = this.#state
-    if (state.held) return !isAcknowledgement(session, command)
+    if (state.held || this.stepWaits(session, command)) return !isAcknowledgement(session, command)
     if (state.server.cluster?.router.holds(session, command, request)) return true
     const mode = state.pause.mode
     if (mode === undefined && !this.#isCongested(request)) return false

@@ -123,7 +123,7 @@ export class BlockedCommands {
     const { context, clock } = host
     host.bind(session, waiter.database)
     context.request = NO_REQUEST
-    context.mayBlock = false
+    context.isTopLevel = false
     context.begin()
     const position = session.reply.position
     const startUs = clock.lastUs

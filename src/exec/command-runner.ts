@@ -12,6 +12,7 @@ import type { CommandEntry } from '../commands/table/table.js'
 import { requestOf } from '../resp/request.js'
 import type { Request } from '../resp/request.js'
 import type { EffectArgument, EffectSink } from '../storage/wal/effects.js'
+import { CommandEnd } from '../storage/cache/command-buffers.js'
 import { PageMiss } from '../storage/cache/page-misses.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import { Accounting } from './accounting.js'
@@ -164,7 +165,7 @@ export class CommandRunner implements ContextParts {
     const context = this.context
     session.isWritingReply = true
     this.bind(session, session.databaseIndex)
-    context.mayBlock = true
+    context.isTopLevel = true
     this.running = true
     const { lookups } = this.keyspace
     lookups.begin()
@@ -251,7 +252,7 @@ export class CommandRunner implements ContextParts {
         context.settle(true)
       }
     }
-    this.keyspace.rows.buffers.close()
+    this.keyspace.rows.buffers.close(miss === undefined || context.continues ? CommandEnd.Done : CommandEnd.Suspended)
     if (miss !== undefined) {
       if (session.isScript) session.reply.truncate(position)
       else if (context.continues) this.cold.continues(session, command, request)

@@ -23,7 +23,6 @@ import type { Database, Keyspace } from '../keyspace/keyspace.js'
 import type { BlockedClients } from './clients/blocked-clients.js'
 import type { Notifier } from './clients/keyspace-events.js'
 import { OutputAdmission } from './output-admission.js'
-import { STREAMS_MAX } from './scheduler/reply-streams.js'
 import type { ReplyStreams } from './scheduler/reply-streams.js'
 import type { ClientSession } from './clients/session.js'
 import { argumentsOf, journaledForm } from './staged-arguments.js'
@@ -66,13 +65,11 @@ export class ExecContext implements CommandContext {
   replaying = false
   /** The replayed effects come from a primary, so clients are notified of them. */
   live = false
-  mayBlock = false
+  isTopLevel = false
   /** The running command has called continueWith(). */
   continues = false
   /** Counts the error replies inside scripts and transactions that did not fail themselves. */
   caughtErrors = 0
-  /** Changes since the start of the outermost command. */
-  dirty = 0
   readonly output: OutputAdmission
 
   readonly #parts: ContextParts
@@ -205,7 +202,6 @@ export class ExecContext implements CommandContext {
 
   changed(count = 1): void {
     this.#commandDirty += count
-    this.dirty += count
   }
 
   effect(...args: (EffectArgument | LargeArgument)[]): void {
@@ -335,32 +331,36 @@ export class ExecContext implements CommandContext {
     notifier(kind, event, key, db.index, subkeys)
   }
 
+  get mayBlock(): boolean {
+    return this.isTopLevel
+  }
+
   block(wait: Wait): void {
     assert(this.mayBlock, 'only a command that may wait does')
     this.#parts.park(wait)
   }
 
   get mayContinue(): boolean {
-    return this.mayBlock && this.session.replyMode === 'on'
+    return this.isTopLevel && this.session.replyMode === 'on'
   }
 
   get progress(): unknown {
-    return this.mayBlock ? this.session.progress : undefined
+    return this.isTopLevel ? this.session.progress : undefined
   }
 
-  continueWith(progress: object): void {
+  continueWith(progress: object, hasChanged = true): void {
     assert(this.mayContinue, 'only a command that may continue does')
     this.session.progress = progress
+    this.session.hasStepChanges = hasChanged
     this.continues = true
   }
 
   get mayStream(): boolean {
-    return this.mayContinue && this.#parts.streams.count < STREAMS_MAX
+    return this.mayContinue
   }
 
   stream(rest: LongReply): void {
     assert(this.mayStream, 'only a command that may stream does')
-    this.keyspace.rows.buffers.abandon()
     this.#parts.streams.begin(this.session, rest, this.request.detach())
   }
 

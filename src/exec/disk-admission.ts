@@ -26,13 +26,13 @@ export function transactionDiskRefusal(durability: Durability, queue: Transactio
 
 /** Without the exception for commands that refuse by themselves. */
 export function growthRefusal(durability: Durability, command: CommandEntry, bytes: number): string | undefined {
-  const refusal = durability.growthRefusal?.(bytes)
+  const refusal = durability.disk?.growthRefusal(bytes)
   if (refusal === undefined) return undefined
   return runsOnFullDisk(durability, command) ? undefined : refusal
 }
 
-function runsOnFullDisk({ headroom = AMPLE_HEADROOM }: Durability, { flags }: CommandEntry): boolean {
-  const { level, volumeLevel } = headroom
+function runsOnFullDisk({ disk }: Durability, { flags }: CommandEntry): boolean {
+  const { level, volumeLevel } = disk?.headroom ?? AMPLE_HEADROOM
   if (volumeLevel >= DiskLevel.Spent && (flags & Flag.Write) !== 0) {
     return (flags & Flag.Frees) !== 0 || ((flags & Flag.Delivers) !== 0 && volumeLevel < DiskLevel.Stalled)
   }

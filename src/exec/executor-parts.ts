@@ -1,6 +1,6 @@
 // What an executor is made of; joined in server.ts.
 
-import type { Clock } from '../base/clock.js'
+import type { Clock } from 'millrace-client/shared/clock'
 import type { CorruptionError } from '../base/errors.js'
 import type { Server } from '../commands/table/server.js'
 import type { CommandTable } from '../commands/table/table.js'
@@ -11,6 +11,7 @@ import type { ClientMemory } from './clients/client-memory.js'
 import type { Latency } from '../metrics/latency.js'
 import type { MemoryGuard } from '../memory/memory-guard.js'
 import type { OutputLimits } from './clients/output-limits.js'
+import type { ReplyBudget } from './clients/reply-budget.js'
 import type { ClientSession } from './clients/session.js'
 import type { SessionRegistry } from './clients/session-registry.js'
 import type { SlowlogList } from '../metrics/slowlog.js'
@@ -32,6 +33,7 @@ export interface ExecutorParts {
   readonly memory: MemoryGuard
   readonly budget?: { enforce(): void }
   readonly clientMemory: ClientMemory
+  readonly replies?: ReplyBudget
   /** See ContextParts. */
   preamble(): readonly EffectArgument[] | undefined
   /** An invariant of ours is broken: nothing more may be executed. Logs and stops the process. */

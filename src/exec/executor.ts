@@ -1,6 +1,7 @@
 // Dispatches client requests: looks the command up, then refuses, postpones or queues it, or hands it to the command
 // runner. Owns the state that clients share. Replies leave at the end of the event-loop iteration (tick.ts).
 
+import { cutOffText } from '../commands/stream/steps.js'
 import type { Server } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
 import type { CommandTable, CommandEntry } from '../commands/table/table.js'
@@ -23,6 +24,8 @@ import { Monitors } from './clients/monitors.js'
 import { Pause } from './clients/pause.js'
 import { PubSub } from './clients/pubsub.js'
 import { ReplyStreams } from './scheduler/reply-streams.js'
+import type { ReplyBudget } from './clients/reply-budget.js'
+import { LARGE_REPLY_COMMANDS } from './clients/session.js'
 import type { ClientSession, SessionHost } from './clients/session.js'
 import { WAIT_RULES } from './clients/session-wait.js'
 import type { ServerStats } from '../metrics/stats.js'
@@ -34,9 +37,12 @@ import { onlyReads } from './failures.js'
 
 /** A longer reply is checked against the output limits when its command ends, a shorter one when it is sent. */
 const OUTPUT_CHECK_BYTES = 16_384
+/** A reply below this size, or below that of its request, never makes the client's next command wait. */
+const SHORT_REPLY_BYTES = 128
 const COMMANDS_PER_BUDGET_CHECK = 32
 /** Each command may change a few pages, so a disk with little room needs the check sooner. */
 const DISK_BYTES_PER_COMMAND = 128 << 10
+const STEP_POLL_MS = 100
 
 export class Executor implements SessionHost, AdmissionState {
   readonly runner: CommandRunner
@@ -67,6 +73,7 @@ export class Executor implements SessionHost, AdmissionState {
   readonly #parts: ExecutorParts
   readonly admission: Admission
   readonly #clientMemory: ClientMemory
+  readonly #replies: ReplyBudget | undefined
   readonly #large: LargeRequests
   readonly #lookahead: Lookahead
   readonly #exec: CommandEntry | undefined
@@ -81,6 +88,7 @@ export class Executor implements SessionHost, AdmissionState {
     this.#stats = parts.stats
     this.memory = parts.memory
     this.#clientMemory = parts.clientMemory
+    this.#replies = parts.replies
     this.deadlines = new Deadlines(() => parts.clock.monotonicUs() / 1000)
     this.pause = new Pause(this.deadlines, () => this.releasePostponed())
     this.tracking = new Tracking(parts)
@@ -135,6 +143,7 @@ export class Executor implements SessionHost, AdmissionState {
     this.tick.enlist(session)
     session.lastInteractionMs = this.#clock.nowMs
     if (this.tracking.active) this.tracking.enter(session)
+    const before = session.reply.position
     if (session.replyMode === 'on') this.#admit(session, request)
     else this.#admitQuietly(session, request)
     if (session.waitsFor('records')) this.lookAhead(session)
@@ -143,8 +152,21 @@ export class Executor implements SessionHost, AdmissionState {
     if (session.replyMode === 'skip-next') session.replyMode = 'skip'
     session.endReply()
     if (this.tracking.active) this.tracking.leave(session, request)
-    if (session.reply.position > OUTPUT_CHECK_BYTES) this.#parts.outputLimits.check(session, this.#clock.nowMs)
+    const { position } = session.reply
+    if (position > OUTPUT_CHECK_BYTES || session.keeper !== undefined || session.waitsFor('output')) {
+      this.#checkOutput(session, position - before, request)
+    } else if (session.largeRepliesLeft > 0 && position > before) session.largeRepliesLeft--
     this.noteMemory(session)
+  }
+
+  #checkOutput(session: ClientSession, replyBytes: number, request: Request): void {
+    if (replyBytes > OUTPUT_CHECK_BYTES || session.waitsFor('output')) {
+      session.largeRepliesLeft = LARGE_REPLY_COMMANDS
+      session.hadLargeReply = true
+    }
+    if (session.reply.position > OUTPUT_CHECK_BYTES) this.#parts.outputLimits.check(session, this.#clock.nowMs)
+    if (replyBytes > Math.max(SHORT_REPLY_BYTES, request.to - request.from)) this.streams.waitForReader(session)
+    this.noteUnsent(session)
   }
 
   lookAhead(session: ClientSession): void {
@@ -152,7 +174,7 @@ export class Executor implements SessionHost, AdmissionState {
   }
 
   #checkBudget(): void {
-    const diskBytes = this.server.durability?.headroom?.usableBytes ?? Infinity
+    const diskBytes = this.server.durability?.disk?.headroom.usableBytes ?? Infinity
     this.#untilBudgetCheck = Math.min(COMMANDS_PER_BUDGET_CHECK, Math.ceil(diskBytes / DISK_BYTES_PER_COMMAND))
     if (!this.held && !this.loading) this.#parts.budget?.enforce()
     this.tick.interruptRun()
@@ -180,7 +202,17 @@ export class Executor implements SessionHost, AdmissionState {
   }
 
   #run(session: ClientSession, command: CommandEntry, request: Request): void {
+    if (session.largeRepliesLeft > 0 && this.#waitsForReaders(session, command, request)) return
     if (!this.runner.cold.yields(session, command, request)) this.runner.run(session, command, request)
+  }
+
+  /** Suspends a read while the replies of others fill their bound. */
+  #waitsForReaders(session: ClientSession, command: CommandEntry, request: Request): boolean {
+    const { cold } = this.runner
+    if (this.#replies?.isFull !== true || (command.flags & (Flag.ReadOnly | Flag.Delivers)) === 0) return false
+    if (!command.isData || !cold.mayRetry(session)) return false
+    if ((command.flags & Flag.Fast) !== 0 && !session.hadLargeReply) return false
+    return this.#replies.delays(session, () => cold.postpone(session, command, request))
   }
 
   #admitChecked(session: ClientSession, command: CommandEntry | undefined, request: Request): void {
@@ -194,6 +226,8 @@ export class Executor implements SessionHost, AdmissionState {
     if (this.mustWait(session, command, request)) {
       session.lastCommand = command.name
       session.beginWait({ kind: 'admission', request: request.detach() })
+      // Nothing announces the end of a write fault.
+      if (this.admission.stepWaits(session, command)) this.deadlines.add(STEP_POLL_MS, () => this.tick.resume(session))
       return
     }
     if (session.multi !== undefined && !command.unqueued) {
@@ -231,7 +265,7 @@ export class Executor implements SessionHost, AdmissionState {
       session.reply.error(`EXECABORT Transaction discarded because of: ${text.replace(/^ERR /, '')}`)
       return
     }
-    session.reply.error(text)
+    session.reply.error(session.isHalfDone ? cutOffText(text) : text)
   }
 
   unblock(session: ClientSession, how: 'timeout' | 'error'): boolean {
@@ -272,6 +306,7 @@ export class Executor implements SessionHost, AdmissionState {
     this.stopWaiting(session)
     this.reset(session)
     this.#clientMemory.forget(session)
+    this.noteUnsent(session)
     this.#parts.sessions.remove(session)
   }
 
@@ -295,6 +330,15 @@ export class Executor implements SessionHost, AdmissionState {
 
   noteMemory(session: ClientSession): void {
     if (this.#clientMemory.active) this.#clientMemory.note(session)
+    if (session.keeper !== undefined) this.noteUnsent(session)
+  }
+
+  noteUnsent(session: ClientSession): void {
+    this.#replies?.note(session)
+  }
+
+  resumeLater(session: ClientSession): void {
+    this.tick.resume(session)
   }
 
   overOutputLimit(session: ClientSession): boolean {

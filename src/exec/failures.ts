@@ -3,6 +3,7 @@
 
 import { isAllocationFailure } from '../base/allocation.js'
 import { CorruptionError, ReplyError, replyErrors, StoreError } from '../base/errors.js'
+import { cutOffText } from '../commands/stream/steps.js'
 import type { Request } from '../resp/request.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import type { ExecutorParts } from './executor-parts.js'
@@ -30,7 +31,8 @@ export class Failures {
     const text = this.#textOf(error, doing, request)
     if (text === undefined) return this.stop(error, doing)
     session.reply.truncate(position)
-    session.reply.error(text)
+    const isCutOff = session.isHalfDone && !onlyReads(this.#parts.table, doing) && !(error instanceof CorruptionError)
+    session.reply.error(isCutOff ? cutOffText(text) : text)
   }
 
   /** Nothing more is executed, and the server ends. */

@@ -41,14 +41,15 @@ export class ScriptOverdraft {
   ): string | undefined {
     const refusal = growthRefusal(durability, command, storedBytes(command, request))
     if (!run.wrote) {
-      const { level, volumeLevel } = durability.headroom ?? AMPLE_HEADROOM
+      const { level, volumeLevel } = durability.disk?.headroom ?? AMPLE_HEADROOM
       const isShort = allowsOom ? volumeLevel >= DiskLevel.Spent : level >= DiskLevel.Exhausted
-      if (isShort && this.#onDisk.has(run.script)) return durability.growthRefusal?.(0)
+      if (isShort && this.#onDisk.has(run.script)) return durability.disk?.growthRefusal(0)
       if (!allowsOom) return refusal
       // The disk is measured only now and then, so the journal limits how far such scripts overshoot meanwhile.
       const mayRefuse = refusal !== undefined && !isShort
       const isOverdrawn = volumeLevel >= DiskLevel.Overdrawn
-      if (mayRefuse && (isOverdrawn || durability.moveRefusal?.(requestBytes(request)) !== undefined)) return refusal
+      if (mayRefuse && (isOverdrawn || durability.disk?.moveRefusal(requestBytes(request)) !== undefined))
+        return refusal
     }
     if (refusal !== undefined) this.#onDisk.add(run.script)
     return undefined

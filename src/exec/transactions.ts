@@ -98,12 +98,12 @@ export class Transactions implements Transaction {
     const context = this.#host.context
     const request = context.request
     const db = context.db
-    const mayBlock = context.mayBlock
+    const isTopLevel = context.isTopLevel
     const stats = this.#stats
     const uncaught = stats.totalErrorReplies - context.caughtErrors
     session.reply.array(multi.commands.length)
     context.enterGroup()
-    context.mayBlock = false
+    context.isTopLevel = false
     context.output.queuedBytes = multi.bytes
     for (const queued of multi.commands) {
       context.output.queuedBytes -= queued.request.to - queued.request.from
@@ -113,7 +113,7 @@ export class Transactions implements Transaction {
     context.leaveGroup()
     // Commands inside may have failed; EXEC has not.
     context.caughtErrors = stats.totalErrorReplies - uncaught
-    context.mayBlock = mayBlock
+    context.isTopLevel = isTopLevel
     context.request = request
     context.db = db
     // What the queued commands did is recorded; EXEC itself did nothing.

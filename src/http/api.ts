@@ -3,8 +3,14 @@
 // GET takes its input as query parameters and POST as a JSON body. A failure has a 4xx or 5xx status and an ApiFailure.
 // `…AtMs` is Unix time by the server's clock; any other `…Ms` is a duration.
 
-import type { JobState } from '../base/job-limits.js'
-import type { GroupLimit, GroupOptions, StreamOptions, TenantLimit, TenantOptions } from '../base/policy-options.js'
+import type { JobState } from 'millrace-client/shared/job-limits'
+import type {
+  GroupLimit,
+  GroupOptions,
+  StreamOptions,
+  TenantLimit,
+  TenantOptions,
+} from 'millrace-client/shared/policy-options'
 import type {
   JobFailure,
   JobFilter,

@@ -1,8 +1,6 @@
 // The part of the JSON API that shows a stream with job records as a job queue. The conventions of api.ts apply.
 
-import type { JobState } from '../base/job-limits.js'
-
-export const JOB_STATES: readonly JobState[] = ['scheduled', 'waiting', 'running', 'done', 'dead', 'cancelled']
+import type { JobState } from 'millrace-client/shared/job-limits'
 
 export interface QueueCounts extends Readonly<Record<JobState, number>> {
   readonly isPaused: boolean

@@ -1,7 +1,7 @@
 // The background scrub: decides when the store is read through, and tells Integrity and INFO what came of it.
 
 import { join } from 'node:path'
-import type { Clock } from '../base/clock.js'
+import type { Clock } from 'millrace-client/shared/clock'
 import type { Log } from '../base/log.js'
 import { printable } from '../base/printable.js'
 import type { Config } from '../config/config.js'
@@ -15,7 +15,7 @@ export interface ScrubParts {
   readonly log: Log
   readonly clock: Clock
   readonly integrity: Pick<Integrity, 'corruption' | 'report' | 'beginPass'>
-  store(): Pick<Store, 'checkpoint' | 'figures' | 'changesSinceCheckpoint' | 'disk'>
+  store(): Pick<Store, 'checkpoint' | 'figures' | 'disk'>
 }
 
 interface Pass {
@@ -182,7 +182,7 @@ export class Scrub {
     signal.throwIfAborted()
     const store = this.#parts.store()
     const clear = integrity.beginPass()
-    if (integrity.corruption !== undefined && store.changesSinceCheckpoint > 0) {
+    if (integrity.corruption !== undefined && store.figures().changesSinceCheckpoint > 0) {
       // A key that was deleted leaves the store with a checkpoint. One that runs already may be older than that.
       const checkpoint = (): Promise<void> => (signal.aborted ? Promise.resolve() : store.checkpoint())
       const aborted = new Promise(resolve => signal.addEventListener('abort', resolve))

@@ -26,12 +26,15 @@ export interface SparseBlock {
 const BLOCKS_PER_FETCH = 32
 /** A round ends this far below the limit, so that the next one is not due at once. */
 const TARGET_SHARE = 0.85
+/** After so many rounds, blocks that could not be read are tried again, because a device may recover. */
+const RETRY_ROUNDS = 64
 
 export class BlockCleaner {
   readonly #context: GenerationContext
   readonly #store: PackedStore
-  /** Serials of blocks with a live record that cannot be read. They stay until their keys are deleted. */
+  /** Serials of blocks with a live record that cannot be read. */
   readonly #stuck = new Set<number>()
+  #rounds = 0
 
   constructor(context: GenerationContext, store: PackedStore) {
     this.#context = context
@@ -40,6 +43,7 @@ export class BlockCleaner {
 
   /** The blocks to clean now, whose live records take about `bytesMax` at most, and whether that is too few. */
   choose({ share, bytes }: GarbageLimit, bytesMax: number): { blocks: SparseBlock[]; isPartial: boolean } {
+    if (++this.#rounds % RETRY_ROUNDS === 0) this.#stuck.clear()
     const { table, dirtyBytes, snapshotBytes } = this.#store
     // Dirty records are live too, although their stored copies are not.
     const allowed = (table.liveWeight + dirtyBytes + snapshotBytes) * share + bytes

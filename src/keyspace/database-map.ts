@@ -67,11 +67,6 @@ export class DatabaseMap extends Row {
     return this.#generations[database]
   }
 
-  /** The generations of the databases, in their order. */
-  get generations(): readonly number[] {
-    return this.#generations
-  }
-
   get deadGenerations(): Iterable<number> {
     return this.#dead
   }

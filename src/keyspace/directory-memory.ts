@@ -1,7 +1,7 @@
 // Allocates and counts the off-heap memory of the key directory, and decides whether the machine has room for more.
 
+import type { Clock } from 'millrace-client/shared/clock'
 import { isAllocationFailure } from '../base/allocation.js'
-import type { Clock } from '../base/clock.js'
 import { availableMemory } from '../base/process-limits.js'
 import { addon } from '../native/addon.js'
 

@@ -7,10 +7,10 @@
 // record or as a row of the directory table, and the generation moves it between the two. Callers call markDirty()
 // before they change a deadline.
 
+import type { Clock } from 'millrace-client/shared/clock'
 import { assert } from '../base/assert.js'
 import { unlessCorrupt } from '../base/errors.js'
 import { deleteChunks } from '../types/stream/packed/sealed-entries.js'
-import type { Clock } from '../base/clock.js'
 import type { RowRef } from '../storage/cache/page-misses.js'
 import { PACKED_NAME_BYTES_MAX, recordRow, StoredWork } from '../storage/packed/block-format.js'
 import type { Rows } from '../storage/rows.js'

@@ -13,11 +13,16 @@ import type { RecordRef } from './key-records.js'
 import { DueSearch } from './key-scope.js'
 import type { Keyspace } from './keyspace.js'
 
+const UNREADABLE_PAUSE_MS = 10_000
+
 export class KeyExpirer {
   readonly #db: Database
   readonly #keyspace: Keyspace
   #dueKeys: DueSearch | undefined
   #dueFields: DueSearch | undefined
+  /** Hashes that the cycle passes over for a while. They stay due, so a command still sees no expired field. */
+  readonly #unreadable = new Set<string>()
+  #unreadableSinceMs = 0
 
   constructor(db: Database, keyspace: Keyspace) {
     this.#db = db
@@ -89,22 +94,26 @@ export class KeyExpirer {
     const { generation } = this.#db
     const { fieldExpiries } = generation.directory
     if (!this.#isFieldDue(fieldExpiries.soonestMs)) return false
-    const ref = this.#nextDue(fieldExpiries, (this.#dueFields ??= new DueSearch()))
+    const { nowMs } = this.#keyspace
+    if (Math.abs(nowMs - this.#unreadableSinceMs) >= UNREADABLE_PAUSE_MS) this.#unreadable.clear()
+    const ref = this.#nextDue(fieldExpiries, (this.#dueFields ??= new DueSearch()), this.#unreadable)
     if (ref === NO_RECORD) return false
-    const readDue = ({ value }: KeyEntry): void =>
-      value.readMembers?.((value as HashValue).dueFields(this.#keyspace.nowMs, max))
+    const readDue = ({ value }: KeyEntry): void => value.readMembers?.((value as HashValue).dueFields(nowMs, max))
     if (!this.#isReady(reads, fieldExpiries, ref, readDue)) return true
     const entry = generation.entryAt(ref)
-    const isIntact = unlessCorrupt(() => (this.#expireFields(entry, max), true), false)
-    // No field of a corrupt hash expires until the next start. Commands on it are refused.
-    if (!isIntact) generation.setFieldDeadline(entry, 0)
+    if (unlessCorrupt(() => (this.#expireFields(entry, max), true), false)) return true
+    if (this.#unreadable.size === 0) this.#unreadableSinceMs = nowMs
+    this.#unreadable.add(entry.name)
     return true
   }
 
   /** A due key that may change, or NO_RECORD. The heap's earliest deadline is due. */
-  #nextDue(heap: ExpiryHeap, search: DueSearch): RecordRef {
-    if (this.#keyspace.scope === undefined) return heap.at(0)
-    const accepts = (ref: RecordRef): boolean => this.#db.mayChange(this.#db.generation.directory.records.name(ref))
+  #nextDue(heap: ExpiryHeap, search: DueSearch, skipped?: ReadonlySet<string>): RecordRef {
+    if (this.#keyspace.scope === undefined && !skipped?.size) return heap.at(0)
+    const accepts = (ref: RecordRef): boolean => {
+      const name = this.#db.generation.directory.records.name(ref)
+      return this.#db.mayChange(name) && skipped?.has(name) !== true
+    }
     return accepts(heap.at(0)) ? heap.at(0) : search.next(heap, atMs => this.isDue(atMs), accepts)
   }
 

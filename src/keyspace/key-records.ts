@@ -1,8 +1,8 @@
 // The off-heap records of one database's keys: a fixed header, then the name. Records of equal size share a dense
 // array, and the last one fills the gap that a removal leaves, so there is no fragmentation and no compaction pass.
 
+import { hashSlotOfBytes } from 'millrace-client/shared/hash-slot'
 import { sameBytes } from '../base/copy-bytes.js'
-import { hashSlotOfBytes } from '../base/hash-slot.js'
 import type { ListedKey } from '../storage/packed/block-builder.js'
 import type { Cell } from '../storage/packed/cell-arena.js'
 import type { StoredPlace } from '../storage/packed/packed-store.js'

@@ -2,7 +2,7 @@
 // format. One checkpoint stores a key's record and deletes its rows, so a crash leaves each key in one form or the
 // other.
 
-import type { Clock } from '../base/clock.js'
+import type { Clock } from 'millrace-client/shared/clock'
 import { unlessCorrupt } from '../base/errors.js'
 import type { RowRef } from '../storage/cache/page-misses.js'
 import { Retry } from '../storage/cache/retry.js'

@@ -3,7 +3,7 @@
 //
 // Invariant: a stream that is not loaded is read through rows of the walk's own, so the walk leaves nothing in memory.
 
-import type { Clock } from '../base/clock.js'
+import type { Clock } from 'millrace-client/shared/clock'
 import { unlessCorrupt } from '../base/errors.js'
 import { sliceFromNow, Task } from '../base/task.js'
 import type { IsOver } from '../base/task.js'

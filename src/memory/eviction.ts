@@ -6,19 +6,12 @@
 // and what is pending in it is somebody's work.
 
 import { unlessCorrupt } from '../base/errors.js'
+import type { ConfigValues } from '../config/config.js'
 import { stampMs } from '../keyspace/access.js'
 import type { Database, KeyInfo, Keyspace } from '../keyspace/keyspace.js'
 import type { StreamValue } from '../types/stream/stream-value.js'
 
-export type EvictionPolicy =
-  | 'noeviction'
-  | 'volatile-ttl'
-  | 'volatile-lru'
-  | 'volatile-lfu'
-  | 'volatile-random'
-  | 'allkeys-lru'
-  | 'allkeys-lfu'
-  | 'allkeys-random'
+export type EvictionPolicy = ConfigValues['maxmemoryPolicy']
 
 const POOL_MAX = 16
 /** Rounds of drawing that may meet nothing that can go before it is believed that there is nothing. */

@@ -1,7 +1,7 @@
 // Removes expired keys that nobody looks up, and frees the values that were deleted lazily, in one slice `hz` times a
 // second. While a slice leaves work, the next one comes sooner and is longer.
 
-import type { Clock } from '../base/clock.js'
+import type { Clock } from 'millrace-client/shared/clock'
 import { Task } from '../base/task.js'
 import type { IsOver } from '../base/task.js'
 import { BackgroundReads } from '../keyspace/background-reads.js'

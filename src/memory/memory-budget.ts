@@ -2,9 +2,11 @@
 // data or refuses a command.
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import type { Clock } from '../base/clock.js'
+import type { Clock } from 'millrace-client/shared/clock'
 import { availableMemory } from '../base/process-limits.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
+import { collectGarbage, collectInSteps } from '../runtime/collector.js'
+import { trimHeap } from '../runtime/heap-trim.js'
 import { anonymousBytes, heapLimitBytes, heapUsedBytes } from '../runtime/process-memory.js'
 import { ARENA_BYTES_MAX } from '../storage/packed/cell-arena.js'
 import type { Store } from '../storage/store.js'
@@ -41,8 +43,6 @@ export interface BudgetHost {
   /** False while the store is being replaced or a script is running. */
   mayUnload(): boolean
   trim(): void
-  collectInSteps(): Promise<void>
-  collect(): Promise<void>
 }
 
 export class MemoryBudget {
@@ -76,11 +76,11 @@ export class MemoryBudget {
         return bytes / this.#heapLimitBytes
       },
       trim: () => host.trim(),
-      collectInSteps: () => host.collectInSteps(),
+      collectInSteps,
       collect: () => {
         // Deleted values stay reachable until their checkpoint.
         host.store().wantCheckpoint()
-        return host.collect()
+        return collect()
       },
     })
     this.#restartFeedback()
@@ -134,7 +134,7 @@ export class MemoryBudget {
     await unload()
     // The store reports a failed checkpoint itself.
     if (hasExcess()) await host.store().checkpoint().then(unload, unload)
-    if (this.measuresProcess && this.#usage() > 1) await host.collect()
+    if (this.measuresProcess && this.#usage() > 1) await collect()
   }
 
   /** Call between commands, every few of them. True when there is more to unload. */
@@ -191,12 +191,12 @@ export class MemoryBudget {
 
   #poll(): void {
     const hasMore = this.#host.mayUnload() && this.#enforceUnlessIdle()
-    const isBusy = this.#host.store().checkpointRunning
+    const isBusy = this.#host.store().checkpoints.running
     this.#timer = setTimeout(() => this.#poll(), hasMore ? 1 : isBusy ? SAMPLE_MS : IDLE_POLL_MS).unref()
   }
 
   #enforceUnlessIdle(): boolean {
-    const isUnchanged = this.#dataBytes === this.#lastDataBytes && !this.#host.store().checkpointRunning
+    const isUnchanged = this.#dataBytes === this.#lastDataBytes && !this.#host.store().checkpoints.running
     if (isUnchanged && this.#pollsToSkip-- > 0) return false
     const hasMore = this.enforce()
     if (isUnchanged && !hasMore && this.#feedback.headroom > 0 && this.#excessBytes <= 0) {
@@ -240,8 +240,13 @@ export class MemoryBudget {
   #applyPlan(): void {
     const plan = (this.plan = this.#newPlan(this.#host.keyspace().directoryBytes))
     const store = this.#host.store()
-    if (!store.checkpointRunning || store.cleanedCheckpoints !== this.#cleanedCheckpoints) this.#writersPlan = plan
+    if (!store.checkpoints.running || store.cleanedCheckpoints !== this.#cleanedCheckpoints) this.#writersPlan = plan
     this.#cleanedCheckpoints = store.cleanedCheckpoints
     store.limitMemory({ ...plan, pinnedBytes: this.#writersPlan.pinnedBytes })
   }
+}
+
+async function collect(): Promise<void> {
+  await collectGarbage()
+  trimHeap()
 }

@@ -6,7 +6,7 @@
 // and Lua. Every part is a running sum, so the question costs a few additions; the heap of the engine would answer only
 // after a garbage collection. It leaves out what does not grow with data or clients.
 
-import type { Clock } from '../base/clock.js'
+import type { Clock } from 'millrace-client/shared/clock'
 import { Task } from '../base/task.js'
 import type { PageCache } from '../storage/rows.js'
 import type { Database, KeyInfo, Keyspace } from '../keyspace/keyspace.js'

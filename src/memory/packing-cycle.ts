@@ -1,7 +1,7 @@
 // Runs the background work on packed records in short slices: the cleaner, and the conversion of small values that
 // have rows of their own. Neither is journaled, and neither changes what a client sees.
 
-import type { Clock } from '../base/clock.js'
+import type { Clock } from 'millrace-client/shared/clock'
 import { advance, Task } from '../base/task.js'
 import type { IsOver } from '../base/task.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
@@ -91,8 +91,8 @@ export class PackingCycle {
   #dueSteps(): Steps | undefined {
     const store = this.#host.store()
     if (store !== this.#store) this.#adopt(store)
-    if (store.waitsForCleaner && this.#cleaner === undefined && !store.checkpointRunning) this.#keepGoing(store)
-    if (store.closed || !store.lastCheckpointOk) return undefined
+    if (store.waitsForCleaner && this.#cleaner === undefined && !store.checkpoints.running) this.#keepGoing(store)
+    if (store.closed || !store.checkpoints.lastOk) return undefined
     if (store.cleanedCheckpoints !== this.#cleanedAt) this.#cleaner ??= this.#clean(store)
     if (this.#cleaner !== undefined) return this.#cleaner
     const { table, bound } = store.packed
@@ -103,7 +103,7 @@ export class PackingCycle {
       converts ||
       this.#packer !== undefined ||
       this.#host.keyspace().drained.firstDue(this.#host.clock.nowMs()) !== undefined
-    if (bytesMax === 0 || !hasWork || store.congested || store.growthRefusal(0) !== undefined) return undefined
+    if (bytesMax === 0 || !hasWork || store.congested || store.disk.growthRefusal(0) !== undefined) return undefined
     return (this.#packer ??= converts ? this.#pack(store) : this.#packDrained())
   }
 
@@ -123,7 +123,7 @@ export class PackingCycle {
   /** Writers wait only while a round or its checkpoint is to come. */
   #keepGoing(store: Store): void {
     const isRoundDue = store.cleanedCheckpoints !== this.#cleanedAt
-    const canHelp = store.lastCheckpointOk && store.disk.fault !== undefined
+    const canHelp = store.checkpoints.lastOk && store.disk.fault !== undefined
     if (!canHelp || (!isRoundDue && !store.packed.hasChanges)) store.waitsForCleaner = false
     else if (!isRoundDue) store.wantCheckpoint()
   }

@@ -1,78 +1,54 @@
-// Distribution of a command's run times: two significant digits from one nanosecond to one second, in the bucket layout
-// that LATENCY HISTOGRAM and latencystats of Redis rest on, so that their numbers compare.
-//
-// Values below 256 ns have a counter each; above, every power of two is divided into 128 equal steps.
+// Distribution of a command's run times: an HdrHistogram with two significant digits from one nanosecond to one second.
+// LATENCY HISTOGRAM and latencystats of Redis rest on the same, so that their numbers compare.
 
-export class LatencyHistogram {
-  calls = 0
-  #counts: Uint32Array | undefined
+import { createRequire } from 'node:module'
+import type { Float64Histogram } from 'hdr-histogram-js'
 
-  /** Of what somebody else has counted in COUNTERS counters. */
+// The package's index also loads its compression and WebAssembly code, which takes over 10 MB and 40 ms.
+const Histogram: typeof Float64Histogram = createRequire(import.meta.url)(
+  'hdr-histogram-js/dist/Float64Histogram.js',
+).default
+const NS_MAX = 1_000_000_000
+
+export class LatencyHistogram extends Histogram {
+  constructor() {
+    super(1, NS_MAX, 2)
+  }
+
+  /** Of what native/src/runtime/loop_cpu_meter.cc has counted in COUNTERS counters. */
   static of(counts: Uint32Array): LatencyHistogram {
     const histogram = new LatencyHistogram()
-    histogram.#counts = counts
-    for (let i = 0; i < counts.length; i++) histogram.calls += counts[i]
+    for (let i = 0; i < counts.length; i++) histogram.setCountAtIndex(i, counts[i])
+    histogram.establishInternalTackingValues()
     return histogram
+  }
+
+  /** The library finds the same index with log2() and pow(), which would make an XACK a tenth dearer. */
+  override countsArrayIndex(ns: number): number {
+    const shift = Math.max(0, 24 - Math.clz32(ns))
+    return (shift << 7) + (ns >> shift)
   }
 
   /** @param us run time in microseconds */
   record(us: number): void {
-    this.#counts ??= new Uint32Array(COUNTERS)
-    let ns = (us * 1000) | 0
-    if (us > US_MAX) ns = NS_MAX
-    else if (ns < 1) ns = 1
-    this.#counts[counterOf(ns)]++
-    this.calls++
+    this.recordValue(Math.max(1, us * 1000 > NS_MAX ? NS_MAX : (us * 1000) | 0))
   }
 
   /** Pairs of an upper bound in whole µs and how many calls took at most so long; only where the count rises. */
   buckets(): [number, number][] {
     const buckets: [number, number][] = []
-    const counts = this.#counts
-    if (counts === undefined) return buckets
-    let from = 0
-    let sum = 0
-    // After a counter has wrapped, the sum never reaches the number of calls.
-    for (let power = 10; sum < this.calls && from < COUNTERS; power++) {
-      const to = Math.min(counterOf(Math.min(2 ** power, NS_MAX)), COUNTERS - 1)
-      let added = 0
-      for (; from <= to; from++) added += counts[from]
-      sum += added
-      if (added > 0) buckets.push([Math.floor(highestOf(to) / 1000), sum])
+    for (let bound = 1024, i = 0, sum = 0; sum < this.totalCount && i < COUNTERS; bound = Math.min(2 * bound, NS_MAX)) {
+      const before = sum
+      for (const last = this.countsArrayIndex(bound); i <= last; i++) sum += this.getCountAtIndex(i)
+      if (sum > before) buckets.push([Math.floor(this.highestEquivalentValue(bound) / 1000), sum])
     }
     return buckets
   }
 
   /** Run time in microseconds that `percent` percent of the calls did not exceed; undefined before the first call. */
   percentile(percent: number): number | undefined {
-    const counts = this.#counts
-    if (counts === undefined || this.calls === 0) return undefined
-    const wanted = Math.max(1, Math.ceil((Math.min(percent, 100) / 100) * this.calls))
-    let sum = 0
-    for (let i = 0; i < COUNTERS; i++) {
-      sum += counts[i]
-      if (sum >= wanted) return highestOf(i) / 1000
-    }
-    return highestOf(COUNTERS - 1) / 1000
+    return this.totalCount === 0 ? undefined : this.getValueAtPercentile(percent) / 1000
   }
 }
 
-const NS_MAX = 1_000_000_000
-const US_MAX = 1_000_000
-const STEPS = 128
-
-function counterOf(ns: number): number {
-  if (ns < 2 * STEPS) return ns
-  const shift = 31 - Math.clz32(ns) - 7
-  return (shift + 1) * STEPS + ((ns >> shift) - STEPS)
-}
-
-/** The largest value that falls into a counter. */
-function highestOf(counter: number): number {
-  if (counter < 2 * STEPS) return counter
-  const shift = Math.floor(counter / STEPS) - 1
-  return (((counter % STEPS) + STEPS + 1) << shift) - 1
-}
-
-/** Counters of a histogram; native/src/runtime/loop_cpu_meter.cc knows the layout as well. */
-export const COUNTERS = counterOf(NS_MAX) + 1
+export const COUNTERS = new LatencyHistogram().countsArrayIndex(NS_MAX) + 1

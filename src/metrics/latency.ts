@@ -56,8 +56,8 @@ export class Latency implements LatencyMonitor {
 
   histogram(command: string): { calls: number; buckets: [number, number][] } | undefined {
     const stat = this.#stats.commands.get(command)
-    if (stat === undefined || stat.histogram.calls === 0) return undefined
-    return { calls: stat.histogram.calls, buckets: stat.histogram.buckets() }
+    if (stat === undefined || stat.histogram.totalCount === 0) return undefined
+    return { calls: stat.histogram.totalCount, buckets: stat.histogram.buckets() }
   }
 
   percentile(command: string, percent: number): number | undefined {

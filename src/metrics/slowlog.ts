@@ -17,9 +17,6 @@ export class SlowlogList implements Slowlog {
   #nextId = 0
 
   /** slowlog-max-len. */
-  get lengthMax(): number {
-    return this.#lengthMax
-  }
   set lengthMax(max: number) {
     this.#lengthMax = max
     if (this.entries.length > max) this.entries.length = max

@@ -6,7 +6,7 @@ import type { CommandStat, RateName, Stats } from '../commands/table/server.js'
 import { LatencyHistogram } from './latency-histogram.js'
 import { Rates } from './rates.js'
 
-export class ServerStats implements Stats {
+class Counters {
   connectionsReceived = 0
   commandsProcessed = 0
   netInputBytes = 0
@@ -16,6 +16,7 @@ export class ServerStats implements Stats {
   netRequests = 0
   netBatches = 0
   queryLimitDisconnections = 0
+  slowReaderDisconnections = 0
   outputLimitDisconnections = 0
   cycleExpiredKeys = 0
   cycleExpiredFields = 0
@@ -28,6 +29,9 @@ export class ServerStats implements Stats {
   evictedScripts = 0
   totalErrorReplies = 0
   unexpectedErrorReplies = 0
+}
+
+export class ServerStats extends Counters implements Stats {
   readonly commands = new Map<string, RowStat>()
   /** Counters of INFO delivery. */
   readonly delivery = new Map<string, number>()
@@ -88,29 +92,9 @@ export class ServerStats implements Stats {
   }
 
   reset(): void {
-    this.connectionsReceived = 0
-    this.commandsProcessed = 0
-    this.netInputBytes = 0
-    this.netOutputBytes = 0
-    this.netReads = 0
-    this.netWrites = 0
-    this.netRequests = 0
-    this.netBatches = 0
-    this.queryLimitDisconnections = 0
-    this.outputLimitDisconnections = 0
-    this.cycleExpiredKeys = 0
-    this.cycleExpiredFields = 0
-    this.expireCycleMs = 0
-    this.rejectedConnections = 0
-    this.expiredKeys = 0
-    this.expiredFields = 0
-    this.evictedKeys = 0
-    this.evictedClients = 0
-    this.evictedScripts = 0
+    Object.assign(this, new Counters())
     this.#lookups.hits = 0
     this.#lookups.misses = 0
-    this.totalErrorReplies = 0
-    this.unexpectedErrorReplies = 0
     this.commands.clear()
     this.errors.clear()
     this.delivery.clear()

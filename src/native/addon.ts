@@ -41,6 +41,7 @@ export interface Addon
   huffmanDecode(source: Buffer, from: number, to: number, code: Buffer, target: Buffer, length: number): number
   writeRecords(fd: number, bytes: Uint8Array, length: number, offset: number): number
   beginWriteBack(fd: number): void
+  discardMemory(bytes: Buffer): void
   canMap(bytes: number): boolean
   probeFileMap(fd: number, bytes: number): number
   fragmentBytes(path: Buffer): number
@@ -57,6 +58,7 @@ export interface Addon
   sendRange(fd: number, bytes: Uint8Array, from: number, to: number): number
   sendEach(bytes: Uint8Array, sends: Int32Array, count: number): number
   shutDown(fd: number): number
+  unsentInKernel(fd: number): number
   tryReceive(fd: number, bytes: Uint8Array): number
   tryAccept(fd: number): number
   socketPair(fds: Uint8Array): number

@@ -17,3 +17,6 @@ export function hasRoomFor(bytes: number): boolean {
   sinceCheckBytes = 0
   return addon.canMap(ROOM_BYTES + bytes)
 }
+
+/** Returns the whole pages of a buffer that nobody uses any more to the system. They then read as zeros. */
+export const discardMemory: (bytes: Buffer) => void = addon.discardMemory

@@ -16,9 +16,12 @@ export interface PageItemsAddon {
   placeItems(bytes: Uint8Array, places: Uint32Array, count: number): number
   /**
    * Fills in five words for each of `count` stream entries, which take all of bytes[from, to) with ascending IDs: the
-   * ID's halves and the offset. Below zero when they are not so, and for IDs with a part of twenty digits.
+   * ID's halves and the offset. Below zero when they are not so.
    */
   placeEntries(bytes: Uint8Array, from: number, to: number, count: number, words: Uint32Array): number
 }
 
 export const { gatherItems, placeEntries, placeItems }: PageItemsAddon = addon
+
+/** What placeEntries() writes for each entry. */
+export const ENTRY_INDEX_BYTES = 20

@@ -16,6 +16,7 @@ export interface RowFileAddon {
     onDone: (completions: number) => void,
   ): unknown
   rowFileRead(handle: unknown, key: Buffer, target: Buffer, mayWait: 0 | 1): number | undefined
+  rowFileReadWindow(handle: unknown, plan: Buffer, target: Buffer, mayWait: 0 | 1): number | undefined
   rowFileSubmit(handle: unknown, key: Buffer, target: Buffer, kind: number, id: number): number
   rowFileReadsWithoutWaiting(handle: unknown): number
   rowFileClose(handle: unknown): void
@@ -52,6 +53,26 @@ export interface RowQuery {
   readonly from: number
 }
 
+/** A page of stream entries, whose body is the last bytes of its row or of its chunk. */
+export interface StoredPage {
+  readonly pageNo: number
+  /** 0 for a page with a row of its own. */
+  readonly chunkId: number
+  readonly count: number
+  readonly bodyBytes: number
+}
+
+export interface WindowQuery {
+  /** The tables of pages, of the lists of chunks, and of shared blocks, as of one transaction. Null if not needed. */
+  readonly tables: readonly [Tree | null, Tree | null, Tree | null]
+  readonly treeId: number
+  readonly pages: readonly StoredPage[]
+}
+
+export const WINDOW_PAGES_MAX = 256
+/** A window's target holds the index of its entries, this margin, the bodies, and the margin again. */
+export const WINDOW_MARGIN_BYTES = 16
+
 /** @param result as that of RowFile.read() @param us since the read was submitted */
 export type ReadDone = (result: number, us: number) => void
 
@@ -60,6 +81,10 @@ export interface RowFile {
   read(query: RowQuery, target: Buffer, mayWait: boolean): number
   /** As read(), on another thread. `done` is called in a later iteration, unless the file is closed first. */
   submit(query: RowQuery, target: Buffer, done: ReadDone): void
+  /** Returns RowStatus.NotCached, or the number of pages before the first that is unreadable or corrupt. */
+  readWindow(query: WindowQuery, target: Buffer, mayWait: boolean): number
+  /** As readWindow(), and otherwise as submit(). */
+  submitWindow(query: WindowQuery, target: Buffer, done: ReadDone): void
   /**
    * Asks the kernel to prefetch a row, or for an empty key the whole tree. `done` as for submit().
    * @param bytes with RowFlag.Part, the length of the part
@@ -76,12 +101,25 @@ export interface RowFileOptions {
   readonly threadsMax: number
 }
 
-const JobKind = { Read: 0, ReadAhead: 1, ReadTreeAhead: 2 } as const
+const JobKind = { Read: 0, ReadAhead: 1, ReadTreeAhead: 2, ReadWindow: 3 } as const
 /** Layout of ControlBlock in native/src/storage/row_file_binding.cc, in doubles. */
 const CONTROL = { TRANSACTION: 0, ROOT: 1, FLAGS: 2, FROM: 3, BYTES: 4, COMPLETIONS: 5 } as const
 const COMPLETION = { ID: 0, RESULT: 1, US: 2, WORDS: 3 } as const
 const COMPLETIONS_MAX = 256
+/** Likewise of WindowPlan. */
+const PLAN = {
+  TRANSACTION: 0,
+  PAGES_ROOT: 1,
+  DELTAS_ROOT: 2,
+  RECORDS_ROOT: 3,
+  TREE_ID: 4,
+  PAGE_COUNT: 5,
+  PAGES: 6,
+} as const
+const PAGE = { ID: 0, IS_CHUNK: 1, ENTRIES: 2, BODY_BYTES: 3, WORDS: 4 } as const
 const NOTHING = Buffer.alloc(0)
+const plan = new Float64Array(PLAN.PAGES + WINDOW_PAGES_MAX * PAGE.WORDS)
+const planBytes = Buffer.from(plan.buffer)
 
 export class NativeRowFile implements RowFile {
   readonly #handle: unknown
@@ -117,6 +155,16 @@ export class NativeRowFile implements RowFile {
     this.#submit(JobKind.Read, key, target, done)
   }
 
+  readWindow(query: WindowQuery, target: Buffer, mayWait: boolean): number {
+    const result = addon.rowFileReadWindow(this.#handle, planOf(query), target, mayWait ? 1 : 0)
+    assert(result !== undefined, 'a window fits its target, and is read while the file is open')
+    return result
+  }
+
+  submitWindow(query: WindowQuery, target: Buffer, done: ReadDone): void {
+    this.#submit(JobKind.ReadWindow, planOf(query), target, done)
+  }
+
   readAhead({ tree, key, flags, from }: RowQuery, bytes: number, done: () => void): void {
     if (key.length === 0) this.#prepare(tree, Number(tree.hasLargeValues), tree.depth)
     else this.#prepare(tree, flags, from)
@@ -137,6 +185,7 @@ export class NativeRowFile implements RowFile {
     control[CONTROL.FROM] = from
   }
 
+  /** A root of 0 is that of no tree, so the pages that need such a table fail. */
   #submit(kind: number, key: Buffer, target: Buffer, done: ReadDone): void {
     const id = this.#freeIds.pop() ?? this.#jobs.length
     this.#jobs[id] = { target, done }
@@ -154,4 +203,22 @@ export class NativeRowFile implements RowFile {
       job.done(control[at + COMPLETION.RESULT], control[at + COMPLETION.US])
     }
   }
+}
+
+/** Valid until the next call. */
+function planOf({ tables: [rows, lists, blocks], treeId, pages }: WindowQuery): Buffer {
+  plan[PLAN.TRANSACTION] = (rows ?? lists)?.transaction ?? 0
+  plan[PLAN.PAGES_ROOT] = rows?.root ?? 0
+  plan[PLAN.DELTAS_ROOT] = lists?.root ?? 0
+  plan[PLAN.RECORDS_ROOT] = blocks?.root ?? 0
+  plan[PLAN.TREE_ID] = treeId
+  plan[PLAN.PAGE_COUNT] = pages.length
+  for (let i = 0, at = PLAN.PAGES; i < pages.length; i++, at += PAGE.WORDS) {
+    const { pageNo, chunkId, count, bodyBytes } = pages[i]
+    plan[at + PAGE.ID] = chunkId || pageNo
+    plan[at + PAGE.IS_CHUNK] = chunkId
+    plan[at + PAGE.ENTRIES] = count
+    plan[at + PAGE.BODY_BYTES] = bodyBytes
+  }
+  return planBytes
 }

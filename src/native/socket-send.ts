@@ -26,3 +26,6 @@ export const sendBuffers: SendBuffers = (fd, buffers) => {
 
 /** Says to the peer that nothing more will be sent. Returns 0, or -errno. */
 export const shutDown: (fd: number) => number = addon.shutDown
+
+/** The bytes that were sent and that the peer has not acknowledged, or -errno. */
+export const unsentInKernel: (fd: number) => number = addon.unsentInKernel

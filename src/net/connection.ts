@@ -13,7 +13,7 @@ import { DELAYED_INPUT_BYTES_MAX } from '../exec/clients/session-wait.js'
 import type { ClientHandler, ParserLimits, Transport } from '../exec/clients/transport.js'
 import { Watch, type Reactor, type SocketHandler } from '../native/reactor.js'
 import { tryReceive } from '../native/nonblocking-socket.js'
-import { sendRange, shutDown } from '../native/socket-send.js'
+import { sendRange, shutDown, unsentInKernel } from '../native/socket-send.js'
 import type { Request } from '../resp/request.js'
 import { RequestParser } from '../resp/request-parser.js'
 import { queueBatch } from './catch-up-queue.js'
@@ -46,6 +46,8 @@ export interface ConnectionHost {
 /** What is known of a socket before it becomes a connection. */
 export interface AcceptedSocket {
   readonly fd: number
+  /** The socket that leads to the client, if `fd` leads only to the TLS thread. */
+  readonly networkFd?: number
   /** As in Transport. */
   readonly address: string
   readonly localAddress: string
@@ -61,8 +63,10 @@ export class Connection implements Transport, SocketHandler, Sender {
   lastActiveSecond: number
   closed = false
   isOutputLost = false
+  readonly releasesChunks = true
   readonly traffic: Traffic = { inputBytes: 0, outputBytes: 0, reads: 0, requests: 0, batches: 0 }
 
+  readonly #networkFd: number
   readonly #host: ConnectionHost
   readonly #parser: RequestParser
   readonly #output: OutputQueue
@@ -94,6 +98,7 @@ export class Connection implements Transport, SocketHandler, Sender {
     this.#output = new OutputQueue(accepted.fd)
     this.lastActiveSecond = host.second
     this.fd = accepted.fd
+    this.#networkFd = accepted.networkFd ?? accepted.fd
     this.unix = accepted.unix
     this.address = accepted.address
     this.localAddress = accepted.localAddress
@@ -117,12 +122,19 @@ export class Connection implements Transport, SocketHandler, Sender {
   get bufferedInputBytes(): number {
     return this.#parser.bufferedBytes
   }
+  get isInputFull(): boolean {
+    return this.#parser.bufferedBytes > this.#queryBytesMax
+  }
   get freeInputBytes(): number {
     return this.#parser.freeBytes
   }
   /** True when Redis' `timeout` may end this connection. */
   get idle(): boolean {
     return !this.#isCatchingUp && this.#handler.mayIdle?.() !== true
+  }
+
+  kernelOutputBytes(): number {
+    return this.#slot < 0 ? 0 : unsentInKernel(this.#networkFd)
   }
 
   send(chunks: Buffer[]): void {
@@ -176,6 +188,7 @@ export class Connection implements Transport, SocketHandler, Sender {
     this.#isCatchingUp = false
     this.lastActiveSecond = this.#host.second
     this.#parse(true)
+    if (!this.#parsing && this.#parser.bufferedBytes === 0) this.#parser.settle()
     if (this.#isFull) this.#checkInputLimit()
   }
 
@@ -284,7 +297,7 @@ export class Connection implements Transport, SocketHandler, Sender {
   }
 
   #checkInputLimit(): void {
-    const isOver = this.#parser.bufferedBytes > this.#queryBytesMax
+    const isOver = this.isInputFull
     if (isOver && !this.#isCatchingUp && !(this.#stopped && this.#handler.waitsForServer?.() === true)) {
       if (this.#slot !== GONE) this.#host.counters.queryLimitDisconnections++
       return this.destroy()
@@ -376,7 +389,9 @@ export class Connection implements Transport, SocketHandler, Sender {
       if (this.#endsAfterSend) return this.endAfterSend()
       this.#watch()
     }
-    if (left < before) this.#handler.onDrain?.()
+    if (left === before) return
+    this.lastActiveSecond = this.#host.second
+    this.#handler.onDrain?.()
   }
 
   #gone(): void {

@@ -289,7 +289,7 @@ export class Listener implements ConnectionHost {
 
   #beginHandshake(accepted: AcceptedSocket, tls: TlsTerminator): void {
     const hasRoom = this.#connections.size + tls.handshakeCount < this.#policy.clientsMax + EXTRA_HANDSHAKES
-    const done = (client: TlsClient): void => this.#open({ ...accepted, fd: client.fd }, client)
+    const done = (client: TlsClient): void => this.#open({ ...accepted, fd: client.fd, networkFd: accepted.fd }, client)
     if (hasRoom && tls.accept(accepted.fd, accepted.address, this.#reserve, done)) return
     this.counters.rejectedConnections++
     closeSocket(accepted.fd)

@@ -8,18 +8,19 @@
 import { ReplyError } from '../base/errors.js'
 import type { Rows } from '../storage/rows.js'
 import type { KeyValue, TypeName } from '../types/key-value.js'
+import type { StreamValue } from '../types/stream/stream-value.js'
 import { CRC64_BYTES, hasCrc64, isAbsentCrc64, putCrc64 } from './crc64.js'
 import { hashCodec } from './hash-rdb.js'
 import { listCodec } from './list-rdb.js'
 import { VERSION_DEPENDENT } from './listpack.js'
 import { PayloadError, UnsupportedTypeError } from './payload-error.js'
-import { LOSSLESS, RDB_VERSION } from './rdb-dialect.js'
+import { DIALECTS, LOSSLESS, RDB_VERSION } from './rdb-dialect.js'
 import type { BackLengths, Dialect } from './rdb-dialect.js'
 import { RdbReader } from './rdb-reader.js'
 import type { ReadLimits } from './rdb-reader.js'
 import { RdbWriter } from './rdb-writer.js'
 import { setCodec } from './set-rdb.js'
-import { streamCodec } from './stream-rdb.js'
+import { streamCodec, writeWithoutEntries } from './stream-rdb.js'
 import { stringCodec } from './string-rdb.js'
 import { VALKEY_TYPES } from './value-codec.js'
 import type { PackingLimits, ValueCodec } from './value-codec.js'
@@ -64,6 +65,13 @@ export function dumpFor(value: KeyValue, bytesMax: number, reader: () => BackLen
   return dependsOnReader ? dumpOf(value, bytesMax, { ...dialect, ...reader() }) : sealed(writer)
 }
 
+/** See writeWithoutEntries(). @throws ReplyError as dumpOf() */
+export function dumpWithoutEntries(stream: StreamValue, withGroups: boolean, bytesMax: number): Buffer {
+  const writer = new RdbWriter(bytesMax, DIALECTS['8.8'])
+  writeWithoutEntries(writer, stream, withGroups)
+  return sealed(writer)
+}
+
 /** @throws ReplyError as dumpOf() */
 export function writeValue(writer: RdbWriter, value: KeyValue): void {
   const codec = BY_TYPE.get(value.type)
@@ -78,7 +86,8 @@ export function typeCode(byte: number, isValkey: boolean): number {
 
 /** As typeCode(), of an intact payload. */
 export function dumpTypeOf(payload: Buffer): number {
-  return typeCode(payload[0], versionOf(payload) >= RDB_VERSION.VALKEY)
+  const version = versionOf(payload)
+  return typeCode(payload[0], version >= RDB_VERSION.VALKEY && version !== RDB_VERSION.OWN)
 }
 
 /** @throws UnsupportedTypeError */
@@ -90,7 +99,7 @@ export function codecFor(code: number): ValueCodec {
 
 /** Whether it came after Redis 8.8 or Valkey 9.1, whose versions are the newest that are written. */
 export function isLaterVersion(version: number): boolean {
-  return version > RDB_VERSION.RELEASED && version !== RDB_VERSION.VALKEY
+  return version > RDB_VERSION.RELEASED && version !== RDB_VERSION.VALKEY && version !== RDB_VERSION.OWN
 }
 
 export function versionOf(payload: Buffer): number {

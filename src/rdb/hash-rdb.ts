@@ -7,8 +7,9 @@
 import { HashValue } from '../types/hash/hash-value.js'
 import { readTemplateHash, TEMPLATE_TYPES } from './hash-templates.js'
 import { ziplistToListpack, zipmapToListpack } from './legacy-encodings.js'
-import { isBoundaryLength, ListpackReader, ListpackWriter } from './listpack.js'
+import { isBoundaryLength, ListpackWriter, readListpack } from './listpack.js'
 import { ownContent } from './own-content.js'
+import { FIELD_EXPIRY } from './losses.js'
 import { EmptyValueError, PayloadError } from './payload-error.js'
 import { RDB_VERSION } from './rdb-dialect.js'
 import type { RdbReader } from './rdb-reader.js'
@@ -55,7 +56,7 @@ export const hashCodec: ValueCodec = {
     if (hash.soonestExpiryMs !== 0) {
       if (writer.dialect.version === RDB_VERSION.VALKEY) return writeForValkey(writer, hash)
       if (writer.dialect.fieldExpiry) return writeExpiring(writer, hash)
-      writer.onLoss?.('the expiry of hash fields')
+      writer.onLoss?.(FIELD_EXPIRY)
     }
     if (hash.encoding !== 'hashtable' && !hasBoundaryElement(hash)) return writeListpack(writer, hash)
     writer.type(HASH)
@@ -75,10 +76,11 @@ export const hashCodec: ValueCodec = {
       if (expireAtMs < 0 || expireAtMs > EXPIRE_AT_MS_MAX) throw new PayloadError('field with an impossible expiry')
       if (expireAtMs !== 0) hash.setExpiry(field, expireAtMs)
     }
+    const setAll = (bytes: Buffer): void => readListpack(bytes, listpack => set(listpack.text(), listpack.content()))
     try {
-      if (code === LISTPACK) readListpack(reader.string(), set)
-      else if (code === ZIPLIST) readListpack(ziplistToListpack(reader.string()), set)
-      else if (code === ZIPMAP) readListpack(zipmapToListpack(reader.string()), set)
+      if (code === LISTPACK) setAll(reader.string())
+      else if (code === ZIPLIST) setAll(ziplistToListpack(reader.string()))
+      else if (code === ZIPMAP) setAll(zipmapToListpack(reader.string()))
       else if (code === EXPIRING_LISTPACK || code === EARLY_EXPIRING_LISTPACK) readExpiringListpack(reader, code, set)
       else if (TEMPLATE_TYPES.includes(code)) yield* readWithTemplate(reader, code, set)
       else yield* readFields(reader, code, set)
@@ -106,12 +108,6 @@ function writeListpack(writer: RdbWriter, hash: HashValue): void {
   })
   writer.type(LISTPACK)
   writer.string(listpack.done())
-}
-
-function readListpack(bytes: Buffer, set: (field: string, value: string | Buffer) => void): void {
-  const listpack = new ListpackReader(bytes)
-  while (!listpack.atEnd) set(listpack.text(), listpack.content())
-  listpack.end()
 }
 
 type SetField = (field: string, value: string | Buffer, expireAtMs?: number) => void
@@ -184,11 +180,5 @@ function valkeyExpiry(atMs: number): number {
 
 function readExpiringListpack(reader: RdbReader, code: number, set: SetField): void {
   if (code === EXPIRING_LISTPACK) reader.int64() // the first expiry, which follows from the others
-  const listpack = new ListpackReader(reader.string())
-  while (!listpack.atEnd) {
-    const field = listpack.text()
-    const value = listpack.content()
-    set(field, value, Number(listpack.signed()))
-  }
-  listpack.end()
+  readListpack(reader.string(), listpack => set(listpack.text(), listpack.content(), Number(listpack.signed())))
 }

@@ -3,7 +3,7 @@
 
 import { ListValue } from '../types/list/list-value.js'
 import { ziplistToListpack } from './legacy-encodings.js'
-import { isBoundaryLength, ListpackReader, ListpackWriter } from './listpack.js'
+import { isBoundaryLength, ListpackWriter, readListpack } from './listpack.js'
 import { EmptyValueError, PayloadError } from './payload-error.js'
 import type { RdbReader } from './rdb-reader.js'
 import type { ValueCodec } from './value-codec.js'
@@ -76,15 +76,10 @@ function walkNodes(list: ListValue, listpack: ListpackWriter, visit: (container:
 }
 
 function readNode(reader: RdbReader, code: number, push: (element: Buffer) => void): void {
-  if (code === ZIPLIST || code === QUICKLIST) return readListpack(ziplistToListpack(reader.string()), push)
+  const pushAll = (bytes: Buffer): void => readListpack(bytes, listpack => push(listpack.element()))
+  if (code === ZIPLIST || code === QUICKLIST) return pushAll(ziplistToListpack(reader.string()))
   const container = code === LIST ? PLAIN : reader.length()
   if (container === PLAIN) push(reader.string())
-  else if (container === PACKED) readListpack(reader.string(), push)
+  else if (container === PACKED) pushAll(reader.string())
   else throw new PayloadError('list with an unknown container')
-}
-
-function readListpack(bytes: Buffer, push: (element: Buffer) => void): void {
-  const listpack = new ListpackReader(bytes)
-  while (!listpack.atEnd) push(listpack.element())
-  listpack.end()
 }

@@ -20,6 +20,8 @@ const COUNT_UNKNOWN = 0xffff
 /** '-9223372036854775808'. */
 const INTEGER_CHARS_MAX = 20
 const BACK_BYTES_MAX = 5
+/** An integer of 2, 3 or 4 bytes opens with this plus its width. */
+const INTEGER_BASE = 0xef
 /** Reported as a loss when the reader is unknown. */
 export const VERSION_DEPENDENT = 'an element whose encoding changed in Redis 8.8 and Valkey 9.1'
 
@@ -109,14 +111,12 @@ export class ListpackReader {
         this.#need(at, 5)
         return this.#string(at, 5, bytes.readUInt32LE(after))
       case 0xf1:
-        this.#need(at, 3)
-        return this.#number(bytes.readInt16LE(after), 3)
       case 0xf2:
-        this.#need(at, 4)
-        return this.#number(bytes.readIntLE(after, 3), 4)
-      case 0xf3:
-        this.#need(at, 5)
-        return this.#number(bytes.readInt32LE(after), 5)
+      case 0xf3: {
+        const width = first - INTEGER_BASE
+        this.#need(at, 1 + width)
+        return this.#number(bytes.readIntLE(after, width), 1 + width)
+      }
       case 0xf4: {
         this.#need(at, 9)
         const wide = bytes.readBigInt64LE(after)
@@ -159,6 +159,13 @@ export class ListpackReader {
     }
     return length
   }
+}
+
+/** Calls `read`, which passes one item, until the listpack ends. @throws PayloadError */
+export function readListpack(bytes: Buffer, read: (listpack: ListpackReader) => void): void {
+  const listpack = new ListpackReader(bytes)
+  while (!listpack.atEnd) read(listpack)
+  listpack.end()
 }
 
 const LONG_STRING_HEADER_BYTES = 5
@@ -287,17 +294,8 @@ function putInteger(bytes: Buffer, at: number, value: number | bigint): number {
     bytes.writeUInt16BE(0xc000 | (value & 0x1fff), at)
     return 2
   }
-  if (value >= -0x8000 && value <= 0x7fff) {
-    bytes[at] = 0xf1
-    bytes.writeInt16LE(value, at + 1)
-    return 3
-  }
-  if (value >= -0x800000 && value <= 0x7fffff) {
-    bytes[at] = 0xf2
-    bytes.writeIntLE(value, at + 1, 3)
-    return 4
-  }
-  bytes[at] = 0xf3
-  bytes.writeInt32LE(value, at + 1)
-  return 5
+  const width = value >= -0x8000 && value <= 0x7fff ? 2 : value >= -0x800000 && value <= 0x7fffff ? 3 : 4
+  bytes[at] = INTEGER_BASE + width
+  bytes.writeIntLE(value, at + 1, width)
+  return 1 + width
 }

@@ -13,10 +13,23 @@ export interface Dialect {
   readonly shortBackLengths?: boolean | undefined
   /** A stream with a short back length gets the format of 8.8, so that an older reader refuses it and misreads none. */
   readonly marksBackLengths?: boolean | undefined
+  /** The reader is Millrace, so streams are written with all their state. */
+  readonly isOwn?: true
 }
 
-/** The first version with each feature. Valkey numbers its own from 80. */
-export const RDB_VERSION = { BASE: 10, ACTIVE_TIMES: 11, FIELD_EXPIRY: 12, IDEMPOTENCE: 13, RELEASED: 14, VALKEY: 80 }
+/** The first version with each feature. Valkey numbers its own from 80. Redis and Valkey refuse Millrace's. */
+export const RDB_VERSION = {
+  BASE: 10,
+  ACTIVE_TIMES: 11,
+  FIELD_EXPIRY: 12,
+  IDEMPOTENCE: 13,
+  RELEASED: 14,
+  VALKEY: 80,
+  OWN: 250,
+}
+
+/** Stands in place of the magic and version of a file that only Millrace reads. */
+export const OWN_HEADER = 'MILLRACE1'
 
 export function redisDialect(version: number): Dialect {
   return {
@@ -49,6 +62,9 @@ export type DialectName = keyof typeof DIALECTS
 
 /** Each value in the oldest form that holds its data. A consumer's active time is not worth a newer one. */
 export const LOSSLESS: Dialect = { ...DIALECTS['8.8'], activeTimes: false, shortBackLengths: undefined }
+
+/** For data that Redis cannot hold. */
+export const OWN_DIALECT: Dialect = { ...DIALECTS['8.8'], version: RDB_VERSION.OWN, serverApi: true, isOwn: true }
 
 export type BackLengths = Pick<Dialect, 'shortBackLengths' | 'marksBackLengths'>
 

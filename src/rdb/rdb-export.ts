@@ -10,11 +10,15 @@ import { ReadRows } from '../storage/read-rows.js'
 import type { Rows } from '../storage/rows.js'
 import type { HashValue } from '../types/hash/hash-value.js'
 import type { KeyValue } from '../types/key-value.js'
+import { encodeCatalog } from '../types/queue/prefix/catalog.js'
+import type { Catalog } from '../types/queue/prefix/catalog.js'
+import { PrefixRegistry } from '../types/queue/prefix/prefix-registry.js'
 import type { StreamValue } from '../types/stream/stream-value.js'
 import { CRC64_BYTES } from './crc64.js'
 import { writeValue } from './dump-payload.js'
+import { lossesOf, PREFIXES } from './losses.js'
 import { withServerAlias } from './portable-library.js'
-import { RDB_VERSION } from './rdb-dialect.js'
+import { OWN_HEADER, RDB_VERSION } from './rdb-dialect.js'
 import type { Dialect } from './rdb-dialect.js'
 import { quotedName } from './rdb-loader.js'
 import { OPCODE } from './rdb-opcodes.js'
@@ -23,14 +27,36 @@ import { streamVersion } from './stream-rdb.js'
 
 const CACHE_BYTES = 8 * 1024 * 1024
 
+export interface Loss {
+  readonly what: string
+  readonly where: string
+}
+
 export interface ExportOptions {
   readonly dialect: Dialect
   readonly functionsOnly?: boolean
   /** Takes the next bytes of the file, which are valid only during the call. */
   write(bytes: Uint8Array): void
-  /** The dialect cannot express `what` of the key that `where` names. */
+  /** The dialect cannot express `what` of the key that `where` names. Only lossesIn() reports Millrace's own state. */
   onLoss(what: string, where: string): void
   onKey?(): void
+}
+
+/** What a file in a dialect of Redis would lack. @throws CorruptionError naming the key */
+export function* lossesIn(store: Pick<Rows, 'read' | 'scan'>, dialect: Dialect, nowMs: number): Generator<Loss> {
+  const rows = new ReadRows(store)
+  rows.cache.bytesMax = CACHE_BYTES
+  for (const [database] of catalogsIn(rows)) yield { what: PREFIXES, where: `database ${database}` }
+  for (const key of new StoredKeys(rows).all()) {
+    if (key.type !== 'stream' && key.fieldsExpireAtMs === 0) continue
+    for (const what of withValue(key, value => lossesOf(value, dialect, nowMs))) yield { what, where: describe(key) }
+  }
+}
+
+/** By database. */
+export function catalogsIn(rows: Rows): Map<number, Catalog> {
+  const all = Array.from(PrefixRegistry.of(rows).spaces, ([database, { catalog }]) => [database, catalog] as const)
+  return new Map(all.filter(([, { definitions }]) => definitions.length > 0))
 }
 
 /** The file gets the oldest version that holds what the dialect allows. @throws CorruptionError naming the key */
@@ -47,7 +73,14 @@ export function exportRdb(
     updateCrc64(bytes, sum)
     options.write(bytes)
   })
-  writer.raw(Buffer.from(version === RDB_VERSION.VALKEY ? `VALKEY0${version}` : `REDIS00${version}`))
+  const header = version === RDB_VERSION.VALKEY ? `VALKEY0${version}` : `REDIS00${version}`
+  writer.raw(Buffer.from(version === RDB_VERSION.OWN ? OWN_HEADER : header))
+  for (const [database, catalog] of version === RDB_VERSION.OWN ? catalogsIn(rows) : []) {
+    writer.u8(OPCODE.DATABASE)
+    writer.length(database)
+    writer.u8(OPCODE.PREFIXES)
+    writer.string(Buffer.from(encodeCatalog(catalog)))
+  }
   const libraries = new Libraries(rows)
   libraries.load()
   for (const code of libraries.codes.values()) {
@@ -78,7 +111,7 @@ export function exportRdb(
 }
 
 function versionFor(keys: Iterable<StoredKey>, dialect: Dialect): number {
-  if (dialect.version === RDB_VERSION.VALKEY || !dialect.fieldExpiry) return dialect.version
+  if (dialect.version >= RDB_VERSION.VALKEY || !dialect.fieldExpiry) return dialect.version
   const newest = dialect.marksBackLengths === true ? RDB_VERSION.RELEASED : dialect.version
   let version = RDB_VERSION.BASE
   for (const key of keys) {
@@ -92,12 +125,13 @@ function versionFor(keys: Iterable<StoredKey>, dialect: Dialect): number {
   return version
 }
 
-function withValue(key: StoredKey, use: (value: KeyValue) => void): void {
+function withValue<T>(key: StoredKey, use: (value: KeyValue) => T): T {
   try {
     if (key.quarantined) throw new CorruptionError('it is quarantined')
     const value = key.load()
-    use(value)
+    const result = use(value)
     value.unload()
+    return result
   } catch (error) {
     if (!(error instanceof CorruptionError)) throw error
     throw new CorruptionError(`Cannot export ${describe(key)}: ${error.message}`)

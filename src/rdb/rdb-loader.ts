@@ -1,11 +1,12 @@
 // Loads an RDB file of Redis or Valkey into a keyspace, in steps between which a checkpoint may run. The version
 // of a file only says what it may hold, so a later one loads as long as its types and records are known.
 
-import { SLOT_COUNT } from '../base/hash-slot.js'
+import { SLOT_COUNT } from 'millrace-client/shared/hash-slot'
 import { printable } from '../base/printable.js'
 import type { Database } from '../keyspace/keyspace.js'
 import type { Request } from '../resp/request.js'
 import type { Rows } from '../storage/rows.js'
+import type { StreamValue } from '../types/stream/stream-value.js'
 import { CRC64_BYTES, isAbsentCrc64 } from './crc64.js'
 import { codecFor, typeCode } from './dump-payload.js'
 import type { FileReader } from './file-reader.js'
@@ -13,7 +14,7 @@ import { HashTemplates } from './hash-templates.js'
 import { readInlineCommand } from './inline-command.js'
 import { EmptyValueError, PayloadError } from './payload-error.js'
 import { withoutServerAlias } from './portable-library.js'
-import { RDB_VERSION } from './rdb-dialect.js'
+import { OWN_HEADER, RDB_VERSION } from './rdb-dialect.js'
 import { OPCODE, OPCODE_MIN } from './rdb-opcodes.js'
 import type { PackingLimits, Steps } from './value-codec.js'
 
@@ -38,6 +39,7 @@ export interface LoadTarget {
   readonly skipModules: boolean
   database(index: number): Database
   loadFunction(code: Buffer): void
+  loadPrefixes(catalog: Buffer, db: Database): void
   /** Runs a command that stands between the keys. */
   command(request: Request, db: Database): void
   /** Valkey was receiving these hash slots: the first and last of each range. */
@@ -47,7 +49,7 @@ export interface LoadTarget {
 }
 
 export function isRdbHeader(bytes: Buffer): boolean {
-  return /^(REDIS|VALKEY)/.test(bytes.latin1Slice()) || bytes.latin1Slice().startsWith(COMPRESSED_MAGIC)
+  return /^(REDIS|VALKEY|MILLRACE)/.test(bytes.latin1Slice()) || bytes.latin1Slice().startsWith(COMPRESSED_MAGIC)
 }
 
 /** A key or command name for a message. */
@@ -116,6 +118,7 @@ export class RdbLoader {
   #readHeader(): number {
     const header = this.#reader.raw(RDB_HEADER_BYTES).latin1Slice()
     if (header.startsWith(COMPRESSED_MAGIC)) throw new PayloadError(COMPRESSED)
+    if (header === OWN_HEADER) return RDB_VERSION.OWN
     const [, magic, digits] = /^(REDIS|VALKEY)(\d+)$/.exec(header) ?? []
     if (magic === undefined) throw new PayloadError('this is not an RDB file')
     const version = Number(digits)
@@ -143,6 +146,8 @@ export class RdbLoader {
         return this.#readAux(reader.text(), reader.text())
       case OPCODE.FUNCTION:
         return this.#target.loadFunction(withoutServerAlias(Buffer.from(reader.string())))
+      case OPCODE.PREFIXES:
+        return this.#target.loadPrefixes(reader.string(), this.#db)
       case OPCODE.FREQUENCY:
         return void reader.u8()
       case OPCODE.IDLE:
@@ -190,6 +195,7 @@ export class RdbLoader {
       }
       const entry = db.put(key, value)
       if (this.#expireAtMs !== 0) db.setExpiry(entry, this.#expireAtMs)
+      if (value.type === 'stream' && (value as StreamValue).isExtended) db.packLater(key)
       if (hasExpired) this.#withExpired.add(db)
     } catch (error) {
       if (!(error instanceof EmptyValueError)) throw error

@@ -6,6 +6,8 @@
 export const OPCODE_MIN = 0xe0
 
 export const OPCODE = {
+  /** Only in Millrace's own files: the prefix definitions of the selected database. */
+  PREFIXES: 0xe0,
   /** Only in Redis' files. The next key is exempt from eviction. */
   NO_EVICTION: 0xf1,
   HASH_TEMPLATE: 0xf2,

@@ -9,6 +9,8 @@ import type { Dialect } from './rdb-dialect.js'
 
 /** Longer texts are no integer of 32 bits. */
 const INTEGER_CHARS_MAX = 11
+/** What opens a string that is stored as an integer, by the integer's bytes. */
+const INTEGER_MARKS = { 1: 0xc0, 2: 0xc1, 4: 0xc2 } as const
 const START_BYTES = 256
 const SINK_BYTES = 256 * 1024
 const TOO_LONG = 'ERR the value is too large for one reply (proto-max-bulk-len)'
@@ -125,19 +127,10 @@ export class RdbWriter {
 
   #integer(value: number | bigint | undefined): boolean {
     if (typeof value !== 'number' || value !== (value | 0)) return false
-    if (value >= -0x80 && value <= 0x7f) {
-      this.u8(0xc0)
-      const at = this.#room(1)
-      this.#bytes.writeInt8(value, at)
-    } else if (value >= -0x8000 && value <= 0x7fff) {
-      this.u8(0xc1)
-      const at = this.#room(2)
-      this.#bytes.writeInt16LE(value, at)
-    } else {
-      this.u8(0xc2)
-      const at = this.#room(4)
-      this.#bytes.writeInt32LE(value, at)
-    }
+    const width = value >= -0x80 && value <= 0x7f ? 1 : value >= -0x8000 && value <= 0x7fff ? 2 : 4
+    this.u8(INTEGER_MARKS[width])
+    const at = this.#room(width)
+    this.#bytes.writeIntLE(value, at, width)
     return true
   }
 

@@ -5,7 +5,7 @@
 // first.
 
 import { SetValue } from '../types/set/set-value.js'
-import { ListpackReader } from './listpack.js'
+import { readListpack } from './listpack.js'
 import { EmptyValueError, PayloadError } from './payload-error.js'
 import type { RdbWriter } from './rdb-writer.js'
 import type { ValueCodec } from './value-codec.js'
@@ -38,7 +38,7 @@ export const setCodec: ValueCodec = {
     }
     try {
       if (code === INTSET) readIntset(reader.string(), add)
-      else if (code === LISTPACK) readListpack(reader.string(), add)
+      else if (code === LISTPACK) readListpack(reader.string(), listpack => add(listpack.text()))
       else {
         for (let rest = reader.count(1); rest > 0; rest--) {
           add(reader.text())
@@ -86,10 +86,4 @@ function readIntset(bytes: Buffer, add: (member: string) => void): void {
     before = integer
     add(String(integer))
   }
-}
-
-function readListpack(bytes: Buffer, add: (member: string) => void): void {
-  const listpack = new ListpackReader(bytes)
-  while (!listpack.atEnd) add(listpack.text())
-  listpack.end()
 }

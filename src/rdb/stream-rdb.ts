@@ -9,6 +9,8 @@
 //   consumers: number, then each: name, seen (ms, int64), from 21 on active (likewise, -1: never), number of IDs, IDs
 //   with 27 released: number, IDs in the order in which they were released
 // from 26 on: idempotence (stream-idempotence-rdb.ts)
+//
+// Millrace's own type has the nodes, and then the parts of stream-parts-rdb.ts.
 
 import { compareIds, getId, ID_MIN, STREAM_ID_BYTES } from '../base/stream-id.js'
 import type { StreamId } from '../base/stream-id.js'
@@ -29,6 +31,7 @@ import type { RdbWriter } from './rdb-writer.js'
 import { unsigned, writeGroupPart } from './stream-group-rdb.js'
 import { readIdempotence, writeIdempotence } from './stream-idempotence-rdb.js'
 import { hasBoundaryElement, readNode, writeNodes } from './stream-node-rdb.js'
+import { readStoredParts, writeStoredPart } from './stream-parts-rdb.js'
 import { readOwned, readPending, signed, timeOf } from './stream-pel-rdb.js'
 import type { Steps, ValueCodec } from './value-codec.js'
 
@@ -37,6 +40,7 @@ const LISTPACKS_2 = 19
 const LISTPACKS_3 = 21
 const LISTPACKS_4 = 26
 const LISTPACKS_5 = 27
+const OWN = 208
 const CODE_BY_VERSION: Readonly<Record<number, number>> = {
   [RDB_VERSION.BASE]: LISTPACKS_2,
   [RDB_VERSION.ACTIVE_TIMES]: LISTPACKS_3,
@@ -53,28 +57,20 @@ const NODE_BYTES = 200
 const GROUP_BYTES = 600
 const CONSUMER_BYTES = 400
 
-/** A loss of settings only, which no RDB version avoids. */
-export const POLICIES = 'stream and group policies'
-/** With them go the states, results and failures of jobs, and the IDs that keep a job from being added twice. */
-export const JOB_RECORDS = 'job records'
-
 export const NEEDS_REDIS_8_8 = 'an element in the encoding of Redis 8.8'
 
 export const streamCodec: ValueCodec = {
   type: 'stream',
-  codes: [LISTPACKS, LISTPACKS_2, LISTPACKS_3, LISTPACKS_4, LISTPACKS_5],
+  codes: [LISTPACKS, LISTPACKS_2, LISTPACKS_3, LISTPACKS_4, LISTPACKS_5, OWN],
 
   write(writer, value) {
     const stream = value as StreamValue
+    if (writer.dialect.isOwn === true) return writeOwn(writer, stream)
     const version = streamVersion(stream, writer.dialect, writer.key === undefined)
     writer.type(CODE_BY_VERSION[version])
     writer.needsVersion(version)
     if (version > writer.dialect.version) writer.onLoss?.(NEEDS_REDIS_8_8)
     writeParts(writer, stream, version)
-    if (writer.onLoss === undefined || policyOf(stream) === undefined) return
-    writer.onLoss(POLICIES)
-    if (policyOf(stream)!.jobs !== undefined) writer.onLoss(JOB_RECORDS)
-    for (const kind of entriesLeftOut(stream)) writer.onLoss(kind)
   },
 
   *read(reader, code, rows) {
@@ -85,7 +81,8 @@ export const streamCodec: ValueCodec = {
       stream.drop()
       throw error
     }
-    return packedIfSmall(stream)
+    // RESTORE has yet to admit the policies.
+    return policyOf(stream) === undefined ? packedIfSmall(stream) : stream
   },
 }
 
@@ -118,6 +115,16 @@ export function writeWithoutEntries(writer: RdbWriter, stream: StreamValue, with
   writeIdempotence(writer, idempotencePartOf(stream))
 }
 
+function writeOwn(writer: RdbWriter, stream: StreamValue): void {
+  writer.type(OWN)
+  writer.needsVersion(RDB_VERSION.OWN)
+  for (const part of partsOf(stream)) {
+    if (part.kind === 'entries') writeNodes(writer, part.entries)
+    else writeStoredPart(writer, part)
+  }
+  writer.length(0)
+}
+
 function writeParts(writer: RdbWriter, stream: StreamValue, version: number): void {
   let idempotence: IdempotencePart | undefined
   for (const part of partsOf(stream)) {
@@ -134,12 +141,14 @@ function writeParts(writer: RdbWriter, stream: StreamValue, version: number): vo
     // The lists of pending entries leave out dropped references.
     else if (part.kind !== 'dropped') writeGroupPart(writer, part, version)
   }
-  if (version >= RDB_VERSION.IDEMPOTENCE) writeIdempotence(writer, idempotence)
-  else if (idempotence !== undefined) writer.onLoss?.('the idempotence state of streams')
+  // Redis would recognize none of the digests, and yet report them as tracked.
+  const withoutIds = idempotence && { ...idempotence, producerCount: 0, producers: () => [] }
+  if (version >= RDB_VERSION.IDEMPOTENCE) writeIdempotence(writer, withoutIds)
 }
 
 function* readStream(reader: RdbReader, code: number, stream: Stream): Steps {
   yield* readNodes(reader, stream)
+  if (code === OWN) return yield* readStoredParts(reader, stream)
   const length = reader.length()
   if (length !== stream.length) throw new PayloadError('stream of another length than its nodes')
   const lastId = reader.id()
@@ -199,14 +208,4 @@ function readConsumer(reader: RdbReader, code: number, stream: Stream, group: st
   const state = { name, seenMs, activeMs: activeMs < 0 ? undefined : timeOf(activeMs) }
   addPart(stream, { kind: 'consumer', group, state })
   return name
-}
-
-/** The kinds of entries that the stream has only in its policies, which the RDB format cannot carry. */
-export function entriesLeftOut(stream: StreamValue): string[] {
-  if (policyOf(stream) === undefined) return []
-  const kinds = policyOf(stream)!.schedule.count > 0 ? ['scheduled entries'] : []
-  let hasRedriven = false
-  for (const group of stream.groupsToCopy()) hasRedriven ||= deliveryOf(group)?.scheduler.hasPayloads === true
-  if (hasRedriven) kinds.push('redriven entries')
-  return kinds
 }

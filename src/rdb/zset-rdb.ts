@@ -5,7 +5,7 @@
 import { formatDouble, readDouble } from '../base/numbers.js'
 import { ZsetValue } from '../types/zset/zset-value.js'
 import { ziplistToListpack } from './legacy-encodings.js'
-import { isBoundaryLength, ListpackReader, ListpackWriter } from './listpack.js'
+import { isBoundaryLength, ListpackWriter, readListpack } from './listpack.js'
 import { EmptyValueError, PayloadError } from './payload-error.js'
 import type { RdbReader } from './rdb-reader.js'
 import type { RdbWriter } from './rdb-writer.js'
@@ -58,8 +58,8 @@ export const zsetCodec: ValueCodec = {
       zset.set(member, score, undefined, keepsSign ? { ...packing.zset, entriesMax: 0 } : packing.zset)
     }
     try {
-      if (code === LISTPACK) readListpack(reader.string(), add)
-      else if (code === ZIPLIST) readListpack(ziplistToListpack(reader.string()), add)
+      if (code === LISTPACK) readPacked(reader.string(), add)
+      else if (code === ZIPLIST) readPacked(ziplistToListpack(reader.string()), add)
       else yield* readMembers(reader, code, add)
       if (zset.count === 0) throw new EmptyValueError('empty sorted set')
     } catch (error) {
@@ -81,15 +81,13 @@ function writeListpack(writer: RdbWriter, zset: ZsetValue): void {
   writer.string(listpack.done())
 }
 
-function readListpack(bytes: Buffer, add: Add): void {
-  const listpack = new ListpackReader(bytes)
-  while (!listpack.atEnd) {
+function readPacked(bytes: Buffer, add: Add): void {
+  readListpack(bytes, listpack => {
     const member = listpack.text()
     listpack.next()
     const { integer } = listpack
     add(member, integer === undefined ? readDouble(bytes, listpack.from, listpack.to) : Number(integer))
-  }
-  listpack.end()
+  })
 }
 
 function* readMembers(reader: RdbReader, code: number, add: Add): Steps {

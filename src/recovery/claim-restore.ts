@@ -1,7 +1,7 @@
 // Restores the disk space claims of open jobs after a start. It reads the metadata record of each paged stream that has
 // a policy, and loads no stream. If the timer index is being rebuilt, that pass restores the claims instead.
 
-import { setImmediate as nextIteration } from 'node:timers/promises'
+import { setImmediate as nextIteration, setTimeout as sleep } from 'node:timers/promises'
 import { unlessCorrupt } from '../base/errors.js'
 import { ReadRows } from '../storage/read-rows.js'
 import { idKey, StoreObject, Table } from '../storage/row.js'
@@ -14,6 +14,8 @@ import type { TimerIndex } from '../types/queue/policy/timer-index.js'
 import { decodeMetadata } from '../types/stream/stream-metadata.js'
 
 const BATCH_STREAMS = 64
+/** The waits before a pass that has met a read error is repeated. After the last, a stream claims at its next write. */
+const RETRY_MS = [0, 1000, 10_000, 100_000]
 
 export class ClaimRestore {
   readonly #store: Store
@@ -21,6 +23,7 @@ export class ClaimRestore {
   #rows: ReadRows | undefined
   #lastId = 0
   #isDone = false
+  #hasFailed = false
 
   constructor(store: Store, timers: TimerIndex) {
     this.#store = store
@@ -33,6 +36,18 @@ export class ClaimRestore {
   }
 
   async finishInBackground(): Promise<void> {
+    await this.#finishPass()
+    for (const waitMs of RETRY_MS) {
+      if (!this.#hasFailed || this.#store.closed) break
+      await sleep(waitMs, undefined, { ref: false })
+      this.#isDone = this.#hasFailed = false
+      this.#lastId = 0
+      await this.#finishPass()
+    }
+    this.#store.claims.endRestoring()
+  }
+
+  async #finishPass(): Promise<void> {
     const store = this.#store
     while (!this.#isDone) {
       await nextIteration()
@@ -46,7 +61,7 @@ export class ClaimRestore {
   #nextIds(): number[] {
     const ids: number[] = []
     while (ids.length < BATCH_STREAMS) {
-      const next = unlessCorrupt(() => this.#timers.streamAfter(this.#lastId), undefined)
+      const next = this.#read(() => this.#timers.streamAfter(this.#lastId))
       if (next === undefined) break
       ids.push((this.#lastId = next.streamId))
     }
@@ -55,9 +70,14 @@ export class ClaimRestore {
 
   #restore(ids: readonly number[]): void {
     const { claims } = this.#store
-    for (const id of ids) claims.restore(id, JOB_CLAIM_BYTES * unlessCorrupt(() => this.#storedOpenJobs(id), 0))
+    for (const id of ids) claims.restore(id, JOB_CLAIM_BYTES * (this.#read(() => this.#storedOpenJobs(id)) ?? 0))
     this.#isDone = ids.length < BATCH_STREAMS
-    if (this.#isDone) claims.endRestoring()
+  }
+
+  #read<T>(work: () => T): T | undefined {
+    const result = unlessCorrupt<T | null>(work, null)
+    this.#hasFailed ||= result === null
+    return result ?? undefined
   }
 
   #storedOpenJobs(streamId: number): number {

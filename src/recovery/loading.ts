@@ -2,7 +2,7 @@
 //
 // Invariant: a recovery is cancelled only between two steps, never in the middle of a record.
 
-import type { Clock } from '../base/clock.js'
+import type { Clock } from 'millrace-client/shared/clock'
 import { UsageError } from '../base/errors.js'
 import type { Log } from '../base/log.js'
 import { nextSlice, sliceFromNow } from '../base/task.js'
@@ -43,10 +43,6 @@ export class Loading {
 
   get totalBytes(): number {
     return this.#sizes.directoryBytes + this.#sizes.journalBytes
-  }
-
-  get loadedBytes(): number {
-    return this.#loadedBytes
   }
 
   /** 0 to 100. */

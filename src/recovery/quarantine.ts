@@ -12,35 +12,25 @@ import type { Keyspace } from '../keyspace/keyspace.js'
 import type { Request } from '../resp/request.js'
 import type { RejectedEffects } from './rejected-effects.js'
 
-export class Quarantine {
-  readonly #keyspace: Keyspace
-  readonly #file: RejectedEffects
-  readonly #log: Pick<Log, 'warning'>
-  readonly #onQuarantined: ((what: string) => void) | undefined
+/** @param why a sentence, for the log */
+export type Quarantine = (command: CommandEntry, request: Request, database: number, why: string) => void
 
-  constructor(
-    keyspace: Keyspace,
-    file: RejectedEffects,
-    log: Pick<Log, 'warning'>,
-    onQuarantined?: (what: string) => void,
-  ) {
-    this.#onQuarantined = onQuarantined
-    this.#keyspace = keyspace
-    this.#file = file
-    this.#log = log
-  }
+export interface QuarantineParts {
+  readonly keyspace: Keyspace
+  readonly log: Log
+  /** Deferred records can quarantine a key after the recovery's last step. */
+  readonly onQuarantined: (what: string) => void
+}
 
-  /** @param why a sentence, for the log */
-  take(command: CommandEntry, request: Request, database: number, why: string): void {
+export function quarantineInto(file: RejectedEffects, { keyspace, log, onQuarantined }: QuarantineParts): Quarantine {
+  return (command, request, database, why) => {
     // Quarantining a key saves its deferred effects, which must precede this one in the file.
     for (const key of namedKeys(command, request, database)) {
-      if (!key.written || !this.#keyspace.database(key.database).quarantine(key.name)) continue
-      this.#log.warning(
-        `The key ${shownKey(key.name)} of database ${key.database} is quarantined, and its changes from here on are ` +
-          `set aside in ${this.#file.path}. ${why}`,
-      )
-      this.#onQuarantined?.(`key ${shownKey(key.name)} of database ${key.database} is quarantined`)
+      if (!key.written || !keyspace.database(key.database).quarantine(key.name)) continue
+      const what = `key ${shownKey(key.name)} of database ${key.database} is quarantined`
+      log.warning(`The ${what}, and its changes from here on are set aside in ${file.path}. ${why}`)
+      onQuarantined(what)
     }
-    this.#file.add(request, database)
+    file.add(request, database)
   }
 }

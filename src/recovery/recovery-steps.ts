@@ -1,7 +1,6 @@
 // Recovery, in short steps: loads the key directory, then replays the journal.
 
-import type { Clock } from '../base/clock.js'
-import type { Log } from '../base/log.js'
+import type { Clock } from 'millrace-client/shared/clock'
 import { queuesOf } from '../commands/queue/queues-of.js'
 import type { Config } from '../config/config.js'
 import { carriedEffects } from './carried-effects.js'
@@ -9,21 +8,17 @@ import { ClaimRestore } from './claim-restore.js'
 import { DeferredReplay } from './deferred-replay.js'
 import type { DeferredParts } from './deferred-replay.js'
 import type { Loading } from './loading.js'
-import { NO_TRANSPORT } from '../exec/clients/no-transport.js'
-import { Quarantine } from './quarantine.js'
+import { quarantineInto } from './quarantine.js'
+import type { QuarantineParts } from './quarantine.js'
 import { Replay } from './replay.js'
-import { ClientSession } from '../exec/clients/session.js'
 import { RejectedEffects } from './rejected-effects.js'
 
-export interface RecoveredParts extends DeferredParts {
+export interface RecoveredParts extends DeferredParts, QuarantineParts {
   readonly config: Config
   readonly clock: Clock
-  readonly log: Log
   readonly budget: { enforce(): void }
   /** Called before the first record is replayed. */
-  readonly onReplay?: (replay: Replay) => void
-  /** Deferred records can quarantine a key after the last step. */
-  readonly onQuarantined?: (what: string) => void
+  readonly onReplay: (replay: Replay) => void
 }
 
 /**
@@ -42,20 +37,13 @@ export function* recoverySteps(
   const claims = new ClaimRestore(store, queuesOf(keyspace).timers)
   claims.begin()
   const rejected = new RejectedEffects(config.values.dir, store.figures().checkpoints)
-  const quarantine = new Quarantine(keyspace, rejected, parts.log, parts.onQuarantined)
-  const newReplay = () =>
-    new Replay(
-      executor.runner.replayContext(),
-      executor.table,
-      keyspace,
-      new ClientSession(0, NO_TRANSPORT, executor),
-      quarantine,
-    )
+  const quarantine = quarantineInto(rejected, parts)
+  const newReplay = () => new Replay(executor, executor.runner.replayContext(), quarantine)
   const replay = newReplay()
   const deferred = new DeferredReplay(parts, replay, newReplay())
   let records: number
   try {
-    parts.onReplay?.(replay)
+    parts.onReplay(replay)
     const start = store.replayStart
     let keepFrom = start.sequence
     for (const record of yield* carriedEffects(start.dir, start.sequence)) {

@@ -11,9 +11,11 @@ import { parseOne } from '../resp/request-parser.js'
 import { Request } from '../resp/request.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import type { ExecContext } from '../exec/context.js'
+import type { Executor } from '../exec/executor.js'
 import { meetsQuarantine } from '../exec/quarantine.js'
 import type { Quarantine } from './quarantine.js'
-import type { ClientSession } from '../exec/clients/session.js'
+import { NO_TRANSPORT } from '../exec/clients/no-transport.js'
+import { ClientSession } from '../exec/clients/session.js'
 import { SinkReply } from './sink-reply.js'
 import { StagedArguments } from '../exec/staged-arguments.js'
 
@@ -30,31 +32,23 @@ export class Replay {
   readonly #table: CommandTable
   readonly #keyspace: Keyspace
   readonly #session: ClientSession
-  readonly #quarantine: Pick<Quarantine, 'take'>
+  readonly #quarantine: Quarantine
   readonly #reply = new SinkReply()
   readonly #request = new Request()
   readonly staged = new StagedArguments()
   #isVersion1 = false
   #sequence = 0
-  /** Effects run so far. */
-  effects = 0
 
-  /** @param session an internal one; it belongs to the replay until end() */
-  constructor(
-    context: ExecContext,
-    table: CommandTable,
-    keyspace: Keyspace,
-    session: ClientSession,
-    quarantine: Pick<Quarantine, 'take'>,
-  ) {
+  /** @param context belongs to the replay until end() */
+  constructor(executor: Executor, context: ExecContext, quarantine: Quarantine) {
     this.#quarantine = quarantine
     this.#context = context
-    this.#table = table
-    this.#keyspace = keyspace
-    this.#session = session
+    this.#table = executor.table
+    this.#keyspace = executor.keyspace
+    this.#session = new ClientSession(0, NO_TRANSPORT, executor)
     context.settings = replaySettings(context.settings)
     context.replaying = true
-    keyspace.replaying = true
+    this.#keyspace.replaying = true
   }
 
   /** @throws CorruptionError naming the record */
@@ -106,7 +100,7 @@ export class Replay {
     if (command === undefined) throw refused(sequence, `holds a command this version does not know: ${request.text(0)}`)
     if (!command.takes(request.argc)) throw refused(sequence, `holds a ${command.name} of ${request.argc} arguments`)
     if (meetsQuarantine(this.#keyspace, command, request, database)) {
-      return this.#quarantine.take(
+      return this.#quarantine(
         command,
         request,
         database,
@@ -118,7 +112,7 @@ export class Replay {
     context.reply = this.#reply
     context.db = this.#keyspace.database(database)
     context.request = request
-    context.mayBlock = false
+    context.isTopLevel = false
     this.#session.databaseIndex = database
     this.#reply.clear()
     context.begin()
@@ -127,7 +121,7 @@ export class Replay {
     } catch (error) {
       if (error instanceof CorruptionError && command.spec.keys.length > 0) {
         const why = `Journal record ${sequence} (${command.name}) needs damaged data: ${error.message}`
-        return this.#quarantine.take(command, request, database, why)
+        return this.#quarantine(command, request, database, why)
       }
       if (!(error instanceof ReplyError)) throw error
       this.#reply.error(error.message)
@@ -136,11 +130,10 @@ export class Replay {
       const what = `(${command.name}) cannot be done again: ${this.#reply.failure}`
       if (!this.#isVersion1 || command.spec.keys.length === 0) throw refused(sequence, what)
       // Version 1 recorded database numbers modulo 256, so an intact journal can hold effects that fail.
-      return this.#quarantine.take(command, request, database, `Journal record ${sequence} of version 1 ${what}`)
+      return this.#quarantine(command, request, database, `Journal record ${sequence} of version 1 ${what}`)
     }
     context.output.countIndexCopies(command, request)
     context.settle(false)
-    this.effects++
   }
 }
 

@@ -138,8 +138,8 @@ export class Applier {
     if (!this.strict && this.#lacksKeyRoom()) return true
     // It goes further than a primary's consumers can, since the stream may bring the deletions that free space.
     return (
-      (store.headroom.level >= DiskLevel.Spent && !this.ignoresHeadroom) ||
-      (!store.lastCheckpointOk && store.growthRefusal(0) !== undefined)
+      (store.disk.headroom.level >= DiskLevel.Spent && !this.ignoresHeadroom) ||
+      (!store.checkpoints.lastOk && store.disk.growthRefusal(0) !== undefined)
     )
   }
 

@@ -20,16 +20,6 @@ export interface FeedTap extends FeedListener {
   reopening(): void
 }
 
-function combined(first: FeedListener | undefined, second: FeedListener | undefined): FeedListener | undefined {
-  if (first === undefined || second === undefined) return first ?? second
-  const both = [first, second]
-  return {
-    effect: (database, effect, nowMs, isRemoval) => both.forEach(one => one.effect(database, effect, nowMs, isRemoval)),
-    endRecord: () => both.forEach(one => one.endRecord()),
-    abandonRecord: () => both.forEach(one => one.abandonRecord()),
-  }
-}
-
 interface Observed {
   observer: EffectObserver | undefined
 }
@@ -38,8 +28,6 @@ export class ChangeFeed implements EffectObserver {
   #sink: Observed
   #listener: FeedListener | undefined = undefined
   #tap: FeedTap | undefined = undefined
-  /** Either or both of them. */
-  #active: FeedListener | undefined = undefined
 
   constructor(sink: Observed) {
     this.#sink = sink
@@ -68,19 +56,21 @@ export class ChangeFeed implements EffectObserver {
   effect(database: number, command: Buffer, nowMs: number, isRemoval: boolean): void {
     const request = new Request()
     viewCommand(request, command)
-    this.#active?.effect(database, request, nowMs, isRemoval)
+    this.#listener?.effect(database, request, nowMs, isRemoval)
+    this.#tap?.effect(database, request, nowMs, isRemoval)
   }
 
   end(): void {
-    this.#active?.endRecord()
+    this.#listener?.endRecord()
+    this.#tap?.endRecord()
   }
 
   abandon(): void {
-    this.#active?.abandonRecord()
+    this.#listener?.abandonRecord()
+    this.#tap?.abandonRecord()
   }
 
   #attach(): void {
-    this.#active = combined(this.#listener, this.#tap)
-    this.#sink.observer = this.#active && this
+    this.#sink.observer = (this.#listener ?? this.#tap) && this
   }
 }

@@ -1,8 +1,8 @@
 // Takes commands apart and rebuilds them, for translation to and from Redis.
 
+import { putHeader } from 'millrace-client/shared/decimal'
 import { bulkBytesMax, putBulk } from '../base/bulk.js'
 import type { BulkValue } from '../base/bulk.js'
-import { putHeader } from '../base/decimal.js'
 import type { Database } from '../keyspace/keyspace.js'
 import type { Dialect } from '../rdb/rdb-dialect.js'
 import { quotedName } from '../rdb/rdb-loader.js'

@@ -5,20 +5,22 @@ import { join } from 'node:path'
 import { printable } from '../base/printable.js'
 import { journaledLimits } from '../commands/stream/write/node-limits.js'
 import type { RedisPosition } from '../commands/table/replication.js'
+import { viewCommand } from '../recovery/replay.js'
 import { LargeRequest } from '../resp/large-request.js'
 import { RequestParser } from '../resp/request-parser.js'
-import type { Request } from '../resp/request.js'
+import { Request } from '../resp/request.js'
 import { RejectedError } from './applier.js'
 import type { Applier } from './applier.js'
 import { settingsEffect, upstreamEffect } from './apply-state.js'
 import { BufferedTransaction } from './buffered-transaction.js'
 import { describeCommand } from './command-parts.js'
 import { CHUNK_BYTES } from './frames.js'
+import { fromRedis } from './from-redis.js'
+import { importRdb } from './import-process.js'
 import type { LinkSocket } from './link-socket.js'
 import type { ReplicationParts } from './parts.js'
 import { fullSync, receiveFile } from './receiver.js'
 import type { Receiver, ReceiverHost } from './receiver.js'
-import { effectsOf, importFile } from './redis-formats.js'
 import { SpooledInput } from './spooled-input.js'
 
 const COMMANDS_PER_RECORD = 32
@@ -94,7 +96,7 @@ export class CommandReceiver implements Receiver {
       acknowledgeNothing()
       keepAlive = setInterval(acknowledgeNothing, 1000)
       void input.start()
-      database = await importFile(this.#parts, path, data, socket.signal)
+      database = await importRdb(this.#parts, path, data, socket.signal)
     }).finally(() => clearInterval(keepAlive))
   }
 
@@ -174,7 +176,11 @@ export class CommandReceiver implements Receiver {
 
   #write(applier: Applier, request: Request): void {
     try {
-      for (const { database, effect } of effectsOf(request, this.#parts.executor.keyspace, this.database)) {
+      const commands = fromRedis(request, this.#parts.executor.keyspace, this.database)
+      if (commands === undefined) return applier.effect(this.database, request)
+      for (const { database, bytes } of commands) {
+        const effect = new Request()
+        viewCommand(effect, bytes)
         applier.effect(database, effect)
       }
     } catch (error) {

@@ -7,7 +7,8 @@ import { CHILD_SHARE } from '../memory/memory-budget.js'
 import { UNSYNCED_BYTES_MAX } from '../storage/disk/uncached-file.js'
 import type { StoreSnapshot } from '../storage/lmdb/store-snapshot.js'
 import type { CommandStream } from './command-stream.js'
-import { encodeSnapshot } from './redis-formats.js'
+import { LossRefusal } from './redis-dialect.js'
+import { encodeSnapshot } from './snapshot-rdb.js'
 import { Sender } from './sender.js'
 import type { SenderParts } from './sender.js'
 import { Spool } from './spool.js'
@@ -16,6 +17,12 @@ import { Spool } from './spool.js'
 const TRANSFERS_MAX = 3
 const CHILD_BYTES = 80 * 1024 * 1024
 const TRANSFER_WAIT_MS = 50
+/** Redis asks again every second, and each attempt costs a checkpoint and a scan. So a refusal stands this long. */
+const REFUSAL_US = 10_000_000
+const MINUS = 45
+
+/** By server. */
+const refusals = new WeakMap<SenderParts['config'], { readonly error: LossRefusal; readonly untilUs: number }>()
 
 export class CommandSender extends Sender {
   readonly kind = 'commands'
@@ -39,12 +46,20 @@ export class CommandSender extends Sender {
   }
 
   override close(error?: Error): void {
+    const { config, clock } = this.parts
+    if (error instanceof LossRefusal && !this.isClosed) {
+      if (refusals.get(config)?.error !== error)
+        refusals.set(config, { error, untilUs: clock.monotonicUs() + REFUSAL_US })
+      // After any other error, a Redis replica reconnects without a pause.
+      const code = this.acknowledges ? 'NOMASTERLINK' : 'ERR'
+      if (this.state === 'wait_bgsave') this.send(Buffer.from(`-${code} ${error.message}\r\n`))
+    }
     this.#closing.abort()
     super.close(error)
   }
 
   protected async transfer(): Promise<void> {
-    const { handshake, budget, config } = this.parts
+    const { handshake, budget, config, clock } = this.parts
     const marks = this.#marks
     if (marks === undefined) {
       this.send(handshake.capabilities.has('psync2') ? `+CONTINUE ${this.#stream.id}\r\n` : '+CONTINUE\r\n')
@@ -52,6 +67,8 @@ export class CommandSender extends Sender {
       this.streaming = true
       return
     }
+    const refusal = handshake.port === 0 || config.values.replAllowLoss ? undefined : refusals.get(config)
+    if (refusal !== undefined && clock.monotonicUs() < refusal.untilUs) throw refusal.error
     const { signal } = this.#closing
     const transfersMax = Math.min(Math.floor((config.values.memoryBudget * CHILD_SHARE) / CHILD_BYTES), TRANSFERS_MAX)
     while (this.#stream.transfers >= transfersMax) await sleep(TRANSFER_WAIT_MS, undefined, { signal })
@@ -86,9 +103,11 @@ export class CommandSender extends Sender {
 
   async #sendDelimited(snapshot: StoreSnapshot): Promise<void> {
     const delimiter = randomBytes(20).toString('hex')
-    this.state = 'send_bulk'
-    this.send(`$EOF:${delimiter}\r\n`)
-    await this.#produce(snapshot, chunk => this.send(chunk))
+    await this.#produce(snapshot, chunk => {
+      if (this.state === 'wait_bgsave') this.send(`$EOF:${delimiter}\r\n`)
+      this.state = 'send_bulk'
+      this.send(chunk)
+    })
     this.send(delimiter)
   }
 
@@ -120,7 +139,10 @@ export class CommandSender extends Sender {
   }
 
   async #produce(snapshot: StoreSnapshot, take: (chunk: Buffer) => unknown): Promise<void> {
+    let isFirst = true
     for await (const chunk of encodeSnapshot(this.parts, snapshot, this.parts.handshake, this.#closing.signal)) {
+      if (isFirst && chunk[0] === MINUS) throw new LossRefusal(chunk.toString('utf8', 1))
+      isFirst &&= chunk.length === 0
       if (chunk.length > 0) await take(chunk)
       await this.writable()
     }

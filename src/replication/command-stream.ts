@@ -6,7 +6,7 @@ import { stopIfInvariantBroken } from '../base/assert.js'
 import { requestOf } from '../resp/request.js'
 import type { Request } from '../resp/request.js'
 import type { FeedListener } from './change-feed.js'
-import type { Translator } from './redis-formats.js'
+import type { Translator } from './translator.js'
 import type { Spool } from './spool.js'
 
 const MULTI = requestOf(['MULTI']).buffer

@@ -32,13 +32,14 @@ export async function handshake({ config, executor }: LinkParts, socket: LinkSoc
   const reply = await socket.call(['REPLCONF', 'listening-port', port])
   if (reply !== '+OK') throw new Error(`the primary answered: ${reply}`)
   if (replicaAnnounceIp !== '') await socket.call(['REPLCONF', 'ip-address', replicaAnnounceIp])
+  // A primary of 1.5.0 sends holes only on request.
   if ((await socket.call(['REPLCONF', 'millrace', DATA_FORMAT_VERSION, 'capa', 'holes'])) === '+OK') return true
   await socket.call(['REPLCONF', 'capa', 'eof', 'capa', 'psync2'])
   await socket.call(['REPLCONF', 'version', VALKEY_VERSION])
   return false
 }
 
-/** Asks the primary to scrub its store. It may be gone, or too old to know the option, so no answer matters. */
+/** Asks the primary to scrub its store. It may be gone, so no answer matters. */
 export async function reportBadCopy({ config }: LinkParts, open: () => LinkSocket): Promise<void> {
   let socket: LinkSocket | undefined
   try {

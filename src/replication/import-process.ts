@@ -4,7 +4,6 @@ import { JOURNALED_SETTINGS } from '../commands/table/settings.js'
 import type { ConfigValues } from '../config/config.js'
 import { CHILD_SHARE } from '../memory/memory-budget.js'
 import { childOutput } from '../runtime/child-process.js'
-import type { ChildOptions } from '../runtime/child-process.js'
 import { RejectedError } from './applier.js'
 import type { ReplicationParts } from './parts.js'
 
@@ -17,15 +16,16 @@ export interface ImportJob {
 export type ImportResult = { readonly streamDatabase: number } | { readonly rejection: string }
 
 /**
+ * Makes a closed data directory with everything in its checkpoint, and resolves with the stream's selected database.
  * Expired keys are kept: the primary deletes them. After a failure the caller must remove `dir`.
  * @throws RejectedError when the file's contents are the cause
  */
 export async function importRdb(
+  { config: { values }, log, budget }: ReplicationParts,
   file: string,
   dir: string,
-  options: ChildOptions & Pick<ReplicationParts, 'config' | 'budget'>,
-): Promise<{ streamDatabase: number }> {
-  const { values } = options.config
+  signal: AbortSignal,
+): Promise<number> {
   const settings = {
     ...Object.fromEntries(JOURNALED_SETTINGS.map(([, name]) => [name, values[name]])),
     memoryBudget: Math.floor(values.memoryBudget * CHILD_SHARE),
@@ -33,11 +33,11 @@ export async function importRdb(
   }
   const program = new URL('../server/import/import-main.js', import.meta.url)
   const chunks: Buffer[] = []
-  await options.budget.withReserved(settings.memoryBudget, async () => {
+  await budget.withReserved(settings.memoryBudget, async () => {
     const job: ImportJob = { file, dir, settings }
-    for await (const chunk of childOutput(program, job, options)) chunks.push(chunk)
+    for await (const chunk of childOutput(program, job, { log, signal })) chunks.push(chunk)
   })
   const result = JSON.parse(Buffer.concat(chunks).toString()) as ImportResult
   if ('rejection' in result) throw new RejectedError(result.rejection)
-  return result
+  return result.streamDatabase
 }

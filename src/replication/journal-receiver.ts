@@ -28,6 +28,7 @@ export class JournalReceiver implements Receiver {
   readonly #request = new Request()
   /** The journal's own, until a client writes to this replica. */
   #position: JournalPosition
+  #isForgotten = false
   #epoch: (Epoch & { readonly name: string }) | undefined
   /** The frame of records that is being applied. */
   #frame: RecordReader | undefined
@@ -39,8 +40,12 @@ export class JournalReceiver implements Receiver {
     this.#position = positionIn(parts.dataset.store.sink.journal)
   }
 
+  get position(): Readonly<JournalPosition> {
+    return this.#position
+  }
+
   get id(): string {
-    return this.#position.id
+    return this.#isForgotten ? '?' : this.#position.id
   }
 
   get offset(): number {
@@ -55,7 +60,7 @@ export class JournalReceiver implements Receiver {
   }
 
   forget(): void {
-    this.#position.id = '?'
+    this.#isForgotten = true
   }
 
   async follow(host: ReceiverHost, reply: string): Promise<never> {
@@ -81,7 +86,10 @@ export class JournalReceiver implements Receiver {
 
   async #copyCheckpoint(host: ReceiverHost, fileBytes: number, holeBytes: number): Promise<void> {
     const { config, dataset } = this.#parts
-    const installed = (): void => void (this.#position = positionIn(dataset.store.sink.journal))
+    const installed = (): void => {
+      this.#position = positionIn(dataset.store.sink.journal)
+      this.#isForgotten = false
+    }
     await fullSync(host, config.values.dir, installed, async ({ store }) => {
       const path = join(store, DATA_FILE)
       await receiveFile(host, path, fileBytes, fileChunks(host.socket, fileBytes), holeBytes)

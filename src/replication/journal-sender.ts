@@ -93,7 +93,7 @@ export class JournalSender extends Sender {
 
   async #sendFile(snapshot: StoreSnapshot): Promise<void> {
     const { fileBytes, holeBytes } = snapshot
-    const sendsHoles = holeBytes > 0 && this.parts.handshake.capabilities.has('holes')
+    const sendsHoles = holeBytes > 0
     this.send(`+CHECKPOINT ${fileBytes}${sendsHoles ? ` ${holeBytes}` : ''}\r\n`)
     const body = this.buffer.subarray(FRAME.BODY)
     for await (const length of snapshot.readInto(body)) {

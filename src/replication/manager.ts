@@ -110,7 +110,7 @@ export class ReplicationManager implements Replication, DatasetObserver {
   }
 
   reloaded(): void {
-    this.#setLink(this.#link?.address)
+    this.#setLink(this.#link?.address, this.#link?.mayReplaceData)
   }
 
   committed(): void {
@@ -267,7 +267,7 @@ export class ReplicationManager implements Replication, DatasetObserver {
   #changeRole(primary: Address | undefined, handover?: Handover): void {
     const { config, log, sessions, dataset, executor } = this.#parts
     const wasPrimary = !this.isReplica
-    this.#setLink(primary, handover)
+    this.#setLink(primary, true, handover)
     config.setReplicaOf(primary === undefined ? '' : `${primary.host} ${primary.port}`)
     log.notice(primary === undefined ? 'Promoted to primary' : `Now a replica of ${primary.host}:${primary.port}`)
     if (primary === undefined) {
@@ -284,11 +284,12 @@ export class ReplicationManager implements Replication, DatasetObserver {
     }
   }
 
-  #setLink(address: Address | undefined, handover?: Handover): void {
+  #setLink(address: Address | undefined, mayReplaceData = false, handover?: Handover): void {
     this.#link?.stop()
     const parts = { ...this.#parts, install: () => this.#install(), shard: this.shard }
     const link = address && new PrimaryLink(parts, address, handover)
-    if (link === undefined && this.isReplica) this.promotedAtMs = this.#parts.clock.nowMs()
+    if (link !== undefined) link.mayReplaceData = mayReplaceData
+    else if (this.isReplica) this.promotedAtMs = this.#parts.clock.nowMs()
     this.#link = link
     this.holdsExpiry = link !== undefined || this.shard?.writable === false
     if (link === undefined || !this.#running) return

@@ -26,3 +26,12 @@ export function isPrefixOf(journal: Journal, { id, sequence }: JournalPosition):
   if (sequence < journal.history[0].first || sequence > journal.nextSequence) return false
   return positionIn(journal, sequence).id === id
 }
+
+/** Why a primary with this journal lacks the records before a replica's position; undefined if it has had them. */
+export function lackOf(journal: Journal, position: JournalPosition): string | undefined {
+  const [{ historyId, first }] = journal.history
+  if (!position.id.startsWith(historyId)) return 'has another history, as if it was emptied or is another server'
+  // Nothing is known of an epoch that the journal has forgotten, except that it is long past.
+  if (position.sequence <= first || isPrefixOf(journal, position)) return undefined
+  return "lacks this replica's latest writes, as after a restore, a power failure or a failover"
+}

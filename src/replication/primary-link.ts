@@ -9,6 +9,7 @@ import { Applier, DivergedError, RejectedError } from './applier.js'
 import { CommandReceiver } from './command-receiver.js'
 import { handshake, openSocket, reportBadCopy } from './handshake.js'
 import { JournalReceiver } from './journal-receiver.js'
+import { checkPrimary, LastCopyError } from './last-copy.js'
 import type { LinkSocket } from './link-socket.js'
 import { secondsSince } from './parts.js'
 import type { LinkParts } from './parts.js'
@@ -40,6 +41,7 @@ const STABLE_SECONDS = 10
 /** A second rejection within this time shows that full syncs do not help. */
 const REJECTION_SECONDS = 3600
 const HALTED = 'Replication is halted until REPLICAOF is sent again'
+const UNKNOWN_HISTORY = "the primary's history may lack this replica's data, which a full sync would replace"
 
 export class PrimaryLink {
   readonly address: Address
@@ -54,8 +56,10 @@ export class PrimaryLink {
   lastError = ''
   /** The primary has found that the data needs a full sync, which has not succeeded yet. */
   isDiverged = false
-  /** It has given up, and makes no further attempt. */
+  /** It keeps the data that it has, and waits for REPLICAOF. */
   isHalted = false
+  /** The next sync may replace data that the primary lacks, because REPLICAOF has asked for it. */
+  mayReplaceData = false
 
   readonly #parts: PrimaryLinkParts
   readonly #stopping = new AbortController()
@@ -79,7 +83,7 @@ export class PrimaryLink {
     return this.#refusals.refusal
   }
 
-  /** Resolves after stop() or a halt, when nothing of the link is running. */
+  /** Resolves after stop() or a final halt, when nothing of the link is running. */
   async run(): Promise<void> {
     const { clock } = this.#parts
     const { signal } = this.#stopping
@@ -91,12 +95,14 @@ export class PrimaryLink {
       const isCostly = this.state === 'sync' || error instanceof DivergedError
       if (this.state === 'connected' && (!isCostly || secondsSince(clock, startUs) >= STABLE_SECONDS)) retryMs = 0
       retryMs = Math.min(Math.max(2 * retryMs, RETRY_MS_MIN), isCostly ? FULL_SYNC_RETRY_MS_MAX : RETRY_MS_MAX)
+      let halts = error instanceof LastCopyError
       if (error instanceof RejectedError) {
-        this.isHalted = this.#rejectedUs !== undefined && secondsSince(clock, this.#rejectedUs) < REJECTION_SECONDS
+        halts = this.#rejectedUs !== undefined && secondsSince(clock, this.#rejectedUs) < REJECTION_SECONDS
         this.#rejectedUs = clock.monotonicUs()
       }
-      this.#disconnected(error)
-      if (this.isHalted) return
+      this.#disconnected(error, halts)
+      // A primary that refuses by itself is asked again: it may be catching up in a chain, or get its data back.
+      if (halts && isCostly) return
       if (error instanceof BadCopyError && !signal.aborted) {
         // The next copy is likely to be as bad, so the primary gets as long a rest as this one took.
         retryMs = Math.max(retryMs, RETRY_MS_MAX, (clock.monotonicUs() - startUs) / 1000)
@@ -138,17 +144,24 @@ export class PrimaryLink {
     if (parts.shard !== undefined && (await socket.call(['REPLCONF', 'cluster', parts.shard.membership])) !== '+OK') {
       throw new Error('the server at that address is not a cluster node')
     }
+    // In a cluster, the nodes' evidence decides which data counts.
+    const isGuarded = !this.mayReplaceData && parts.shard === undefined
+    const losesNothing = isGuarded ? await checkPrimary(parts, socket, receiver, this.lostUs !== undefined) : () => true
     const id = this.#wantsFullSync ? '?' : receiver.id
     const psync = ['PSYNC', id, id === '?' ? -1 : receiver.offset + 1]
     const reply = await socket.call(this.#handover === undefined ? psync : [...psync, 'FAILOVER'])
+    if (reply.startsWith('-DIVERGED ')) throw new LastCopyError(reply.slice('-DIVERGED '.length))
     if (!reply.startsWith('+')) throw new Error(`the primary answered: ${reply}`)
     this.#settleHandover()
     this.#refusals.accepted()
     this.#wantsFullSync = false
     this.state = 'sync'
     this.transfer = { totalBytes: -1, readBytes: 0 }
-    this.isDiverged = !reply.startsWith('+CONTINUE')
-    parts.log.notice(`${this.isDiverged ? 'Full' : 'Partial'} sync from primary ${this.#name}`)
+    const isFull = !reply.startsWith('+CONTINUE')
+    if (isFull && !losesNothing(reply)) throw new LastCopyError(UNKNOWN_HISTORY)
+    this.isDiverged = isFull
+    this.isHalted = false
+    parts.log.notice(`${isFull ? 'Full' : 'Partial'} sync from primary ${this.#name}`)
     const host = {
       socket,
       transfer: this.transfer,
@@ -189,7 +202,7 @@ export class PrimaryLink {
     this.#applier = new Applier(this.#parts, session, link.signal)
     this.state = 'connected'
     this.lastError = ''
-    this.isDiverged = false
+    this.isDiverged = this.mayReplaceData = false
     this.#writtenOffset = 0
     this.#syncedOffset = -1
     this.#acknowledge(false)
@@ -232,7 +245,7 @@ export class PrimaryLink {
     shard?.confirmedUpTo(round.confirmedSequence)
   }
 
-  #disconnected(error: Error): void {
+  #disconnected(error: Error, halts: boolean): void {
     const { clock, log } = this.#parts
     // A host with several addresses fails with an AggregateError, which has only a code.
     const reason = error.message || String((error as NodeJS.ErrnoException).code)
@@ -245,8 +258,9 @@ export class PrimaryLink {
     this.socket = this.#session = this.#applier = undefined
     if (error instanceof DivergedError) this.receiver?.forget()
     if (this.#stopping.signal.aborted) return
-    const message = this.isHalted ? `${reason.replace(/\.$/, '')}. ${HALTED}` : reason
-    const outcome = this.isHalted ? 'failed' : 'failed and will be retried'
+    this.isHalted ||= halts
+    const message = halts ? `${reason.replace(/\.$/, '')}. ${HALTED}` : reason
+    const outcome = halts ? 'failed' : 'failed and will be retried'
     if (message !== this.lastError) log.warning(`Replication from ${this.#name} ${outcome}: ${message}`)
     this.lastError = message
     this.#settleHandover(reason)

@@ -2,6 +2,7 @@
 
 import { backLengthsFor, DIALECTS, LOSSLESS, RDB_VERSION } from '../rdb/rdb-dialect.js'
 import type { Dialect, DialectName } from '../rdb/rdb-dialect.js'
+import type { Loss } from '../rdb/rdb-export.js'
 
 export interface Handshake {
   readonly capabilities: ReadonlySet<string>
@@ -10,6 +11,23 @@ export interface Handshake {
 
 /** Up to 8.4, Redis would discard a transaction that has one of the newer commands. */
 const ANY_REDIS_8: Dialect = { ...DIALECTS['7.4'], ...backLengthsFor('auto') }
+
+/** The reader would lose data, and nobody has allowed that. */
+export class LossRefusal extends Error {
+  static of({ what, where }: Loss): LossRefusal {
+    return new LossRefusal(`Redis cannot hold ${what}, as in ${where}. To go on without them, set repl-allow-loss yes`)
+  }
+}
+
+/** Whether it is a tool, such as redis-cli --rdb, whose file may be meant for Millrace. */
+export function isUnknownReader({ capabilities, version }: Handshake, configured: DialectName | 'auto'): boolean {
+  return (
+    version === undefined &&
+    configured === 'auto' &&
+    !capabilities.has('psync2') &&
+    !capabilities.has('rdb-channel-repl')
+  )
+}
 
 export function dialectOf({ capabilities, version }: Handshake, configured: DialectName | 'auto'): Dialect {
   if (version?.startsWith('9.0.')) return { ...DIALECTS['valkey-9'], shortBackLengths: false }

@@ -14,8 +14,8 @@ import { encodeFrame, FrameType } from './frames.js'
 import { JournalSender } from './journal-sender.js'
 import { secondsSince } from './parts.js'
 import type { LinkParts } from './parts.js'
-import { isPrefixOf } from './position.js'
-import { Translator } from './redis-formats.js'
+import { isPrefixOf, lackOf } from './position.js'
+import { Translator } from './translator.js'
 import type { Offsets, Sender, SenderParts } from './sender.js'
 import { Spool } from './spool.js'
 
@@ -168,6 +168,8 @@ export class Replicas {
 
   #newJournalSender(parts: SenderParts, request: SyncRequest): Sender {
     const { backlog, sink } = parts.dataset.store
+    const lack = parts.handshake.required && lackOf(sink.journal, parts.handshake.required)
+    if (lack !== undefined) throw new ReplyError(`DIVERGED the primary ${lack}`)
     backlog.enable()
     const isPrefix = isPrefixOf(sink.journal, { id: request.id, sequence: request.offset })
     const isRetained = request.offset >= this.firstSequence

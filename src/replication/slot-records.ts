@@ -1,7 +1,7 @@
 // What the nodes of a Redis or Valkey cluster log and replicate about the migration of hash slots.
 
+import { hashSlot, SLOT_COUNT } from 'millrace-client/shared/hash-slot'
 import { ReplyError } from '../base/errors.js'
-import { hashSlot, SLOT_COUNT } from '../base/hash-slot.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import type { Request } from '../resp/request.js'
 import { argumentsOf, encodeCommand, keywordAt } from './command-parts.js'

@@ -112,6 +112,7 @@ function linkFields({ clock, config: { values } }: Status, link: PrimaryLink, of
       master_sync_last_io_seconds_ago: since(link.socket?.receivedUs),
     }),
     ...(!isUp && { master_link_down_since_seconds: since(link.lostUs) }),
+    ...(link.isHalted && { master_link_halted: 1 }),
     ...(link.lastError !== '' && { master_link_last_error: printable(link.lastError) }),
     slave_priority: values.replicaPriority,
     slave_read_only: Number(values.replicaReadOnly),

@@ -3,18 +3,22 @@
 
 import { compareIds, formatId, ID_MAX, isZeroId } from '../base/stream-id.js'
 import { effectAsCommands, isPolicyEffect } from '../commands/queue/redis-effects.js'
+import { queuesOf } from '../commands/queue/queues-of.js'
 import { wholeMs } from '../commands/shared/expire-time.js'
 import { IMPORT_COMMAND } from '../commands/queue/import.js'
 import { UPSTREAM_COMMAND } from '../commands/table/replication.js'
 import type { Database } from '../keyspace/keyspace.js'
 import { dumpFor, lacksChecksum, versionOf } from '../rdb/dump-payload.js'
 import { decodeLibraries, encodeLibraries } from '../rdb/libraries-payload.js'
+import { IDEMPOTENT_IDS, lossesOf, PREFIXES } from '../rdb/losses.js'
 import { withServerAlias } from '../rdb/portable-library.js'
 import type { Dialect } from '../rdb/rdb-dialect.js'
+import type { Loss } from '../rdb/rdb-export.js'
+import { quotedName } from '../rdb/rdb-loader.js'
 import { requestOf } from '../resp/request.js'
 import type { Request } from '../resp/request.js'
 import { HashValue } from '../types/hash/hash-value.js'
-import { argumentsOf, encodeCommand, keywordAt, streamOf } from './command-parts.js'
+import { argumentsOf, encodeCommand, keywordAt, streamOf, streamOptions } from './command-parts.js'
 import type { Command, Effect } from './command-parts.js'
 import { mailboxCommands } from './mailbox-to-redis.js'
 import { conditionalSet, deleteFields, expireFields, persistFields, setFields, setStrings } from './relayed-to-redis.js'
@@ -75,6 +79,26 @@ export function toRedis(request: Request, db: Database, nowMs: number, dialect: 
   if (commands !== undefined) return commands.map(encodeCommand)
   const outcome = effectAsCommands(request)?.flatMap(command => toRedis(requestOf(command), db, nowMs, dialect))
   return outcome ?? [request.buffer.subarray(request.from, request.to)]
+}
+
+/** Beside the policy effects, these can give their key something that a replica cannot hold. */
+const MAY_LOSE = new Set(['XGROUPSTATE', IMPORT_COMMAND, 'RESTORE', 'HSETEX', 'HPEXPIREAT'])
+
+/** What a replica would lack after the effect. Call it as toRedis(). */
+export function lossOf({ request, db, nowMs, dialect }: Effect): Loss | undefined {
+  const name = keywordAt(request, 0)
+  let what: string | undefined
+  if (name === 'XPREFIXSET' || name === 'XPREFIXLOAD') {
+    if (queuesOf(db).prefixes?.catalog.definitions.length) return { what: PREFIXES, where: `database ${db.index}` }
+  } else if (name === 'XADD' || name === 'XIDMPRECORD') {
+    const hasId = name !== 'XADD' || streamOptions(request).idempotence.length > 0
+    const isSent = (): boolean => name !== 'XADD' || streamOptions(request).idempotence[2] !== undefined
+    if (hasId && !(dialect.idempotence && isSent())) what = IDEMPOTENT_IDS
+  } else if (MAY_LOSE.has(name) || isPolicyEffect(request)) {
+    const value = db.findEvenExpired(request.text(1))?.value
+    what = value && lossesOf(value, dialect, nowMs).at(0)
+  }
+  return what === undefined ? undefined : { what, where: `key ${quotedName(request.text(1))} of database ${db.index}` }
 }
 
 function mailbox(effect: Effect): Command[] {

@@ -3,17 +3,18 @@
 // those are in reply-writer.ts.
 //
 // Invariants: (1) the output is #closed in order, then chunk[start, at); (2) nothing that was taken is written to
-// again; (3) an open deferred header lies whole in one chunk, the one its number names; (4) no chunk that is closed or
-// taken lies in a pooled buffer. Output of a few KiB is written to a pooled buffer, which returns to the pool only if
-// drainTo() has sent all of the output.
+// again; (3) an open deferred header lies whole in one chunk, the one its number names; (4) a chunk that is closed or
+// taken lies in a pooled buffer only while the output has borrowed that buffer. Output of a few KiB is written to a
+// pooled buffer, which returns to the pool when all of it is sent.
 
+import { digitsOf, putHeader, putHeaderWord, putLineEnd } from 'millrace-client/shared/decimal'
 import { assert } from '../base/assert.js'
-import { Holder, isPooled, POOLED_BYTES_MAX, PooledBuffer } from '../base/buffer-pool.js'
+import { Holder, PooledBuffer, pooledOf } from '../base/buffer-pool.js'
 import { bulkBytesMax, putBulk } from '../base/bulk.js'
 import { copyIntoView, putLatin1, viewOf } from '../base/copy-bytes.js'
-import { digitsOf, putHeader, putHeaderWord, putLineEnd } from '../base/decimal.js'
 import { ID_BULK_BYTES_MAX, putIdWords } from '../base/id-bulk.js'
 import type { StreamId } from '../base/stream-id.js'
+import type { Loans } from './loans.js'
 import type { ByteSlice } from './reply.js'
 import './request.js'
 
@@ -24,6 +25,11 @@ const CHUNK_BYTES_MAX = 16 * 1024
  * (measured).
  */
 export const BY_REFERENCE_BYTES = 2048
+/** The longest chunk in a pooled buffer. */
+const POOLED_BYTES_MAX = 512 * 1024
+/** Pooled bytes are borrowed instead of copied from this length on, unless they would keep far more memory. */
+const BORROWED_BYTES_MIN = 16 * 1024
+const BORROWED_SHARE_MIN = 1 / 4
 /** What expect() allows for the headers around the slices. */
 const FRAMING_BYTES = 32
 /** What a deferred header leaves room for: type, one digit, CR LF. A longer count becomes a chunk of its own. */
@@ -35,6 +41,8 @@ export interface Taker {
 }
 
 export class OutputChunks {
+  /** Set by whoever reports when the output that was taken has left. Without it, no pooled buffer is borrowed. */
+  loans: Loans | undefined = undefined
   #closed: Buffer[] = []
   #closedBytes = 0
   #chunk: Buffer = EMPTY
@@ -90,6 +98,7 @@ export class OutputChunks {
   truncate(position: number): void {
     let excess = this.pendingBytes - position
     assert(excess >= 0, 'truncate beyond the end of the output')
+    this.loans?.truncated()
     const written = Math.min(excess, this.#at - this.#start)
     this.#at -= written
     excess -= written
@@ -161,7 +170,7 @@ export class OutputChunks {
   /** Writes bytes[from, to) verbatim. Long bytes that are not pooled are kept by reference, and must never change. */
   wire(bytes: Buffer, from: number, to: number): void {
     const length = to - from
-    if (length < BY_REFERENCE_BYTES || isPooled(bytes)) {
+    if (length < BY_REFERENCE_BYTES || this.#copies(bytes, length)) {
       this.#room(length)
       this.#at = copyIntoView(bytes, from, to, this.#chunk, this.#view, this.#at)
       return
@@ -171,6 +180,14 @@ export class OutputChunks {
     this.#closeChunk()
     this.#closed.push(length === bytes.length ? bytes : bytes.subarray(from, to))
     this.#closedBytes += length
+    const pooled = pooledOf(bytes)
+    if (pooled !== undefined) this.loans!.add(pooled, length)
+  }
+
+  /** Of a slice that is long enough to go by reference. */
+  #copies(bytes: Buffer, length: number): boolean {
+    if (pooledOf(bytes) === undefined) return false
+    return this.loans === undefined || length < Math.max(BORROWED_BYTES_MIN, bytes.length * BORROWED_SHARE_MIN)
   }
 
   /** Gives slices that wire() will copy one pooled buffer, instead of a series of chunks for the garbage collector. */
@@ -179,11 +196,20 @@ export class OutputChunks {
     for (const slice of slices) {
       if (slice === undefined) continue
       const length = slice.to - slice.from
-      if (length >= BY_REFERENCE_BYTES && !isPooled(slice.bytes)) return
+      if (length >= BY_REFERENCE_BYTES && !this.#copies(slice.bytes, length)) return
       total += length
     }
-    const fits = this.#closed.length === 0 && this.pendingBytes + total + FRAMING_BYTES <= POOLED_BYTES_MAX
-    if (total >= BY_REFERENCE_BYTES && fits) this.#room(total + FRAMING_BYTES)
+    this.reserve(total)
+  }
+
+  /** As expect(), for `bytes` in any pieces. */
+  reserve(bytes: number): void {
+    if (bytes >= BY_REFERENCE_BYTES && this.#mayPool(bytes + FRAMING_BYTES)) this.#room(bytes + FRAMING_BYTES)
+  }
+
+  #mayPool(bytes: number): boolean {
+    if (this.loans !== undefined) return bytes <= POOLED_BYTES_MAX
+    return this.#closed.length === 0 && this.pendingBytes + bytes <= POOLED_BYTES_MAX
   }
 
   /** Starts over in `chunk`, forgetting everything written: for output that is read where it was written. */
@@ -256,7 +282,7 @@ export class OutputChunks {
   #newChunk(bytes: number): void {
     this.beforeGrowth(Math.max(this.#chunkBytes, bytes))
     const isLong = bytes >= BY_REFERENCE_BYTES || this.#pooled !== undefined
-    if (isLong && this.#closed.length === 0 && this.pendingBytes + bytes <= POOLED_BYTES_MAX) return this.#pool(bytes)
+    if (isLong && this.#mayPool(bytes)) return this.#pool(bytes)
     // Grows for those who write much at once, and shrinks for those whose chunk was used up by small replies.
     const factor = this.pendingBytes > 0 ? 2 : 0.5
     this.#chunkBytes = Math.min(Math.max(this.#chunkBytes * factor, CHUNK_BYTES_MIN), CHUNK_BYTES_MAX)
@@ -269,7 +295,8 @@ export class OutputChunks {
 
   /** Moves the output to a pooled buffer with room for `bytes` more, so that the output stays contiguous. */
   #pool(bytes: number): void {
-    const buffer = PooledBuffer.take(this.pendingBytes + bytes, Holder.Reply)
+    if (this.#at - this.#start + bytes > POOLED_BYTES_MAX) this.#closeChunk()
+    const buffer = PooledBuffer.take(this.#at - this.#start + bytes, Holder.Reply)
     const length = copyIntoView(this.#chunk, this.#start, this.#at, buffer.bytes, buffer.view, 0)
     if (this.#pooled === undefined) this.#pooled = { buffer, chunk: this.#chunk, view: this.#view, at: this.#start }
     else {
@@ -299,10 +326,15 @@ export class OutputChunks {
   }
 
   #closeChunk(): void {
-    if (this.#start < this.#at) this.#closed.push(this.#chunk.subarray(this.#start, this.#at))
-    this.#closedBytes += this.#at - this.#start
+    const length = this.#at - this.#start
+    if (length > 0) this.#closed.push(this.#chunk.subarray(this.#start, this.#at))
+    this.#closedBytes += length
     this.#start = this.#at
-    if (this.#pooled !== undefined) this.#leavePooled().abandon(Holder.Reply)
+    if (this.#pooled === undefined) return
+    const buffer = this.#leavePooled()
+    if (length > 0 && this.loans === undefined) return buffer.abandon(Holder.Reply)
+    if (length > 0) this.loans!.add(buffer, length)
+    buffer.release(Holder.Reply)
   }
 }
 

@@ -45,11 +45,13 @@ export interface Reply {
   streamId(id: { msHi: number; msLo: number; seqHi: number; seqLo: number }): void
   /**
    * Bytes that are RESP already (stored entries). Taken by reference when long: bytes[from, to) must never change
-   * afterwards (pages only append or are replaced whole). Pooled bytes are copied.
+   * afterwards (pages only append or are replaced whole). Pooled bytes are copied or borrowed.
    */
   wire(bytes: Buffer, from: number, to: number): void
   /** A hint that wire() will be called for these slices next. */
   expect?(slices: readonly (ByteSlice | undefined)[]): void
+  /** A hint that so many bytes will be written next, in small pieces. */
+  reserve?(bytes: number): void
   /** Starts an array whose length is not known yet. Nested ones are allowed; close in reverse order. */
   deferArray(): number
   /** Sets the length of the array begun by deferArray. */

@@ -1,11 +1,12 @@
 // Parses a connection's bytes into Requests, and accepts and refuses what Redis does, with its texts. A command that
-// lies whole in the received chunk is a view of that chunk. Only an unfinished command is copied, into a carry buffer
-// that grows with what has arrived; a long argument gets chunks of its own (large-argument.ts).
+// lies whole in the received chunk is a view of that chunk. Only an unfinished command is copied, into a pooled carry
+// buffer that grows with what has arrived; a long argument gets chunks of its own (large-argument.ts).
 //
 // Invariants: (1) [from, end) of the buffer are the bytes that next() has not returned yet; (2) the command being read
 // starts at `from`, and was read up to `at`; (3) a fed chunk belongs to the parser, which may write to it, until
 // settle().
 
+import { Holder, PooledBuffer } from '../base/buffer-pool.js'
 import { readInt64 } from '../base/numbers.js'
 import { splitInline } from './inline-request.js'
 import { LargeArgument } from './large-argument.js'
@@ -49,8 +50,8 @@ export class RequestParser {
 
   readonly #request = new Request()
   #buffer: Buffer = EMPTY
-  /** True when #buffer was allocated here, so that there may be room behind #end. */
-  #carried = false
+  /** Set when #buffer is the parser's own, so that there may be room behind #end. */
+  #carry: PooledBuffer | undefined = undefined
   #from = 0
   #end = 0
   #at = 0
@@ -79,7 +80,7 @@ export class RequestParser {
 
   /** Room behind those bytes in the parser's own buffer. */
   get freeBytes(): number {
-    return this.#carried ? this.#buffer.length - this.#end : 0
+    return this.#carry === undefined ? 0 : this.#buffer.length - this.#end
   }
 
   /** Takes what arrived, chunk[from, to), which is the parser's from now on. Ends the life of the last request. */
@@ -89,8 +90,8 @@ export class RequestParser {
       if (rest < to) this.#append(chunk, rest, to)
       return
     }
+    if (this.#carry !== undefined) this.#replaceCarry(undefined)
     this.#buffer = chunk
-    this.#carried = false
     this.#from = from
     this.#at = from
     this.#searched = this.#peekedTo = 0
@@ -99,10 +100,15 @@ export class RequestParser {
 
   /** Gives the chunk back: what is left of it is copied. Ends the life of the last request. */
   settle(): void {
-    if (this.#carried) return
     const kept = this.#end - this.#from
-    if (kept > 0) this.#makeRoom(kept, kept)
-    else this.#buffer = EMPTY
+    if (kept === 0) this.#replaceCarry(undefined)
+    else if (this.#carry === undefined) this.#makeRoom(kept, kept)
+  }
+
+  #replaceCarry(carry: PooledBuffer | undefined): void {
+    this.#carry?.release(Holder.Parser)
+    this.#carry = carry
+    this.#buffer = carry?.bytes ?? EMPTY
   }
 
   /**
@@ -276,21 +282,20 @@ export class RequestParser {
   #append(chunk: Buffer, from: number, to: number): void {
     const kept = this.#end - this.#from
     const length = to - from
-    if (!this.#carried || this.#end + length > this.#buffer.length) this.#makeRoom(kept, kept + length)
+    if (this.#carry === undefined || this.#end + length > this.#buffer.length) this.#makeRoom(kept, kept + length)
     this.#end += chunk.copy(this.#buffer, this.#end, from, to)
   }
 
   /** Moves the kept bytes to the front of a buffer with room for `needed`. */
   #makeRoom(kept: number, needed: number): void {
     const wasteful = this.#buffer.length > Math.max(CARRY_BYTES_KEPT, 4 * needed)
-    const reused = this.#carried && needed <= this.#buffer.length && this.#from >= kept && !wasteful
-    const target = reused ? this.#buffer : Buffer.allocUnsafeSlow(this.#capacityFor(kept, needed))
-    this.#buffer.copy(target, 0, this.#from, this.#end)
+    const reused = this.#carry !== undefined && needed <= this.#buffer.length && this.#from >= kept && !wasteful
+    const carry = reused ? this.#carry! : PooledBuffer.take(this.#capacityFor(kept, needed), Holder.Parser)
+    this.#buffer.copy(carry.bytes, 0, this.#from, this.#end)
     const moved = this.#from
     const { starts } = this.#request
     if (this.#argsAnnounced > 0) for (let i = 0; i < this.#argsRead; i++) starts[i] -= moved
-    this.#buffer = target
-    this.#carried = true
+    if (!reused) this.#replaceCarry(carry)
     this.#from = 0
     this.#at -= moved
     this.#searched = Math.max(this.#searched - moved, 0)

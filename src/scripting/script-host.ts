@@ -5,6 +5,7 @@
 // The interpreter is opened at the first need, so that servers without scripts do not pay for it.
 
 import { createHash } from 'node:crypto'
+import type { Clock } from 'millrace-client/shared/clock'
 import { ReplyError } from '../base/errors.js'
 import type { Log } from '../base/log.js'
 import { humanBytes } from '../commands/server/memory-figures.js'
@@ -17,7 +18,6 @@ import { LuaState, Verdict } from '../native/lua.js'
 import type { LuaFailure } from '../native/lua.js'
 import { BY_REFERENCE_BYTES } from '../resp/output-chunks.js'
 import type { Request } from '../resp/request.js'
-import type { Clock } from '../base/clock.js'
 import type { Admission } from '../exec/admission.js'
 import type { CommandRunner } from '../exec/command-runner.js'
 import { requireEntries } from '../base/working-memory.js'
@@ -39,7 +39,6 @@ import type { ServerStats } from '../metrics/stats.js'
 /** What the host needs of the executor. */
 export interface ScriptExecutor extends SessionHost {
   readonly server: Server
-  readonly loading: boolean
   readonly admission: Admission
   readonly busyClients: BusyClients
   readonly runner: Pick<CommandRunner, 'context' | 'outOfMemory' | 'accounting' | 'callUntimed' | 'keyspace'>
@@ -319,14 +318,14 @@ export class ScriptHost implements Scripts {
 
   /** Runs the code in the script's session and brings back the caller's context. */
   #runInside(context: ExecContext, code: Code, keys: number): number | LuaFailure {
-    const { session, reply, request, db, mayBlock } = context
+    const { session, reply, request, db, isTopLevel } = context
     const script = this.#calls.session
     script.databaseIndex = db.index
     script.protocol = 2
     this.#calls.caller = session
     context.session = script
     context.reply = script.reply
-    context.mayBlock = false
+    context.isTopLevel = false
     const { attempt, misses } = context.keyspace.rows
     // The deprecated functions let a script keep state too.
     const mayRetry = misses.armed && !this.#parts.deprecatedApi && (code.kind === 'script' || code.isStateless === true)
@@ -357,7 +356,7 @@ export class ScriptHost implements Scripts {
     context.reply = reply
     context.request = request
     context.db = db
-    context.mayBlock = mayBlock
+    context.isTopLevel = isTopLevel
     // What the commands of the script did is recorded; EVAL itself did nothing.
     context.begin()
     return result

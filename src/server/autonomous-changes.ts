@@ -67,8 +67,8 @@ export class AutonomousChanges {
 
   #newExpireCycle(): ExpireCycle {
     const { server, dataset, executor, memory, took } = this.#parts
-    const { stats, clock, config } = server
-    const cycle = new ExpireCycle({
+    const { stats, clock } = server
+    return new ExpireCycle({
       clock,
       keyspace: () => dataset.keyspace,
       background: work => {
@@ -87,8 +87,5 @@ export class AutonomousChanges {
         memory.notePeak()
       },
     })
-    cycle.roundsPerSecond = config.values.hz
-    cycle.effort = config.values.activeExpireEffort
-    return cycle
   }
 }

@@ -1,8 +1,8 @@
 // The open data directory: store, keyspace and the sink for effects. Recovers them at startup, and replaces them on
 // DEBUG RELOAD and after a full sync.
 
+import type { Clock } from 'millrace-client/shared/clock'
 import type { Archiver } from '../archive/archiver.js'
-import type { Clock } from '../base/clock.js'
 import { withQueues } from '../commands/queue/queues-of.js'
 import type { Config } from '../config/config.js'
 import { ReplyError } from '../base/errors.js'
@@ -24,7 +24,6 @@ import { recoverySteps } from '../recovery/recovery-steps.js'
 import type { Store, StoreOptions } from '../storage/store.js'
 import { SyncWatch } from '../storage/sync-watch.js'
 import { Keyspace } from '../keyspace/keyspace.js'
-import type { CommandTable } from '../commands/table/table.js'
 import type { EffectArgument } from '../storage/wal/effects.js'
 import type { Done } from '../storage/wal/acknowledgements.js'
 
@@ -35,7 +34,6 @@ export interface DatasetParts {
   readonly config: Config
   readonly log: Log
   readonly clock: Clock
-  readonly table: CommandTable
   readonly memory: Pick<MemoryControl, 'adopt' | 'dirtyBytesMax' | 'budget' | 'purge'>
   readonly overrides: StoreOverrides
   /** Records a LATENCY sample. */

@@ -2,13 +2,9 @@
 
 import type { AclUsers } from '../commands/acl/acl-users.js'
 import type { ConfigValues } from '../config/config.js'
+import { plainPort } from '../config/plain-port.js'
 import type { ConnectionPolicy, ListenerOptions, TcpPlace } from '../net/listener.js'
 import type { TlsTerminator } from '../net/tls/tls-terminator.js'
-
-/** `port 0` picks a free port, except beside a TLS port: there it means no plaintext, as in Redis. */
-export function plainPort({ port, tlsPort }: ConfigValues): number | undefined {
-  return port === 0 && tlsPort !== 0 ? undefined : port
-}
 
 export function tcpPlace({ bind }: ConfigValues, port: number | undefined): TcpPlace {
   return { port: bind.length === 0 ? undefined : port, bind }

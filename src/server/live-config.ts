@@ -5,15 +5,14 @@ import type { Config } from '../config/config.js'
 import type { Log } from '../base/log.js'
 import { JOURNALED_LIMITS } from '../commands/stream/write/node-limits.js'
 import type { AclUsers } from '../commands/acl/acl-users.js'
-import type { Store } from '../storage/store.js'
 import type { Executor } from '../exec/executor.js'
 import type { ExpireCycle } from '../memory/expire-cycle.js'
 import type { Latency } from '../metrics/latency.js'
-import type { NodeLimitsJournal } from '../exec/node-limits-journal.js'
 import type { OutputLimits } from '../exec/clients/output-limits.js'
 import type { SlowlogList } from '../metrics/slowlog.js'
-import type { ParserLimits } from '../exec/clients/transport.js'
 import { limitMaxClients } from '../net/descriptor-reserve.js'
+import type { Listener } from '../net/listener.js'
+import type { Dataset } from './dataset.js'
 
 export interface ConfiguredParts {
   readonly config: Config
@@ -25,54 +24,46 @@ export interface ConfiguredParts {
   readonly scripts: { thresholdMs: number }
   readonly outputLimits: OutputLimits
   readonly expireCycle: ExpireCycle
-  readonly nodeLimits: NodeLimitsJournal
-  readonly setParserLimits: (limits: Partial<ParserLimits>) => void
-  /** The present one: a reload opens another. */
-  readonly store: () => Store
-  readonly followStall: () => void
+  readonly dataset: Dataset
+  readonly listener: Listener
 }
 
 export function followConfig(parts: ConfiguredParts): void {
   const { config, executor, slowlog, latency, scripts, users } = parts
-  const { values } = config
-  slowlog.slowerThanUs = values.slowlogLogSlowerThan
-  slowlog.lengthMax = values.slowlogMaxLen
-  latency.thresholdMs = values.latencyMonitorThreshold
-  executor.runner.accounting.trackLatency = values.latencyTracking
-  executor.runner.publishEvents(values.notifyKeyspaceEvents)
   executor.passwordRequired = users.passwordRequired
   users.onDefaultChange = () => (executor.passwordRequired = users.passwordRequired)
-  scripts.thresholdMs = values.busyReplyThreshold
-  executor.scheduler.throttle.percent = values.scanSharePercent
-  config.onChange('scan-share-percent', percent => (executor.scheduler.throttle.percent = percent))
-  config.onChange('slowlog-log-slower-than', us => (slowlog.slowerThanUs = us))
-  config.onChange('slowlog-max-len', length => (slowlog.lengthMax = length))
-  config.onChange('latency-monitor-threshold', ms => (latency.thresholdMs = ms))
-  config.onChange('latency-tracking', on => (executor.runner.accounting.trackLatency = on))
-  config.onChange('notify-keyspace-events', letters => executor.runner.publishEvents(letters))
+  config.follow('scan-share-percent', percent => (executor.scheduler.throttle.percent = percent))
+  config.follow('slowlog-log-slower-than', us => (slowlog.slowerThanUs = us))
+  config.follow('slowlog-max-len', length => (slowlog.lengthMax = length))
+  config.follow('latency-monitor-threshold', ms => (latency.thresholdMs = ms))
+  config.follow('latency-tracking', on => (executor.runner.accounting.trackLatency = on))
+  config.follow('notify-keyspace-events', letters => executor.runner.publishEvents(letters))
   config.onChange('client-output-buffer-limit', limits => (parts.outputLimits.limits = limits))
-  config.onChange('proto-max-bulk-len', bytes => parts.setParserLimits({ bulkBytesMax: bytes }))
-  config.onChange('client-query-buffer-limit', bytes => parts.setParserLimits({ queryBytesMax: bytes }))
-  config.onChange('busy-reply-threshold', ms => (scripts.thresholdMs = ms))
+  config.onChange('proto-max-bulk-len', bytes => parts.listener.setParserLimits({ bulkBytesMax: bytes }))
+  config.onChange('client-query-buffer-limit', bytes => parts.listener.setParserLimits({ queryBytesMax: bytes }))
+  config.follow('busy-reply-threshold', ms => (scripts.thresholdMs = ms))
   config.onChange('loglevel', level => (parts.log.level = level))
-  config.onChange('hz', hz => (parts.expireCycle.roundsPerSecond = hz))
-  config.onChange('active-expire-effort', effort => (parts.expireCycle.effort = effort))
-  for (const name of JOURNALED_LIMITS) config.onChange(name, () => parts.nodeLimits.makeDue())
+  config.follow('hz', hz => (parts.expireCycle.roundsPerSecond = hz))
+  config.follow('active-expire-effort', effort => (parts.expireCycle.effort = effort))
+  for (const name of JOURNALED_LIMITS) config.onChange(name, () => parts.dataset.nodeLimits.makeDue())
   limitMaxClients(config, parts.log)
   followStoreConfig(parts)
 }
 
-function followStoreConfig({ config, store, followStall }: ConfiguredParts): void {
+/** A reload opens another store, so it is looked up at each change. */
+function followStoreConfig({ config, dataset }: ConfiguredParts): void {
   for (const name of ['max-disk-bytes', 'disk-reserve-bytes'] as const) {
-    config.onChange(name, () => store().disk.configure(config.values.maxDiskBytes, config.values.diskReserveBytes))
+    config.onChange(name, () =>
+      dataset.store.disk.configure(config.values.maxDiskBytes, config.values.diskReserveBytes),
+    )
   }
-  config.onChange('return-free-space', isEnabled => store().spaceReturn.configure(isEnabled))
+  config.onChange('return-free-space', isEnabled => dataset.store.spaceReturn.configure(isEnabled))
   config.onChange('appendfsync', policy => {
-    store().fsync = policy
-    followStall()
+    dataset.store.fsync = policy
+    dataset.followStall()
   })
-  config.onChange('sync-stall-timeout', seconds => store().syncWatch.limitTo(seconds * 1000))
-  config.onChange('checkpoint-interval', seconds => (store().triggers.intervalMs = seconds * 1000))
-  config.onChange('checkpoint-replay-records', records => (store().triggers.replayRecords = records))
-  config.onChange('journal-max-bytes', bytes => (store().triggers.journalBytes = bytes))
+  config.onChange('sync-stall-timeout', seconds => dataset.store.syncWatch.limitTo(seconds * 1000))
+  config.onChange('checkpoint-interval', seconds => (dataset.store.triggers.intervalMs = seconds * 1000))
+  config.onChange('checkpoint-replay-records', records => (dataset.store.triggers.replayRecords = records))
+  config.onChange('journal-max-bytes', bytes => (dataset.store.triggers.journalBytes = bytes))
 }

@@ -1,6 +1,6 @@
 // Builds the parts that manage memory, and connects them with the configuration and the rest of the server.
 
-import type { Clock } from '../base/clock.js'
+import type { Clock } from 'millrace-client/shared/clock'
 import type { Config } from '../config/config.js'
 import type { Log } from '../base/log.js'
 import { randomBelow } from '../base/random.js'
@@ -9,17 +9,15 @@ import type { Store } from '../storage/store.js'
 import { Frequencies } from '../keyspace/access.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import { ClientMemory } from '../exec/clients/client-memory.js'
+import { ReplyBudget } from '../exec/clients/reply-budget.js'
 import { Eviction } from '../memory/eviction.js'
 import { CapacitySurvey } from '../memory/capacity-survey.js'
 import type { Executor } from '../exec/executor.js'
 import { GcWatch } from '../metrics/gc-watch.js'
 import { IdleMemory } from '../memory/idle-memory.js'
-import type { Latency } from '../metrics/latency.js'
 import { MemoryBudget } from '../memory/memory-budget.js'
 import { MemoryBreakdown } from '../memory/memory-breakdown.js'
 import { PackingCycle } from '../memory/packing-cycle.js'
-import { collectGarbage, collectInSteps } from '../runtime/collector.js'
-import { trimHeap } from '../runtime/heap-trim.js'
 import { MemoryGuard } from '../memory/memory-guard.js'
 import type { SessionRegistry } from '../exec/clients/session-registry.js'
 import type { ServerStats } from '../metrics/stats.js'
@@ -28,7 +26,8 @@ export interface MemoryControlHost {
   readonly clock: Clock
   readonly config: Config
   readonly log: Log
-  readonly latency: Latency
+  /** Records a LATENCY sample. */
+  readonly took: (event: string, ms: number) => void
   readonly stats: ServerStats
   readonly sessions: SessionRegistry
   /** These are made later, and a reload replaces the store. */
@@ -41,6 +40,8 @@ export interface MemoryControlHost {
 
 /** Without checkpoint-dirty-bytes. Unless the budget is large, its own limits start a checkpoint earlier. */
 const DIRTY_BYTES_DEFAULT = 512 * 1024 * 1024
+/** Unread replies may keep this share of memory-budget, beside the budget, or of the disk space that is left. */
+const REPLY_SHARE = 1 / 4
 const RANDOM_STEPS = 2 ** 32
 
 /** A number in [0, 1). */
@@ -50,6 +51,7 @@ function randomPart(): number {
 
 export class MemoryControl {
   readonly clients: ClientMemory
+  readonly replies: ReplyBudget
   readonly guard: MemoryGuard
   readonly budget: MemoryBudget
   readonly capacity: CapacitySurvey
@@ -64,10 +66,10 @@ export class MemoryControl {
 
   constructor(host: MemoryControlHost) {
     this.#host = host
-    this.#collections = new GcWatch(ms => host.latency.sample('gc', ms, host.clock.nowMs()))
+    this.#collections = new GcWatch(ms => host.took('gc', ms))
     this.#idle = new IdleMemory({
       commands: () => host.stats.commandsProcessed,
-      took: ms => host.latency.sample('memory-trim', ms, host.clock.nowMs()),
+      took: ms => host.took('memory-trim', ms),
       nowUs: () => host.clock.monotonicUs(),
     })
     this.clients = new ClientMemory({
@@ -84,6 +86,7 @@ export class MemoryControl {
     })
     const { values } = host.config
     this.budget = this.#newBudget()
+    this.replies = this.#newReplyBudget()
     this.#packing = new PackingCycle({
       clock: host.clock,
       store: () => host.store(),
@@ -105,7 +108,7 @@ export class MemoryControl {
       evict: ({ db, entry }) =>
         host.executor().runner.removals.evict(db, entry.name, values.lazyfreeLazyEviction ? 'UNLINK' : 'DEL'),
       wantCheckpoint: () => host.store().wantCheckpoint(),
-      took: (event, ms) => host.latency.sample(event, ms, host.clock.nowMs()),
+      took: host.took,
     })
   }
 
@@ -119,10 +122,27 @@ export class MemoryControl {
       exemptBytes: () => this.#clientBytes() + host.scripts().memoryBytes,
       mayUnload: () => this.#isBetweenCommands,
       trim: () => this.#idle.trimSoon(),
-      collectInSteps,
-      collect: async () => {
-        await collectGarbage()
-        trimHeap()
+    })
+  }
+
+  #newReplyBudget(): ReplyBudget {
+    const host = this.#host
+    const bytesMax = (): number => Math.floor(host.config.values.memoryBudget * REPLY_SHARE)
+    return new ReplyBudget({
+      clock: host.clock,
+      bytesMax,
+      diskBytesMax: () => {
+        const { spareBytes, usage } = host.store().disk
+        return Math.min(spareBytes * REPLY_SHARE, usage.usedBytes + bytesMax())
+      },
+      pinnedBytes: () => host.store().cache.pinnedBytes,
+      closing: ({ id, address }, memoryBytes, diskBytes) => {
+        host.stats.slowReaderDisconnections++
+        const disk = Number.isFinite(diskBytes) ? `${diskBytes} bytes of disk space` : 'the oldest view of the store'
+        host.log.warning(
+          `Client id=${id} addr=${address} is closed, because it reads too slowly: its replies keep ${memoryBytes} ` +
+            `bytes of memory and ${disk}, and all replies together exceed their bound.`,
+        )
       },
     })
   }
@@ -142,8 +162,15 @@ export class MemoryControl {
     const { config } = this.#host
     const { values } = config
     const { guard } = this
-    this.#policyChanged()
-    this.#followTuning()
+    config.follow('maxmemory-policy', policy => {
+      this.#eviction.policy = policy
+      this.adopt(this.#host.executor().keyspace)
+    })
+    config.follow('maxmemory-eviction-tenacity', tenacity => (guard.tenacity = tenacity))
+    config.follow('maxmemory-samples', samples => (this.#eviction.samples = samples))
+    config.follow('maxmemory-evict-grouped-streams', on => (this.#eviction.groupedStreams = on))
+    config.follow('lfu-log-factor', factor => (this.#frequencies.logFactor = factor))
+    config.follow('lfu-decay-time', minutes => (this.#frequencies.decayMinutes = minutes))
     this.#idle.start()
     this.budget.start()
     this.#packing.start()
@@ -159,28 +186,8 @@ export class MemoryControl {
       this.#host.store().triggers.dirtyBytes = this.dirtyBytesMax
     })
     config.onChange('maxmemory-clients', bytes => (guard.clientsMax = bytes))
-    config.onChange('maxmemory-policy', () => this.#policyChanged())
-    this.#collections.on = values.latencyMonitorThreshold > 0
-    config.onChange('latency-monitor-threshold', ms => (this.#collections.on = ms > 0))
+    config.follow('latency-monitor-threshold', ms => (this.#collections.on = ms > 0))
     config.onChange('checkpoint-dirty-bytes', () => (this.#host.store().triggers.dirtyBytes = this.dirtyBytesMax))
-  }
-
-  #followTuning(): void {
-    const { config } = this.#host
-    const { values } = config
-    const tune = (): void => {
-      this.guard.tenacity = values.maxmemoryEvictionTenacity
-      this.#eviction.samples = values.maxmemorySamples
-      this.#eviction.groupedStreams = values.maxmemoryEvictGroupedStreams
-      this.#frequencies.logFactor = values.lfuLogFactor
-      this.#frequencies.decayMinutes = values.lfuDecayTime
-    }
-    tune()
-    config.onChange('maxmemory-eviction-tenacity', tune)
-    config.onChange('maxmemory-samples', tune)
-    config.onChange('maxmemory-evict-grouped-streams', tune)
-    config.onChange('lfu-log-factor', tune)
-    config.onChange('lfu-decay-time', tune)
   }
 
   /** A keyspace that was just made is used from now on. */
@@ -189,11 +196,6 @@ export class MemoryControl {
     keyspace.frequencies = maxmemoryPolicy.endsWith('-lfu') ? this.#frequencies : undefined
     keyspace.directoryMemory.unusedBudgetBytes = () => this.budget.unusedBytes
     this.#eviction.reset()
-  }
-
-  #policyChanged(): void {
-    this.#eviction.policy = this.#host.config.values.maxmemoryPolicy
-    this.adopt(this.#host.executor().keyspace)
   }
 
   /** The dirty bytes that start a checkpoint. They cannot leave memory, so they get half of maxmemory at most. */
@@ -261,6 +263,7 @@ export class MemoryControl {
   stop(): void {
     this.capacity.stop()
     this.guard.stop()
+    this.replies.stop()
     this.budget.stop()
     this.#packing.stop()
     this.#idle.stop()

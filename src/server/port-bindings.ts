@@ -2,8 +2,9 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { ConfigValues } from '../config/config.js'
+import { plainPort } from '../config/plain-port.js'
 import type { Listener, PortKind, TcpPlace } from '../net/listener.js'
-import { plainPort, tcpPlace, tlsPlace } from './endpoints.js'
+import { tcpPlace, tlsPlace } from './endpoints.js'
 
 export class PortBindings {
   readonly #values: ConfigValues

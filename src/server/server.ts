@@ -4,11 +4,11 @@
 // background work. Clients get -LOADING until the replay has ended.
 
 import { randomBytes } from 'node:crypto'
+import type { Clock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-client/shared/clock'
 import { Archiver, checkArchiveDir } from '../archive/archiver.js'
 import { removeOutbox } from '../archive/outbox.js'
-import type { Clock } from '../base/clock.js'
 import { versionNumber } from '../base/version.js'
-import { systemClock } from '../base/clock.js'
 import type { Config } from '../config/config.js'
 import type { Log } from '../base/log.js'
 import { agentSetup, ClusterAgent } from '../cluster/agent.js'
@@ -80,6 +80,7 @@ export class MillraceServer implements Server {
   readonly tls: TlsControl
   readonly users: AclUsers
   readonly scripts: ScriptHost
+  readonly memory: MemoryControl
   readonly timers: TimerDriver
   readonly replication: ReplicationManager
   readonly clusterNode: ClusterAgent | undefined
@@ -94,7 +95,6 @@ export class MillraceServer implements Server {
   readonly #corruptionLog: CorruptionLog
   readonly #executor: Executor
   readonly #autonomous: AutonomousChanges
-  readonly #memory: MemoryControl
   readonly #outputLimits: OutputLimits
   readonly #network: Network
   readonly #shutdown: Shutdown
@@ -114,7 +114,7 @@ export class MillraceServer implements Server {
         await server.#network.http.start()
       })
       if (server.archiver === undefined) removeOutbox(server.#dataset.store.replayStart.dir)
-      server.clusterNode?.start(options.isSupervised === true, () => void server.#memory.budget.enforce())
+      server.clusterNode?.start(options.isSupervised === true, () => void server.memory.budget.enforce())
     } catch (error) {
       await server.#shutdown.startupFailed()
       throw error
@@ -122,7 +122,7 @@ export class MillraceServer implements Server {
     server.tls.start()
     server.loopDelay.start()
     server.#autonomous.start()
-    server.#memory.start()
+    server.memory.start()
     server.#dataset.integrity.start(server.#dataset.scrub)
     server.#dataset.scrub.start()
     server.replication.start()
@@ -158,8 +158,8 @@ export class MillraceServer implements Server {
     this.tls = new TlsControl(values, log)
     this.users = new AclUsers(this.table, config)
     this.users.loadAtStart()
-    this.#memory = this.#newMemoryControl()
-    this.#memory.budget.measuresProcess = options.measuresProcess === true
+    this.memory = this.#newMemoryControl()
+    this.memory.budget.measuresProcess = options.measuresProcess === true
     this.#dataset = this.#newDataset(options)
     this.#dataset.syncWatch.alarm = options.stallAlarm
     this.#outputLimits = new OutputLimits(values.clientOutputBufferLimit, message => {
@@ -190,7 +190,7 @@ export class MillraceServer implements Server {
       server: this,
       dataset: this.#dataset,
       executor: this.#executor,
-      memory: this.#memory,
+      memory: this.memory,
       corruptionLog: this.#corruptionLog,
       took: this.#took,
     })
@@ -231,7 +231,7 @@ export class MillraceServer implements Server {
   infoFields(measureClients = true): ReadonlyMap<string, string | number> {
     const { integrity, scrub } = this.#dataset
     const fields = new Map<string, string | number>(Object.entries(this.replication.stats))
-    for (const part of [this.scripts, this.#memory, this.#corruptionLog, integrity, scrub, this.archiver]) {
+    for (const part of [this.scripts, this.memory, this.#corruptionLog, integrity, scrub, this.archiver]) {
       const own = part?.infoFields(measureClients)
       for (const name in own) fields.set(name, own[name])
     }
@@ -250,12 +250,12 @@ export class MillraceServer implements Server {
     return this.#sessions.size
   }
 
-  get memory(): MemoryControl {
-    return this.#memory
-  }
-
   get longReplies(): ReplyStreams {
     return this.#executor.streams
+  }
+
+  get replyBudget(): MemoryControl['replies'] {
+    return this.memory.replies
   }
 
   get pubsub(): PubSub {
@@ -330,7 +330,7 @@ export class MillraceServer implements Server {
 
   #replicationParts(): ReplicationParts {
     const { config, log, clock } = this
-    const { budget } = this.#memory
+    const { budget } = this.memory
     return { config, log, clock, dataset: this.#dataset, executor: this.#executor, sessions: this.#sessions, budget }
   }
 
@@ -339,8 +339,7 @@ export class MillraceServer implements Server {
       config,
       log,
       clock: this.clock,
-      table: this.table,
-      memory: this.#memory,
+      memory: this.memory,
       overrides: { journalFiles, checkpointSink, rowFile, bulkLoad },
       took: this.#took,
       onStoreDisabled: reason => this.#shutdown.storeDisabled(reason),
@@ -377,16 +376,19 @@ export class MillraceServer implements Server {
       latency: this.latency,
       sessions: this.#sessions,
       outputLimits: this.#outputLimits,
-      memory: this.#memory.guard,
-      budget: this.#memory.budget,
-      clientMemory: this.#memory.clients,
+      memory: this.memory.guard,
+      budget: this.memory.budget,
+      clientMemory: this.memory.clients,
+      replies: this.memory.replies,
       preamble: () => this.#dataset.preamble(),
       panic: (error, doing) => this.#shutdown.panic(error, doing),
       corrupt: (error, doing, request) => this.#corruptionLog.refuse(error, doing, request),
       fenced: (database, key, error) => this.#corruptionLog.fenced(database, key, error),
       streamTimeoutMs: () => values.replyStallTimeout * 1000,
-      stalled: ({ id, address }) =>
-        log.notice(`Client id=${id} addr=${address} takes nothing of a long reply: closed.`),
+      stalled: ({ id, address }) => {
+        this.stats.slowReaderDisconnections++
+        log.notice(`Client id=${id} addr=${address} takes nothing of a long reply: closed.`)
+      },
       cutOff: ({ id, address }, { message }) =>
         log.warning(`Client id=${id} addr=${address} is closed, because its long reply failed: ${message}`),
     })
@@ -404,10 +406,8 @@ export class MillraceServer implements Server {
       scripts: this.scripts,
       outputLimits: this.#outputLimits,
       expireCycle: this.#autonomous.expireCycle,
-      nodeLimits: this.#dataset.nodeLimits,
-      setParserLimits: limits => this.#network.listener.setParserLimits(limits),
-      store: () => this.#dataset.store,
-      followStall: () => this.#dataset.followStall(),
+      dataset: this.#dataset,
+      listener: this.#network.listener,
     })
   }
 
@@ -421,7 +421,7 @@ export class MillraceServer implements Server {
       scripts: this.scripts,
       listener: this.#network.listener,
       http: this.#network.http,
-      tasks: [this.tls, this.loopDelay, this.#autonomous, this.#memory, this.#outputLimits],
+      tasks: [this.tls, this.loopDelay, this.#autonomous, this.memory, this.#outputLimits],
       onStopping: options.onStopping,
       replication: this.replication,
       clusterNode: this.clusterNode,
@@ -436,7 +436,7 @@ export class MillraceServer implements Server {
       clock: this.clock,
       config: this.config,
       log: this.log,
-      latency: this.latency,
+      took: this.#took,
       stats: this.stats,
       sessions: this.#sessions,
       executor: () => this.#executor,

@@ -1,6 +1,6 @@
 // The ways a server ends: an orderly shutdown, a failed startup, a disabled store, an interrupted script and a defect.
 
-import type { Clock } from '../base/clock.js'
+import type { Clock } from 'millrace-client/shared/clock'
 import { ReplyError } from '../base/errors.js'
 import type { Log } from '../base/log.js'
 import type { Executor } from '../exec/executor.js'

@@ -2,9 +2,15 @@
 //
 // Invariant: a chunk belongs to one packed stream or one tree, which deletes it in the epoch in which it lets it go.
 
+import type { RowRef } from './cache/page-misses.js'
+import { WindowPage } from './cache/window.js'
+import { NO_TREE } from './cache/windows.js'
 import { NO_CHUNK, readChunk, RemovedChunk } from './deltas/stored-chunk.js'
 import type { BlockSource } from './deltas/stored-delta.js'
 import type { Rows, RowsView } from './rows.js'
+
+/** When a queue's reader needs fewer chunks, they are usually being fetched one by one already. */
+const QUEUE_CHUNKS_MIN = 4
 
 /** The rows of a server or of a tool, or a view. */
 export type ChunkSource = BlockSource & Pick<Rows, 'packed'>
@@ -12,6 +18,21 @@ export type ChunkSource = BlockSource & Pick<Rows, 'packed'>
 export interface ChunkReader {
   /** Valid until the next chunk is read or changed. @throws PageMiss, CorruptionError */
   read(id: number): Buffer
+  /** Has one job read those that are cold, where that pays. Returns what must be waited for. */
+  request?(chunks: readonly ChunkSpan[], isQueue: boolean): RowRef[]
+  /**
+   * The live entries of a chunk that request() has read, and perhaps some before them. Valid as with read().
+   * @param isFinished the reader takes the last of them, and will not come back
+   */
+  peek?(id: number, isFinished: boolean): Buffer | undefined
+}
+
+/** A chunk, whose live entries are those of ranks [from, to) and take its last `liveBytes`. */
+export interface ChunkSpan {
+  readonly id: number
+  readonly from: number
+  readonly to: number
+  readonly liveBytes: number
 }
 
 /** Returns the id of a new chunk that has a copy of bytes[from, to). */
@@ -31,8 +52,45 @@ export function deleteChunk(rows: Rows, id: number, bytes = 0): void {
 }
 
 export function chunkReaderOf(rows: Rows): ChunkReader {
-  const chunks = rows.packed?.chunks
-  return chunks === undefined ? new StoredChunks(rows) : { read: id => chunks.read(rows, id) }
+  return rows.packed === undefined ? new StoredChunks(rows) : new LiveChunks(rows)
+}
+
+/** A first read of chunks goes through windows, and a repeated one through the cache. */
+class LiveChunks implements ChunkReader {
+  readonly #rows: Rows
+
+  constructor(rows: Rows) {
+    this.#rows = rows
+  }
+
+  read(id: number): Buffer {
+    return this.#rows.packed!.chunks.read(this.#rows, id)
+  }
+
+  request(chunks: readonly ChunkSpan[], isQueue: boolean): RowRef[] {
+    const { windows, packed, attempt, cache } = this.#rows
+    const cold = chunks.filter(({ id }) => !packed!.chunks.has(id))
+    if (cold.length < (isQueue ? QUEUE_CHUNKS_MIN : 1) || windows?.mayHoldMore !== true) return []
+    const bytes = cold.reduce((sum, { liveBytes }) => sum + liveBytes, 0)
+    const isNew = windows.find(NO_TREE, cold[0].id) === undefined
+    if (isNew && attempt.reads.recent.isRepeated(NO_TREE, cold[0].id, bytes, cache.bytesMax)) return []
+    const pages = cold.map(
+      ({ id, from, to, liveBytes }) =>
+        windows.usable(NO_TREE, id) ?? new WindowPage({ pageNo: id, count: to - from, bodyBytes: liveBytes }, id),
+    )
+    return windows.request(NO_TREE, pages)
+  }
+
+  peek(id: number, isFinished: boolean): Buffer | undefined {
+    const { windows } = this.#rows
+    const page = windows?.find(NO_TREE, id)
+    if (page?.isReady !== true) return undefined
+    const window = page.window!
+    windows!.hold(window)
+    page.noteTaken(isFinished, isFinished)
+    window.stays = window.untakenEnds > 0
+    return window.buffer.bytes.subarray(window.bodiesAt + page.bodyEnd - page.bodyBytes, window.bodiesAt + page.bodyEnd)
+  }
 }
 
 /** Keeps the chunk that was read last, since its entries are often read one by one. */

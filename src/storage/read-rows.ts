@@ -50,6 +50,7 @@ export class ReadRows implements Rows {
 
   view(): RowsView {
     return {
+      keptBytes: 0,
       read: (table, key) => this.read(table, key),
       fetch: () => Promise.resolve(),
       isUnchanged: () => true,

@@ -167,6 +167,10 @@ export abstract class Row {
   abstract readonly table: Table
   /** The object that this row is dropped with, if any. */
   abstract readonly owner: StoreObject | undefined
+  /** For a page, the id of its tree. A checkpoint writes the pages of a tree together. */
+  get pageOfTree(): number | undefined {
+    return undefined
+  }
   /** LMDB key, at most 511 bytes. */
   abstract rowKey(): Buffer
   /** The row's value. Not called when `removed`. */

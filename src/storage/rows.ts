@@ -10,6 +10,8 @@ import type { StoredRun } from './deltas/run-list.js'
 import type { SpaceClaims } from './disk/space-claims.js'
 import type { PackedStore } from './packed/packed-store.js'
 import type { Row, StoreObject, Table } from './row.js'
+import type { ReadSnapshot } from './lmdb/read-snapshot.js'
+import type { Windows } from './cache/windows.js'
 
 export interface Rows {
   /** Nothing may be changed: markDirty() and its like are not to be called. */
@@ -49,11 +51,11 @@ export interface Rows {
    * Reads a row as of the last committed checkpoint. Only right for rows that are not dirty in memory: the caller keeps
    * dirty rows resident. The bytes are the caller's own. Undefined when there is none.
    * @param mode 'pooled' is cheaper, for a caller that keeps no view of the bytes: one would retain a whole slab;
-   * 'borrowed' bytes may change with the next read, and 'command' bytes lie in `buffers`
+   * 'borrowed' bytes may change with the next read
    * @param bytes its likely length, which spares a copy
    * @throws CorruptionError when its checksum does not hold; PageMiss when `attempt` is armed
    */
-  read(table: Table, key: Buffer, mode?: 'pooled' | 'borrowed' | 'command', bytes?: number): Buffer | undefined
+  read(table: Table, key: Buffer, mode?: 'pooled' | 'borrowed', bytes?: number): Buffer | undefined
   /** One record of a shared block, valid until the next is read. @throws as read() */
   readRecord?(stored: StoredRun): Buffer
   /** Decides at each read whether to block, or to throw a PageMiss so that the command is retried. */
@@ -66,6 +68,8 @@ export interface Rows {
    */
   request(row: RowRef, isAhead?: boolean): boolean
   readonly buffers: CommandBuffers
+  /** Without them, all pages of streams are read through the cache. */
+  readonly windows?: Windows
   /** Has rows read into memory off the main thread. Never rejects. */
   fetch(rows: readonly RowRef[]): Promise<void>
   /** Has the kernel cache rows that will be read soon. An empty key stands for the whole table. */
@@ -94,6 +98,10 @@ export interface Rows {
 
 /** The store as it was at one moment. */
 export interface RowsView {
+  /** The free pages of the store that the view keeps from being reused, about. */
+  readonly keptBytes: number
+  /** For windows. */
+  readonly snapshot?: ReadSnapshot
   /** As Rows.read(), of rows that were clean when the view was opened. */
   read(table: Table, key: Buffer): Buffer | undefined
   readRecord?(stored: StoredRun): Buffer
@@ -161,6 +169,8 @@ export interface PageCache {
    * here, and subtracts them when it is released.
    */
   heldBytes: number
+  /** Pages that only long replies keep in memory. */
+  pinnedBytes: number
   /**
    * Evicts until so many bytes are free, or nothing clean is left, whatever the budget is. Between commands only.
    * Returns the bytes freed.

@@ -4,10 +4,12 @@
 // Life: Store.open() -> rows may be read (the directory is loaded) -> replay() -> commands -> close().
 
 import { join } from 'node:path'
-import type { Clock } from '../base/clock.js'
+import type { Clock } from 'millrace-client/shared/clock'
 import { assert } from '../base/assert.js'
+import { sweepPool } from '../base/buffer-pool.js'
 import { unlessCorrupt } from '../base/errors.js'
 import type { Log } from '../base/log.js'
+import { discardMemory } from '../native/memory-room.js'
 import { NativeRowFile } from '../native/row-file.js'
 import type { RowFile } from '../native/row-file.js'
 import type { StoredRun } from './deltas/run-list.js'
@@ -22,6 +24,7 @@ import type { Checkpoints, CheckpointSink } from './checkpoint/checkpoint.js'
 import { DataDirectory, syncPath, upgradeFormat } from './data-directory.js'
 import { DirtyRows } from './checkpoint/dirty-rows.js'
 import { DiskSpace } from './disk/disk-space.js'
+import type { SpaceClaims } from './disk/space-claims.js'
 import type { SpaceReturn } from './disk/space-return.js'
 import { trackedWriter } from './disk/tracked-writer.js'
 import type { Environment } from './lmdb/environment.js'
@@ -61,6 +64,7 @@ import { PackedStore } from './packed/packed-store.js'
 import { SyncWatch } from './sync-watch.js'
 import { rewriteMetaPages } from './lmdb/meta-pages.js'
 import { WatchedEnvironment } from './watched-environment.js'
+import { Windows } from './cache/windows.js'
 
 export interface StoreOptions extends CheckpointEvents {
   readonly dir: string
@@ -88,10 +92,20 @@ export interface StoreOptions extends CheckpointEvents {
   readonly bulkLoad?: boolean | undefined
 }
 
+/** Returning this much memory takes a few milliseconds. */
+const SWEPT_BYTES_MAX = 32 << 20
 const READ_THREADS = 32
 const NO_NOWAIT =
   "The data directory's file system refuses RWF_NOWAIT, so even records in the kernel's cache are read by threads. " +
   'Cold reads are faster on ext4 or XFS.'
+
+function openRowFile(dir: DataDirectory, { pageBytes }: Environment, options: StoreOptions): NativeRowFile {
+  const path = join(dir.store, DATA_FILE)
+  const threadsMax = options.readThreads ?? READ_THREADS
+  const file = new NativeRowFile({ path, pageBytes, dictionary: compressionDictionary(), threadsMax })
+  if (!file.readsWithoutWaiting) options.log.notice(NO_NOWAIT)
+  return file
+}
 
 export class Store implements Rows {
   readonly cache: ClockCache
@@ -101,10 +115,13 @@ export class Store implements Rows {
   readonly misses = new ColdAccess(this.attempt)
   readonly buffers = new CommandBuffers()
   readonly reader: RowReader
+  readonly windows: Windows
   /** False where the file system refuses RWF_NOWAIT, so that even a cached row is read by a thread. */
   readonly #readsWithoutWaiting: boolean
   readonly sink: JournalSink
   readonly disk: DiskSpace
+  readonly claims: SpaceClaims
+  readonly checkpoints: Checkpoints
   readonly spaceReturn: SpaceReturn
   readonly backlog: ReplicationBacklog
   readonly triggers: CheckpointTriggers
@@ -116,7 +133,6 @@ export class Store implements Rows {
   readonly #dirty = new DirtyRows()
   readonly #ids: ObjectIds
   readonly #coordinator: CheckpointCoordinator
-  readonly #checkpoints: Checkpoints
   readonly #records: RecordReader
   readonly #views: ReadViews
   #fsync: FsyncPolicy
@@ -153,26 +169,22 @@ export class Store implements Rows {
     this.arena = new PageArena(this.cache)
     const { sink, cache, arena, attempt } = this
     const { pageBytes } = environment
-    const file = new NativeRowFile({
-      path: join(dir.store, DATA_FILE),
-      pageBytes,
-      dictionary: compressionDictionary(),
-      threadsMax: options.readThreads ?? READ_THREADS,
-    })
-    const { clock, onCorruption } = options
+    const file = openRowFile(dir, environment, options)
     this.#readsWithoutWaiting = file.readsWithoutWaiting
-    if (!file.readsWithoutWaiting) options.log.notice(NO_NOWAIT)
     this.reader = new RowReader({
       environment,
       file: options.rowFile?.(file) ?? file,
       cache,
-      buffers: this.buffers,
-      clock,
-      needsFreePages: () => !this.takesDeltas || this.checkpointRunning,
-      onCorruption,
+      clock: options.clock,
+      needsFreePages: () => !this.takesDeltas || this.checkpoints.running,
+      onCorruption: what => {
+        this.#views.refresh()
+        options.onCorruption?.(what)
+      },
     })
+    this.windows = new Windows({ reader: this.reader, attempt, buffers: this.buffers, cache })
     this.#records = new RecordReader(this.reader)
-    this.#views = new ReadViews(this.reader, this.#records)
+    this.#views = new ReadViews(this.reader, this.#records, () => this.disk.usage.freeBytes)
     const readRecord = (stored: StoredRun): Buffer => this.readRecord(stored)
     const packed = (this.packed = new PackedStore({ cache, attempt, environment, readRecord }))
     packed.table.canStore = block =>
@@ -181,9 +193,11 @@ export class Store implements Rows {
     const refreshReaders = (): void => {
       environment.refresh()
       this.reader.refresh()
-      this.buffers.dropPassing()
+      this.#views.refresh()
     }
-    const disk = (this.disk = new DiskSpace({ dir, environment, sink, log: options.log }))
+    const backlogFault = (): string | undefined => this.#coordinator.backlog.fault
+    const disk = (this.disk = new DiskSpace({ dir, environment, sink, log: options.log, backlogFault }))
+    this.claims = disk.claims
     const writer = trackedWriter(
       options.checkpointSink?.(environment) ?? new CheckpointThread(dir.store, options.bulkLoad, this.syncWatch),
       disk,
@@ -202,10 +216,11 @@ export class Store implements Rows {
         dirty: this.#dirty,
         ids: this.#ids,
         refreshReaders,
+        sweep: () => this.#sweep(),
       },
       position,
     )
-    this.#checkpoints = this.#coordinator.checkpoints
+    this.checkpoints = this.#coordinator.checkpoints
     this.triggers = this.#coordinator.triggers
     this.spaceReturn = this.#coordinator.spaceReturn
   }
@@ -261,7 +276,7 @@ export class Store implements Rows {
       retain,
       watch: this.syncWatch,
       syncFailure: recovered.syncFailure,
-      onRecordsLost: () => this.#checkpoints.wantSoon(),
+      onRecordsLost: () => this.checkpoints.wantSoon(),
     })
     this.#environment.guard()
     this.#coordinator.start()
@@ -279,7 +294,7 @@ export class Store implements Rows {
 
   /** A checkpoint during replay, which must have run every record before `point` and wait. True when committed. */
   checkpointAt(point: ReplayPoint): Promise<boolean> {
-    if (this.#checkpoints.completed === 0) {
+    if (this.checkpoints.completed === 0) {
       // The next startup reads through the records before `point`, and must find them after a power cut.
       for (const { path } of listSegments(this.#dir.journal)) syncPath(path)
       syncPath(this.#dir.journal)
@@ -289,6 +304,13 @@ export class Store implements Rows {
   }
 
   // --- memory
+
+  /** Gives up the reusable memory that nobody has needed since the last call. */
+  #sweep(): void {
+    this.windows.sweep()
+    this.arena.sweep(SWEPT_BYTES_MAX)
+    sweepPool(discardMemory)
+  }
 
   limitMemory(limits: DirtyLimits & { readonly cacheBytes: number }): void {
     this.#coordinator.memory.limits = limits
@@ -316,7 +338,7 @@ export class Store implements Rows {
   }
 
   get cleanedCheckpoints(): number {
-    return this.#checkpoints.cleaned
+    return this.checkpoints.cleaned
   }
 
   newId(): number {
@@ -357,6 +379,10 @@ export class Store implements Rows {
     this.#dirty.discardedBytes += discardedBytes
   }
 
+  noteOutput(bytes: number): void {
+    this.disk.output.add(bytes)
+  }
+
   noteFreed(bytes: number): void {
     this.#dirty.freedBytes += bytes
   }
@@ -394,7 +420,10 @@ export class Store implements Rows {
   }
 
   fetch(rows: readonly RowRef[]): Promise<void> {
-    return this.#records.fetch(rows)
+    if (rows.every(({ window }) => window === undefined)) return this.#records.fetch(rows)
+    if (rows.length === 1) return rows[0].window!.arrival
+    const others = this.#records.fetch(rows.filter(({ window }) => window === undefined))
+    return Promise.all([others, ...rows.map(({ window }) => window?.arrival)]).then(() => undefined)
   }
 
   readAhead(rows: readonly RowRef[]): void {
@@ -402,7 +431,7 @@ export class Store implements Rows {
   }
 
   get mayPrefetch(): boolean {
-    return this.reader.mayPrefetch
+    return this.reader.mayPrefetch && this.windows.hasRoomAhead(0)
   }
 
   view(): RowsView {
@@ -454,48 +483,6 @@ export class Store implements Rows {
     return this.sink.opened?.writeFault
   }
 
-  /** Why a write that adds `bytes` of data is refused although others run, or undefined. */
-  growthRefusal(bytes: number): string | undefined {
-    return this.#coordinator.backlog.fault ?? this.disk.refusal(bytes)
-  }
-
-  /** As growthRefusal(), for a write that replaces `bytes` of stored data with a copy. */
-  moveRefusal(bytes: number, plannedBytes?: number): string | undefined {
-    return this.#coordinator.backlog.fault ?? this.disk.moveRefusal(bytes, plannedBytes)
-  }
-
-  /** See DiskSpace.overdraftRefusal. */
-  overdraftRefusal(bytes: number, outputBytes: number): string | undefined {
-    return this.disk.overdraftRefusal(bytes, outputBytes)
-  }
-
-  /** See DiskSpace.keepRoomForMove. */
-  keepRoomForMove(bytes: number): string | undefined {
-    return this.disk.keepRoomForMove(bytes)
-  }
-
-  /** See DiskSpace.leavesClaims. */
-  leavesClaims(bytes: number): boolean {
-    return this.disk.leavesClaims(bytes)
-  }
-
-  /** See DiskSpace.canSpare. */
-  canSpare(bytes: number): boolean {
-    return this.disk.canSpare(bytes)
-  }
-
-  noteOutput(bytes: number): void {
-    this.disk.output.add(bytes)
-  }
-
-  get claims(): DiskSpace['claims'] {
-    return this.disk.claims
-  }
-
-  get headroom(): DiskSpace['headroom'] {
-    return this.disk.headroom
-  }
-
   /** Writes should wait: for a checkpoint, until StoreOptions.onRelieved, or for a stalled disk. */
   get congested(): boolean {
     if (this.syncWatch.isStalled && this.#fsync !== 'no') return true
@@ -525,19 +512,19 @@ export class Store implements Rows {
   /** Asks for a checkpoint without waiting for it. After a failed one, the retry is not brought forward. */
   wantCheckpoint(): void {
     const isDirty = this.#dirty.count > 0 || this.packed.hasChanges
-    if (this.#checkpoints.lastOk && isDirty && !this.#checkpoints.running) this.#checkpoints.wantSoon()
+    if (this.checkpoints.lastOk && isDirty && !this.checkpoints.running) this.checkpoints.wantSoon()
   }
 
   /** Starts a checkpoint, or joins the running one. Rejects with the reason when it fails. */
   checkpoint(): Promise<void> {
-    return this.#checkpoints.join()
+    return this.checkpoints.join()
   }
 
   /** Checkpoints everything executed until now. The caller must close the result before the store is closed. */
   async snapshot(): Promise<StoreSnapshot> {
     // A copy needs the history id, which only a checkpoint with a change stores.
     if (this.#coordinator.position.history === undefined) this.newId()
-    await this.#checkpoints.request()
+    await this.checkpoints.request()
     if (this.closed) throw new Error('the store is closed')
     return new StoreSnapshot(this.#environment, this.#dir.store, this.disk.figures().storeReturnedBytes)
   }
@@ -547,30 +534,8 @@ export class Store implements Rows {
     this.sink.staging.holders++
     return () => {
       this.sink.staging.holders--
-      setImmediate(() => this.#checkpoints.startIfWanted())
+      setImmediate(() => this.checkpoints.startIfWanted())
     }
-  }
-
-  get checkpointRunning(): boolean {
-    return this.#checkpoints.running
-  }
-
-  /** Unix ms. */
-  get lastCheckpointMs(): number {
-    return this.#checkpoints.lastMs
-  }
-
-  get lastCheckpointOk(): boolean {
-    return this.#checkpoints.lastOk
-  }
-
-  get lastCheckpointSeconds(): number {
-    return this.#checkpoints.lastSeconds
-  }
-
-  /** Commands in the journal that no committed checkpoint contains. */
-  get changesSinceCheckpoint(): number {
-    return this.#coordinator.pendingCommands
   }
 
   coldReadBuckets(): number[] {
@@ -580,17 +545,13 @@ export class Store implements Rows {
   figures(): Record<string, number> {
     const { stats } = this.reader
     return {
-      dirtyRows: this.#dirty.count,
-      dirtyBytes: this.#dirty.bytes + this.packed.dirtyBytes + this.#checkpoints.bytesHeld,
       journalBytes: this.sink.opened?.bytes ?? 0,
       journalSegments: this.sink.opened?.segmentCount ?? 0,
       journalSyncs: this.sink.opened?.syncs ?? 0,
       syncAgeMs: Math.floor(this.syncWatch.ageMs),
       syncStalled: Number(this.syncWatch.isStalled),
-      retiredObjects: this.#ids.pendingDeletionCount + this.#ids.queuedCount,
       cachedBytes: this.cache.bytesUsed,
       cacheLimitBytes: this.cache.bytesMax,
-      writesThrottledMs: Math.floor(this.#coordinator.throttle.totalUs / 1000),
       cachedItems: this.cache.count,
       packedKeys: this.packed.table.liveKeys,
       packedBlocks: this.packed.table.count,
@@ -605,14 +566,9 @@ export class Store implements Rows {
       coldReadUs: Math.round(stats.totalUs),
       coldReadP50Us: stats.quantileUs(0.5),
       coldReadP99Us: stats.quantileUs(0.99),
-      coldReadBufferBytes: this.reader.bufferBytes,
+      coldReadBufferBytes: this.reader.bufferBytes + this.windows.bytes,
       fileBytes: this.#dir.fileBytes,
-      reclaimableBytes: this.disk.reclaimableBytes,
-      checkpoints: this.#coordinator.position.checkpoints,
-      checkpointRunning: this.#checkpoints.running ? 1 : 0,
-      lastCheckpointMs: this.#checkpoints.lastMs,
-      lastCheckpointSeconds: this.#checkpoints.lastSeconds,
-      lastCheckpointOk: this.#checkpoints.lastOk ? 1 : 0,
+      ...this.#coordinator.figures(),
       ...this.disk.figures(),
       ...this.spaceReturn.figures(),
     }
@@ -622,7 +578,7 @@ export class Store implements Rows {
   async close(options: { checkpoint: boolean } = { checkpoint: false }): Promise<void> {
     if (this.closed) return
     if (options.checkpoint && this.sink.opened !== undefined) {
-      await this.#checkpoints.request().catch((error: Error) => this.#options.log.warning(error.message))
+      await this.checkpoints.request().catch((error: Error) => this.#options.log.warning(error.message))
     }
     this.closed = true
     await this.#coordinator.close()
@@ -630,6 +586,7 @@ export class Store implements Rows {
     this.#views.close()
     this.#records.close()
     this.reader.close()
+    this.windows.close()
     await this.#environment.close()
     this.#dir.release()
   }

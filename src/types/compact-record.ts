@@ -3,7 +3,7 @@
 
 import { copyBytes, latin1Of, putLatin1 } from '../base/copy-bytes.js'
 import { PackedRecord } from '../storage/packed/packed-record.js'
-import { lengthAt, putLength, skipLength } from '../storage/pages/length-prefix.js'
+import { lengthAt, putLength, skipLength, sizedBytes } from '../storage/pages/length-prefix.js'
 
 export const COLLECTION_VERSION = 1
 export const COLLECTION = { VERSION: 0, FORM: 1, BODY: 2 } as const
@@ -68,13 +68,6 @@ export function setCount(record: PackedRecord, count: number): void {
   const before = firstItemAt(record) - record.at - COLLECTION.BODY
   const at = record.splice(COLLECTION.BODY, before, sizedBytes(count) - count)
   putLength(record.bytes, at, count)
-}
-
-/** What `length` bytes take with their length before them. */
-export function sizedBytes(length: number): number {
-  let digits = 1
-  for (let rest = length; rest >= 128; rest = Math.floor(rest / 128)) digits++
-  return digits + length
 }
 
 /** Where the sized bytes at `at` end. */

@@ -3,6 +3,7 @@
 // type.
 
 import type { Page } from '../storage/pages/page.js'
+import type { ReadCost } from '../base/read-cost.js'
 import type { TreeSnapshot } from '../storage/btree/tree-snapshot.js'
 
 export interface LongRead<V> {
@@ -10,8 +11,9 @@ export interface LongRead<V> {
   fetch(): Promise<void> | undefined
   /** Shows the items of one page to `visit`; false when there is none left. @throws CorruptionError */
   next(visit: V): boolean
-  /** Bytes of changed pages that are held. */
-  readonly pinnedBytes: number
+  readonly cost: ReadCost
+  /** Moves to the store as it is now, which costs nothing yet, if that has the same items. Between commands only. */
+  renew?(): void
   close(): void
 }
 
@@ -31,8 +33,8 @@ export class TreeRead<K, P extends Page<K>, V> implements LongRead<V> {
     this.#show = show
   }
 
-  get pinnedBytes(): number {
-    return this.#snapshot.pinnedBytes
+  get cost(): ReadCost {
+    return this.#snapshot.cost
   }
 
   fetch(): Promise<void> | undefined {

@@ -8,10 +8,10 @@ import t from 'tap'
 import { MAIN } from '../../bench/harness/programs.js'
 import { placeNodes } from '../../src/cli/cluster/create.js'
 import { backupTool } from '../../src/cli/admin/backup.js'
-import { LocalProcess } from '../../src/cli/cluster/local-process.js'
 import type { ClusterStatus } from '../../src/cli/cluster/status.js'
 import { Gateway } from '../../src/cluster/etcd/gateway.js'
 import { SLOW } from '../support/slow.js'
+import { WatchedProcess } from '../support/watched-process.js'
 import { makeCertificates, NEEDS_OPENSSL } from '../unit/net/tls/fixture.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
@@ -227,7 +227,7 @@ t.test(
 t.test('dev serves, keeps its data with --dir, and leaves no process', { ...SLOW, ...needsEtcd }, async t => {
   const port = String(await reservePort(4))
   const args = ['dev', '--shards', '2', '--replicas', '0', '--port', port, '--dir', tempDir(t)]
-  const dev = new LocalProcess('dev', [process.execPath, MAIN, 'cluster', ...args], /The cluster is ready/)
+  const dev = new WatchedProcess('dev', [process.execPath, MAIN, 'cluster', ...args], /The cluster is ready/)
   t.teardown(() => dev.kill())
   for (const count of ['1', '2']) {
     dev.log = ''

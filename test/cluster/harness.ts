@@ -2,11 +2,11 @@
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { hashSlot } from 'millrace-client/shared/hash-slot'
 import { millraceCommand } from '../../bench/harness/programs.js'
 import { UsageError } from '../../src/base/errors.js'
-import { hashSlot } from '../../src/base/hash-slot.js'
 import { clusterTool } from '../../src/cli/cluster/cluster-tool.js'
-import { ETCD_READY, etcdArguments, findOnPath, LocalProcess, NODE_READY } from '../../src/cli/cluster/local-process.js'
+import { ETCD_READY, etcdArguments, findOnPath, NODE_READY } from '../../src/cli/cluster/local-process.js'
 import type { ShardRecord } from '../../src/cluster/records.js'
 import { ClusterStore } from '../../src/cluster/store.js'
 import type { Topology } from '../../src/cluster/topology.js'
@@ -14,6 +14,7 @@ import { RespClient } from '../support/resp-client.js'
 import type { SmallDisk } from '../support/small-disk.js'
 import { removeDir, tempDir } from '../support/temp-dir.js'
 import type { Teardown } from '../support/temp-dir.js'
+import { WatchedProcess } from '../support/watched-process.js'
 import { NodeClient } from './client.js'
 import type { Argument } from './client.js'
 import { reservePort } from '../support/ports.js'
@@ -49,7 +50,7 @@ export async function runCli(args: readonly string[]): Promise<{ status: number;
   return result
 }
 
-export interface EtcdMember extends LocalProcess {
+export interface EtcdMember extends WatchedProcess {
   readonly port: number
   readonly dir: string
   /** The party of its links to the other members. */
@@ -83,6 +84,7 @@ export async function startEtcd(t: Teardown, { members = 1, scheme = 'http', arg
   const ports = await Promise.all(Array.from({ length: members }, () => reservePort(2)))
   const peerPorts = ports.map(port => port + 1)
   const advertised = network === undefined ? peerPorts : await proxyPeers(network, peerPorts)
+  const peerUrls = advertised.map(port => `http://127.0.0.1:${port}`)
   const urls = ports.map(port => `${scheme}://127.0.0.1:${port}`)
   // A lone member would otherwise wait up to a second to elect itself.
   const quick = members === 1 ? ['--heartbeat-interval=50', '--election-timeout=250'] : ['--pre-vote']
@@ -90,10 +92,15 @@ export async function startEtcd(t: Teardown, { members = 1, scheme = 'http', arg
   const flags = [...quick, '--unsafe-no-fsync', ...args]
   const processes = ports.map((port, i) => {
     const place = { port, dir: join(dir, String(i)), peer: { port: peerPorts[i] } }
-    const own = etcdArguments(place.dir, urls[i], advertised, i).map(flag =>
-      flag.replace(/^(--listen-peer-urls=.*:)\d+$/, (_, start) => `${start}${peerPorts[i]}`),
-    )
-    const member = Object.assign(new LocalProcess(`etcd${i}`, ['etcd', ...own, ...flags], ETCD_READY), place)
+    const own = [
+      ...etcdArguments(place.dir, urls[i], peerUrls[i]).filter(
+        flag => !/^--(name|listen-peer-urls|initial-cluster)=/.test(flag),
+      ),
+      `--name=member${i}`,
+      `--listen-peer-urls=http://127.0.0.1:${peerPorts[i]}`,
+      `--initial-cluster=${peerUrls.map((url, n) => `member${n}=${url}`).join(',')}`,
+    ]
+    const member = Object.assign(new WatchedProcess(`etcd${i}`, ['etcd', ...own, ...flags], ETCD_READY), place)
     t.teardown(() => member.kill())
     return member
   })
@@ -102,7 +109,7 @@ export async function startEtcd(t: Teardown, { members = 1, scheme = 'http', arg
 }
 
 /** Keeps its port and directory across kill() and start(). Clients reach it directly, whatever the partitions. */
-export class ClusterNode extends LocalProcess {
+export class ClusterNode extends WatchedProcess {
   readonly address: string
   /** Its data directory, as this process names it. */
   readonly dir: string

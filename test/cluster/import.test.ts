@@ -3,8 +3,17 @@
 import { readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { exportTool } from '../../src/cli/admin/export.js'
 import { aofFile, rdbFile, text } from '../compatibility/migration/handmade.js'
-import { differences, REDIS7, REDIS8, SAMPLE, startRedis } from '../compatibility/migration/peers.js'
+import {
+  differences,
+  REDIS7,
+  REDIS8,
+  runTool,
+  SAMPLE,
+  startMillrace,
+  startRedis,
+} from '../compatibility/migration/peers.js'
 import { words } from '../server/replication/harness.js'
 import { RespClient } from '../support/resp-client.js'
 import { SLOW } from '../support/slow.js'
@@ -58,6 +67,14 @@ t.test('import', { ...SLOW, skip: needsEtcd.skip || REDIS7.skip }, async t => {
       0: /key "b" of database 0: missing/,
       1: /library "l": missing/,
     })
+  })
+
+  await t.test("Millrace's own file brings prefixes and policies", async t => {
+    const source = await startMillrace(t)
+    const prefix = ['XPREFIXSET h: MAXLEN 50', 'XPREFIXSET h: GROUP g FAIRBY t WEIGHT a 3 PAUSE 9999999']
+    await source.client.lines([...prefix, 'XADD h:1 1 t a', 'XSCHEDULE h:2 IN 9999999 t b', 'SAVE'])
+    await runTool(exportTool, source.dir, join(dir, 'own'))
+    t.match(await run('--replace', join(dir, 'own')), { status: 0, out: /Compared 2 keys: no differences/ })
   })
 
   await t.test("a large stream keeps its IDMP window and its consumers' times", { skip: REDIS8.skip }, async t => {

@@ -11,7 +11,6 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { findingText } from '../../src/integrity/finding-text.js'
 import { checkDirectory } from '../../src/cli/admin/directory-check.js'
-import { systemClock } from '../../src/base/clock.js'
 import { RespClient } from '../support/resp-client.js'
 import { SLOW } from '../support/slow.js'
 import { smallDisk } from '../support/small-disk.js'
@@ -49,7 +48,7 @@ async function faultKnown(t: Teardown, server: RunningServer): Promise<'fault'> 
 /** What a server left when it was killed: whole, and with these keys. */
 async function verifyCopy(t: Test, folder: string, keys: number): Promise<void> {
   const output = { out: () => undefined, err: () => undefined }
-  const { store, journal } = await checkDirectory(folder, output, systemClock)
+  const { store, journal } = await checkDirectory(folder, output)
   t.same([store.findings.map(findingText), journal.findings], [[], []], 'check finds nothing')
   const server = await startServer({ dir: folder })
   t.teardown(() => server.kill9())

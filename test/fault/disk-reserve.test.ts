@@ -7,7 +7,6 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import type { Test } from 'tap'
-import { systemClock } from '../../src/base/clock.js'
 import { isWhole } from '../../src/cli/admin/check.js'
 import { checkDirectory } from '../../src/cli/admin/directory-check.js'
 import { compactTool } from '../../src/cli/admin/compact.js'
@@ -80,7 +79,7 @@ t.test('a disk that the server fills is emptied and filled again', SLOW, async t
   await again.server.kill9()
   const copy = join(tempDir(t), 'copy')
   cpSync(disk.outside, copy, { recursive: true })
-  t.ok(isWhole(await checkDirectory(copy, { out: () => undefined, err: () => undefined }, systemClock)))
+  t.ok(isWhole(await checkDirectory(copy, { out: () => undefined, err: () => undefined })))
 })
 
 t.test('scheduled entries larger than the reserve fill a disk, and are all delivered', SLOW, async t => {
@@ -135,7 +134,8 @@ t.test('entries with scattered delays fill a disk, and are all delivered', SLOW,
     left -= Number((await client.text('XACK', 's', 'g', ...ids)).slice(1))
   }
   await untilInfo(client, 'disk_full:0')
-  t.notMatch(server.output(), /failed|Errors/)
+  const failures = server.output().match(/.*(failed|Errors).*/g) ?? []
+  t.same(failures, [], `nothing has failed ${failures[0] ?? ''}`)
 })
 
 t.test('more dead letters than the disk has room to copy are written and redriven in parts', SLOW, async t => {

@@ -1,6 +1,5 @@
 // Writes that meet corrupt data change nothing, or quarantine their keys. Replicas and restores keep the whole value.
 
-import { randomBytes } from 'node:crypto'
 import t from 'tap'
 import type { Test } from 'tap'
 import { CorruptionError } from '../../src/base/errors.js'
@@ -16,6 +15,8 @@ import { tempDir } from '../support/temp-dir.js'
 
 const MEMBERS = Array.from({ length: 3000 }, (_, i) => `member-${String(i).padStart(4, '0')}`)
 const FEW = MEMBERS.filter((_, i) => i % 50 === 0)
+/** No four of its characters recur, in it or in a member, so LZ4 stores it as it is. */
+const mark = 'QWERTYUIOPASDFGHJKLZXCVBNMqwertyuiopasdfghjklzxcvbnmZAQXSWCD'
 
 function forgetPages({ server }: Node): void {
   const rows = server.keyspace.rows as Store
@@ -31,8 +32,8 @@ async function pair(t: Test, values = {}): Promise<[Node, Node]> {
   return [primary, replica]
 }
 
-/** Gives each key a page in its middle that holds `mark`, which does not compress. */
-async function fill(node: Node, mark: string): Promise<void> {
+/** Gives each key a page in its middle that holds `mark`. */
+async function fill(node: Node): Promise<void> {
   const all = [...MEMBERS.slice(0, 1500), mark, ...MEMBERS.slice(1500)]
   await node.client.command('HSET', 'hash', ...all.flatMap(member => [member, '1']))
   await node.client.command('HSET', 'expiring', ...all.flatMap(member => [member, '1']))
@@ -45,8 +46,7 @@ async function fill(node: Node, mark: string): Promise<void> {
 
 t.test('a write that meets a corrupt page changes nothing, and a healthy replica keeps following', SLOW, async t => {
   const [primary, replica] = await pair(t)
-  const mark = randomBytes(30).toString('hex')
-  await fill(primary, mark)
+  await fill(primary)
   const entryText = await markedStream(primary, 'q')
   const ids = (await primary.say('XRANGE q - +')).match(/\d+-\d+/g)!
   await primary.say('XGROUP CREATE q g $', 'SAVE')
@@ -87,8 +87,7 @@ t.test('a write that meets a corrupt page changes nothing, and a healthy replica
 
 t.test('DEL removes a hash whose due fields are corrupt, and the keys beside it', async t => {
   const node = await startNode(t, { scrubInterval: 0, checkpointInterval: 0 })
-  const mark = randomBytes(30).toString('hex')
-  await fill(node, mark)
+  await fill(node)
   await node.say('DEBUG SET-ACTIVE-EXPIRE 0', `HPEXPIRE expiring 500 FIELDS 1 ${mark}`, 'SET clock 1 PX 500', 'SAVE')
   flipText(node.dir, mark.slice(20, 36))
   forgetPages(node)

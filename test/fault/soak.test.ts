@@ -11,7 +11,6 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { findingText } from '../../src/integrity/finding-text.js'
 import { checkDirectory } from '../../src/cli/admin/directory-check.js'
-import { systemClock } from '../../src/base/clock.js'
 import { RespClient } from '../support/resp-client.js'
 import { seeded, Seeded } from '../support/seeded.js'
 import { SLOW } from '../support/slow.js'
@@ -223,7 +222,7 @@ for (const { flush, journeysToo } of [
       await server.kill9()
       await Promise.all(work)
       const output = { out: () => undefined, err: () => undefined }
-      const { store, journal } = await checkDirectory(dir, output, systemClock)
+      const { store, journal } = await checkDirectory(dir, output)
       t.same([store.findings.map(findingText), journal.findings, store.waste], [[], [], []], `round ${round}: check`)
       t.comment(`round ${round}: ${JSON.stringify(level)}, ${store.keys} keys, ${journal.records} records to replay`)
     }

@@ -5,14 +5,12 @@ import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
-import { systemClock } from '../../src/base/clock.js'
 import { isWhole } from '../../src/cli/admin/check.js'
 import { compactTool } from '../../src/cli/admin/compact.js'
 import { checkDirectory } from '../../src/cli/admin/directory-check.js'
 import { copyDirectory } from '../../src/cli/admin/directory-copy.js'
 import { repairDirectory } from '../../src/cli/admin/repair.js'
 import { statsOf } from '../../src/cli/admin/stats.js'
-import { DATA_FORMAT_VERSION } from '../../src/storage/data-directory.js'
 import { allocatedBytes } from '../../src/storage/disk/holes.js'
 import { Environment } from '../../src/storage/lmdb/environment.js'
 import { PageReturner } from '../../src/storage/lmdb/page-returner.js'
@@ -83,11 +81,11 @@ async function fill(client: RespClient): Promise<number> {
 t.test('check, stats, backup, repair and compact', async t => {
   const dir = sparseCopy(tempDir(t))
   t.ok(statSync(storeOf(dir)).size > 20 * MIB && allocatedMib(storeOf(dir)) < 1)
-  t.ok(isWhole(await checkDirectory(dir, SILENT, systemClock)))
+  t.ok(isWhole(await checkDirectory(dir, SILENT)))
   t.ok((await statsOf(dir, 1)).returnedBytes > 20 * MIB)
   const [backup, repaired] = [join(tempDir(t), 'backup'), join(tempDir(t), 'repaired')]
-  await copyDirectory(dir, backup, SILENT, systemClock)
-  await repairDirectory(dir, repaired, SILENT, systemClock)
+  await copyDirectory(dir, backup, SILENT)
+  await repairDirectory(dir, repaired, SILENT)
   await runTool(compactTool, dir)
   for (const copy of [backup, repaired, dir]) {
     t.ok(statSync(storeOf(copy)).size < MIB)
@@ -103,12 +101,6 @@ t.test('a full sync, a base backup and its restore keep the holes', async t => {
   t.equal(await replica.say('DEBUG DIGEST'), original.digest)
   t.ok(allocatedMib(storeOf(replica.dir)) < 1)
   t.ok(Number((await replicationInfo(primary.client)).total_net_repl_output_bytes) < 8 * MIB)
-
-  const earlier = await primary.connect()
-  await earlier.text('REPLCONF', 'millrace', DATA_FORMAT_VERSION)
-  const reply = (await earlier.text('PSYNC', '?', -1)).trim()
-  t.match(reply, /^\+CHECKPOINT \d+$/, 'a replica that has not asked is not told of holes')
-  earlier.close()
 
   await archived(primary.client)
   t.ok(allocatedMib(onlyTimeline(archiveDir).bases[0].path) < 2)

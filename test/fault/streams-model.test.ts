@@ -4,7 +4,6 @@
 import t, { type Test } from 'tap'
 import RedisParser from 'redis-parser'
 import { checkDirectory } from '../../src/cli/admin/directory-check.js'
-import { systemClock } from '../../src/base/clock.js'
 import { RespClient } from '../support/resp-client.js'
 import { seeded } from '../support/seeded.js'
 import type { Seeded } from '../support/seeded.js'
@@ -366,7 +365,7 @@ async function runAudit(t: Test, crowd: number, kills: number): Promise<void> {
     if (!t.passing()) round = kills
     await server.kill9()
     client.close()
-    const { store, journal } = await checkDirectory(dir, { out: () => undefined, err: () => undefined }, systemClock)
+    const { store, journal } = await checkDirectory(dir, { out: () => undefined, err: () => undefined })
     t.same([store.findings, journal.findings], [[], []], 'millrace check finds nothing')
   }
   t.comment(`${checks} replies`)

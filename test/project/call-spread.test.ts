@@ -15,7 +15,7 @@ const BOUNDED: Record<string, readonly string[]> = {
   'base/cgroup-memory': ['values', 'names', 'unused'],
   'base/process-limits': ['cgroups'],
   'cli/admin/repair': ['lossesOf'],
-  'cli/admin/stream-load': ['progress', 'released', 'ids', 'rest'],
+  'cli/admin/stream-load': ['progress', 'released', 'ids', 'rest', 'unlimited'],
   'cli/demo/past-day': ['texts'],
   'cluster/failover/election': ['intact'],
   'commands/keys/restore': ['replace'],
@@ -48,14 +48,13 @@ const BOUNDED: Record<string, readonly string[]> = {
   'storage/watched-environment': ['range'],
   'types/queue/policy/small-tree': ['inserted'],
   'types/queue/policy/text-list': ['inserted'],
-  'types/queue/prefix/prefix-space': ['chain'],
   'types/queue/prefix/profile-content': ['chain'],
 }
 
 t.test('no list of unbounded length is spread into a call', SLOW, async t => {
   const unreviewed: string[] = []
   for (const path of filesIn('src', ['.ts'])) {
-    if (path.startsWith('src/sdk/') || !textOf(path).includes('...')) continue
+    if (!textOf(path).includes('...')) continue
     const bounded = BOUNDED[path.slice('src/'.length, -'.ts'.length)] ?? []
     const visit = (node: ts.Node): void => {
       if (ts.isSpreadElement(node) && ts.isCallOrNewExpression(node.parent)) {

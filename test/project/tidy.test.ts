@@ -3,19 +3,20 @@
 import t from 'tap'
 import { commandsDocument } from '../../scripts/documents/commands.js'
 import { configurationDocument } from '../../scripts/documents/configuration.js'
-import { mailboxScriptDocument } from '../../scripts/documents/mailbox-script.js'
 import { filesIn, textOf } from '../support/sources.js'
 import { cyclesIn, importsOf, longFunctions, runtimeImportsOf } from '../support/syntax.js'
 
 const FUNCTION_LINES_MAX = 70
 const COLUMNS_MAX = 120
 
-const source = filesIn('src', ['.ts'])
+const source = ['src', 'client/src'].flatMap(directory => filesIn(directory, ['.ts']))
+const tests = ['test', 'client/test'].flatMap(directory => filesIn(directory, ['.ts']))
 const consoleSource = filesIn('console', ['.ts', '.tsx'])
 const code = [
   ...source,
   ...consoleSource,
-  ...filesIn('test', ['.ts', '.mjs']),
+  ...tests,
+  ...['test', 'client'].flatMap(directory => filesIn(directory, ['.mjs'])),
   ...filesIn('bench', ['.ts', '.mjs']),
   ...filesIn('examples', ['.ts', '.mjs']),
   ...filesIn('scripts', ['.ts', '.mjs']),
@@ -25,21 +26,24 @@ const documents = ['README.md', 'CONTRIBUTING.md', 'CHANGELOG.md', ...filesIn('d
 
 /** Lowest first. A layer imports only itself and those before it. */
 const LAYERS = `base config native runtime resp storage types keyspace rdb commands metrics memory exec scripting
-  recovery integrity replication cluster archive net http server index.ts sdk cli millrace.ts`.split(/\s+/)
+  recovery integrity replication cluster archive net http server index.ts cli millrace.ts`.split(/\s+/)
 /** Layers that may import only some of those before them. */
 const ONLY: Record<string, readonly string[]> = {
   storage: ['base', 'native', 'runtime'],
   types: ['base', 'native', 'storage'],
   keyspace: ['base', 'native', 'storage', 'types'],
   commands: ['base', 'config', 'resp', 'types', 'keyspace', 'rdb'],
-  // The client libraries load without the addon.
-  sdk: ['base'],
 }
 
 function mayImport(path: string, file: string) {
-  const [, from, fromPart] = path.split('/')
-  const [, to, toPart] = file.split('/')
-  if (from === to && from === 'sdk') return toPart === fromPart || toPart === 'client'
+  const [root, from, fromPart] = path.split('/')
+  const [toRoot, to, toPart] = file.split('/')
+  // Each package knows the other by its name at most.
+  if (root !== toRoot) return false
+  if (root === 'client') {
+    const lower = fromPart === 'shared' ? [] : ['shared', 'common']
+    return fromPart === 'internal' || [fromPart, ...lower].includes(toPart)
+  }
   const isPaging = (part: string) => part === 'btree' || part === 'pages'
   if (from === to) return from !== 'storage' || isPaging(fromPart) || !isPaging(toPart)
   return (ONLY[from] ?? LAYERS.slice(0, LAYERS.indexOf(from) + 1)).includes(to)
@@ -66,6 +70,17 @@ t.test('imports go down only', async t => {
   }
 })
 
+t.test('only the tools use the libraries, and the libraries need no package but ioredis and devalue', async t => {
+  const mayUse = (path: string, name: string): boolean =>
+    path.startsWith('client/')
+      ? /^(node:.*|ioredis|devalue)$/.test(name)
+      : path.startsWith('src/cli/') || !/^millrace-client(?!\/shared\/)/.test(name)
+  t.same(
+    source.flatMap(path => importsOf(path).packages.flatMap(name => (mayUse(path, name) ? [] : `${path}: ${name}`))),
+    [],
+  )
+})
+
 const isQueueLayer = (path: string) => /^src\/(types|commands)\/queue\//.test(path)
 
 t.test('the stream core, the keyspace and the storage import no queue feature, not even as a type', async t => {
@@ -82,7 +97,7 @@ t.test('no import cycle', async t => {
 })
 
 /** The classes of these directories own one another, and name each other's types. */
-const WITH_TYPE_CYCLES = /^src\/(native|storage|keyspace|exec|sdk\/mailbox)\//
+const WITH_TYPE_CYCLES = /^(src\/(native|storage|keyspace|exec)|client\/src\/mailbox)\//
 
 t.test('no cycle of type imports either, outside the directories that are known to have one', async t => {
   const files = source.filter(path => !WITH_TYPE_CYCLES.test(path))
@@ -100,12 +115,11 @@ t.test('every source file is imported by another or is an entry', async t => {
     const name = path.slice(path.lastIndexOf('/') + 1, -3)
     t.ok(
       entries.has(path) ||
+        /^client\/src\/(shared\/|\w+\/index\.ts)/.test(path) ||
         imported.has(path) ||
         byUrl.includes(`/${name}.js', import.meta.url`) ||
         byUrl.includes(`./${name}.`) ||
-        filesIn('test', ['.ts']).some(
-          test => textOf(test).includes(`/${name}.js`) && importsOf(test).files.includes(path),
-        ),
+        tests.some(test => textOf(test).includes(`/${name}.js`) && importsOf(test).files.includes(path)),
       `${path} is used`,
     )
   }
@@ -116,8 +130,8 @@ t.test('every source file opens with its job', async t => {
 })
 
 const BANNED: readonly { pattern: RegExp; why: string; allowed: RegExp }[] = [
-  { pattern: /\bDate\.now\(|\bnew Date\(\)/, why: 'time is handed in', allowed: /^src\/(base\/clock|cli\/main)\.ts$/ },
-  { pattern: /\bMath\.random\(/, why: 'randomness is handed in', allowed: /^src\/(base\/clock|cli\/main)\.ts$/ },
+  { pattern: /\bDate\.now\(|\bnew Date\(\)/, why: 'time is handed in', allowed: /\/(shared\/clock|cli\/main)\.ts$/ },
+  { pattern: /\bMath\.random\(/, why: 'randomness is handed in', allowed: /\/(shared\/clock|cli\/main)\.ts$/ },
   { pattern: /\bconsole\.|process\.stdout/, why: 'the log is handed in', allowed: /^src\/(cli\/main|base\/log)\.ts$/ },
   { pattern: /\bexport default\b/, why: 'named exports only', allowed: /^$/ },
   { pattern: /\bas any\b|: any\b|<any>/, why: 'a type says more', allowed: /^$/ },
@@ -136,7 +150,7 @@ t.test('nothing banned stands in the sources', async t => {
 })
 
 t.test('no test is switched off', async t => {
-  for (const path of filesIn('test', ['.test.ts'])) {
+  for (const path of tests.filter(path => path.endsWith('.test.ts'))) {
     t.notMatch(textOf(path), /\.(only|todo)\(|\b(skip|only|todo): *true/, path)
   }
 })
@@ -145,7 +159,7 @@ t.test('random tests follow the seed', async t => {
   const unseeded = /Math\.random\(|from 'fast-check['/]|env\.SEED\b/
   const sources = ['test/support/seeded.ts', 'test/support/fast-check.ts', 'test/project/tidy.test.ts']
   t.same(
-    filesIn('test', ['.ts']).filter(path => !sources.includes(path) && unseeded.test(textOf(path))),
+    tests.filter(path => !sources.includes(path) && unseeded.test(textOf(path))),
     [],
   )
 })
@@ -161,5 +175,4 @@ t.test('each document has one title and no path of a machine', async t => {
 t.test('generated documents are what the sources say; npm run docs writes them anew', async t => {
   t.equal(textOf('docs/reference/commands.md'), commandsDocument())
   t.equal(textOf('docs/reference/configuration.md'), configurationDocument())
-  t.equal(textOf('docs/reference/materialize_batch.lua'), mailboxScriptDocument())
 })

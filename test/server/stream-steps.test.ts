@@ -4,6 +4,7 @@ import { syncBuiltinESMExports } from 'node:module'
 import os from 'node:os'
 import t from 'tap'
 import type { Test } from 'tap'
+import { FOLLOWED_MAX } from '../../src/commands/stream/follow/followers.js'
 import { CommandRunner } from '../../src/exec/command-runner.js'
 import { seeded } from '../support/seeded.js'
 import { SLOW } from '../support/slow.js'
@@ -21,23 +22,39 @@ async function filled(t: Test, count: number, values = {}): Promise<TimerFixture
   return f
 }
 
-/** Runs `line`, and has another client run `meanwhile` after the first step. The next step waits for that. */
-async function interrupted(f: TimerFixture, line: string, meanwhile: string): Promise<any> {
+type Change = (runner: CommandRunner) => unknown
+
+const STEPS_MAX = 1000
+
+/**
+ * Runs `line`, and has another client run `meanwhile` after its first change. The next step waits for that. A command
+ * whose steps do not end is stopped, so that its test fails instead of hanging.
+ */
+async function interrupted(f: TimerFixture, line: string, meanwhile: string | Change): Promise<any> {
   const other = f.connect()
   await other.ping()
   const { run } = CommandRunner.prototype
-  let release: (() => void) | undefined
-  CommandRunner.prototype.run = function (session, command, request) {
-    if (session.progress === undefined) return run.call(this, session, command, request)
+  let held: { runner: CommandRunner; release: () => void } | undefined
+  let steps = 0
+  const reply = new Promise(resolve => {
+    CommandRunner.prototype.run = function (session, command, request) {
+      if (!session.isHalfDone || (++steps > 1 && steps < STEPS_MAX)) return run.call(this, session, command, request)
+      held = { runner: this, release: this.cold.postpone(session, command, request) }
+      if (steps < STEPS_MAX) return
+      resolve('the steps do not end')
+      session.close('now')
+    }
+    f.run(line).then(resolve, error => resolve(error.message))
+  })
+  try {
+    await until('the second step', () => held !== undefined)
+    if (typeof meanwhile !== 'string') meanwhile(held!.runner)
+    else for (const [name, ...args] of meanwhile.split('; ').map(one => one.split(' '))) await other.call(name, args)
+    held!.release()
+    return await reply
+  } finally {
     CommandRunner.prototype.run = run
-    release = this.cold.postpone(session, command, request)
   }
-  f.t.teardown(() => void (CommandRunner.prototype.run = run))
-  const reply = f.run(line).catch(error => error.message)
-  await until('the second step', () => release !== undefined)
-  for (const [name, ...args] of meanwhile.split('; ').map(one => one.split(' '))) await other.call(name, args)
-  release!()
-  return reply
 }
 
 t.test('commands in steps give the replies and the data of commands in one run', SLOW, async t => {
@@ -103,6 +120,60 @@ t.test('a read of new entries ends where another consumer has taken over', async
     ],
   ])
   await f.replay()
+})
+
+t.test('a command starts over on a stream that RENAME has put in its place', async t => {
+  const f = await filled(t, 30)
+  await f.run('COPY s unread; XREADGROUP GROUP g cy STREAMS s >; COPY s pending')
+  const ownedBy = async (consumer: string) => ids(await f.run(`XPENDING s g - + 99 ${consumer}`))
+  // The other group is where the first step has left this one.
+  await f.run('COPY unread s REPLACE; COPY unread other; XGROUP SETID other g 10')
+  const [[, read]] = await interrupted(f, 'XREADGROUP GROUP g ann STREAMS s >', 'RENAME other s')
+  t.same([ids(read), await ownedBy('ann')], [range(11, 30), range(11, 30)])
+  await f.run('COPY pending s REPLACE')
+  const [, claimed] = await interrupted(f, 'XAUTOCLAIM s g bob 0 0', 'RENAME pending s')
+  t.same([ids(claimed), await ownedBy('bob')], [range(1, 30), range(1, 30)])
+})
+
+t.test('a read ends with what is left of its entries and its consumer', async t => {
+  const f = await filled(t, 30)
+  await f.run('COPY s unread; XREADGROUP GROUP g ann STREAMS s >; COPY s pending')
+  for (const [from, change, expected] of [
+    ['>', `XDEL s ${range(11, 30).join(' ')}`, [range(1, 10)]],
+    ['>', 'XTRIM s MAXLEN 0', null],
+    ['>', 'XCFGSET s GROUP g MAXPENDING 10', [range(1, 10)]],
+    ['0', 'XGROUP DELCONSUMER s g ann; XCLAIM s g bob 0 3 FORCE', [[]]],
+    ['0', `XACK s g ${range(1, 30).join(' ')}`, [[]]],
+    ['5', `XACK s g ${range(6, 30).join(' ')}`, [[]]],
+  ] as const) {
+    await f.run(`COPY ${from === '>' ? 'unread' : 'pending'} s REPLACE`)
+    const reply = await interrupted(f, `XREADGROUP GROUP g ann STREAMS s ${from}`, change)
+    t.same(Array.isArray(reply) ? reply.map(([, entries]) => ids(entries)) : reply, expected, change.slice(0, 40))
+  }
+})
+
+const LONG_FOLLOW = `XFOLLOW STREAMS ${range(1, 30).join(' ')} ${'0 '.repeat(30).trim()}`
+
+t.test('XFOLLOW stops if its set has filled up between its steps', async t => {
+  const f = await filled(t, 1)
+  const session = f.server.session((await f.run('CLIENT ID')) as number)!
+  const reply = await interrupted(f, LONG_FOLLOW, () => (session.followSet!.size += FOLLOWED_MAX))
+  session.followSet!.size -= FOLLOWED_MAX
+  t.match(reply, /^UNCONFIRMED/)
+  t.equal(session.followSet!.size, 10)
+})
+
+t.test('a read reports a key whose slot has moved between the steps of XFOLLOW', async t => {
+  const f = await filled(t, 1)
+  const router = {
+    defersWakeup: () => false,
+    keyRefusal: (_: unknown, key: string) => (key === '25' ? 'MOVED' : undefined),
+  }
+  // Only commands see a cluster, so that admission routes nothing.
+  const move = (runner: CommandRunner) =>
+    Object.defineProperty(runner.context.server, 'cluster', { get: () => (runner.running ? { router } : undefined) })
+  t.equal(await interrupted(f, LONG_FOLLOW, move), 30)
+  t.match(await f.run('XREADFOLLOWED'), [['25']])
 })
 
 t.test('a history read leaves out what was acknowledged or claimed between its steps', async t => {
@@ -189,6 +260,72 @@ t.test('a step that has to wait for admission keeps the progress, and the next c
   await admin.client('UNPAUSE')
   t.equal(await dropped, 50)
   t.equal(await f.run('XGROUP DELCONSUMER s g ann'), 0)
+})
+
+const LONG_COMMANDS = [
+  'XREADGROUP GROUP g ann STREAMS s >',
+  'XREADGROUP GROUP g ann STREAMS s 0',
+  'XAUTOCLAIM s g bob 0 0',
+  'XGROUP DELCONSUMER s g ann',
+  'XTRIM s MAXLEN 0 DELREF',
+  'XADD s MAXLEN 1 DELREF 99-0 f last',
+  LONG_FOLLOW,
+]
+
+t.test('a command that has begun finishes, although a new one would be refused', SLOW, async t => {
+  const f = await filled(t, 60)
+  await f.run('XREADGROUP GROUP g ann COUNT 30 STREAMS s >; XCFGSET s MAXBACKLOG 1000; RENAME s first')
+  await f.run('ACL SETUSER ann on nopass +@all ~*')
+  const admin = f.connect()
+  for (const line of LONG_COMMANDS) {
+    const outcome = async (change: string): Promise<unknown> => {
+      await admin.call('CONFIG', 'SET', 'min-replicas-to-write', 0, 'maxmemory', 0, 'max-disk-bytes', 0)
+      await admin.call('ACL', 'SETUSER', 'ann', '+@all', 'allkeys')
+      await f.run('RESET; AUTH ann x; DEL 30; COPY first s REPLACE')
+      return [await interrupted(f, line, change), await admin.xlen('s'), await admin.xpending('s', 'g')]
+    }
+    const expected = await outcome('PING')
+    for (const change of [
+      'CONFIG SET min-replicas-to-write 1',
+      'CONFIG SET maxmemory 1',
+      'CONFIG SET max-disk-bytes 1',
+      'ACL SETUSER ann -@all resetkeys',
+      'XCFGSET s MAXBACKLOG 1; SET 30 text',
+    ]) {
+      // A read limits its new entries to the disk's room.
+      if (line.endsWith('>') && change.includes('disk')) continue
+      t.same(await outcome(change), expected, `${line.slice(0, 34)}, then ${change}`)
+    }
+  }
+})
+
+t.test('a command that has begun waits for a journal that cannot be written', async t => {
+  const f = await filled(t, 50)
+  await f.run('XREADGROUP GROUP g ann STREAMS s >')
+  const [{ durability }, id] = [f.server, (await f.run('CLIENT ID')) as number]
+  let hasEnded = false
+  const get = () => (!hasEnded && f.server.session(id)?.progress !== undefined ? 'MISCONF no journal' : undefined)
+  Object.defineProperty(durability, 'writeFault', { get, configurable: true })
+  const dropped = f.run('XGROUP DELCONSUMER s g ann')
+  await until('the step waits', () => f.server.session(id)!.blocked)
+  hasEnded = true
+  f.clock.advance(1000)
+  t.equal(await dropped, 50)
+})
+
+t.test('XADD is admitted once, although the backlog fills between its steps', async t => {
+  const f = await filled(t, 50)
+  await f.run('XCFGSET s MAXBACKLOG 1000')
+  t.equal(await interrupted(f, 'XADD s MAXLEN 1 DELREF 99-0 f last', 'XCFGSET s MAXBACKLOG 1'), '99-0')
+})
+
+t.test('a command that cannot finish says that it has made changes', async t => {
+  const f = await filled(t, 50)
+  const passed = await interrupted(f, 'XADD s MAXLEN 1 DELREF 60-0 f v', 'XADD s 70-0 f v')
+  t.match(passed, /^UNCONFIRMED .*: ERR The ID specified/)
+  const demoted = await interrupted(f, 'XTRIM s MAXLEN 0 DELREF', `REPLICAOF 127.0.0.1 ${f.server.tcpPort}`)
+  t.match(demoted, /^UNCONFIRMED .*: READONLY/)
+  await t.rejects(f.run('XTRIM s MAXLEN 0 DELREF'), { message: /^READONLY/ })
 })
 
 t.test('XADD adds its entry once, with the last step of its trim', async t => {

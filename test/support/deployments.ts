@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { Redis } from 'ioredis'
 import { Redis as Redis5 } from 'ioredis5'
 import type { Test } from 'tap'
-import type { ClientOptions } from '../../src/sdk/client/redis-client.js'
+import type { ClientOptions } from '../../client/src/common/redis-client.js'
 import { reservePort } from './ports.js'
 import { findRedisServer, startRedisServer } from './redis-server.js'
 import { startServer } from './start-server.js'
@@ -117,8 +117,11 @@ function binaryOf(name: DeploymentName): string | undefined {
   return (name !== 'redis' && process.env.REDIS8_SERVER) || findRedisServer()
 }
 
+/** The mailbox commands need it for `AHEAD`. */
+const MOVABLE_CLOCK = ['--enable-debug-command', 'yes']
+
 async function startServers(name: DeploymentName): Promise<Server[]> {
-  if (name === 'millrace') return [await startServer()]
+  if (name === 'millrace') return [await startServer({ args: MOVABLE_CLOCK })]
   if (name === 'millrace-cluster') return startMillraceCluster()
   const binary = binaryOf(name)
   if (!binary) throw new Error(`no server binary for the deployment '${name}'`)
@@ -130,7 +133,10 @@ async function startServers(name: DeploymentName): Promise<Server[]> {
 async function startMillraceCluster(): Promise<Server[]> {
   const harness = await import('../cluster/harness.js')
   const steps: (() => unknown)[] = []
-  const { nodes } = await harness.startCluster({ teardown: step => void steps.unshift(step) }, { shards: 3 })
+  const { nodes } = await harness.startCluster(
+    { teardown: step => void steps.unshift(step) },
+    { shards: 3, args: MOVABLE_CLOCK },
+  )
   const stop = async (): Promise<void> => {
     for (const step of steps.splice(0)) await step()
   }

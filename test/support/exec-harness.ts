@@ -1,8 +1,8 @@
 // An executor without sockets and disk: clients are fake transports, the journal a list, time a FakeClock. Commands are
 // the table the test gives; ticks end when the test says so.
 
+import { FakeClock } from 'millrace-client/shared/clock'
 import { AclUsers } from '../../src/commands/acl/acl-users.js'
-import { FakeClock } from '../../src/base/clock.js'
 import { Config } from '../../src/config/config.js'
 import type { Server } from '../../src/commands/table/server.js'
 import type { CommandSpec } from '../../src/commands/table/spec.js'
@@ -134,6 +134,7 @@ export class ExecHarness {
     const keyspace = new Keyspace({ rows: this.rows, databases: 16, clock: this.clock, extend: withQueues })
     const executor = () => this.executor
     const server = {
+      replyBudget: { bytes: 0, bytesMax: Infinity },
       clock: this.clock,
       config: this.config,
       users: new AclUsers(this.table, this.config),

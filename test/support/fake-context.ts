@@ -1,7 +1,7 @@
 // A CommandContext for tests of commands: a real keyspace over rows in memory, a real reply writer, a clock that stands
 // still. What a command did beside its reply is kept in lists.
 
-import { FakeClock } from '../../src/base/clock.js'
+import { FakeClock } from 'millrace-client/shared/clock'
 import { effectAsCommands } from '../../src/commands/queue/redis-effects.js'
 import { Config } from '../../src/config/config.js'
 import { ReplyError } from '../../src/base/errors.js'
@@ -43,7 +43,7 @@ export class FakeContext implements CommandContext {
   request: Request = requestOf(['PING'])
   settings: CommandContext['settings'] = this.config.values
   replaying = false
-  mayBlock = true
+  isTopLevel = true
   mayStream = false
   readonly mayContinue = false
   readonly progress = undefined
@@ -172,6 +172,10 @@ export class FakeContext implements CommandContext {
   notify(_kind: string, event: string, key: string): void {
     this.notices.push(`${event} ${key}`)
   }
+  get mayBlock(): boolean {
+    return this.isTopLevel
+  }
+
   block(wait: Wait): void {
     this.wait = wait
   }

@@ -80,17 +80,14 @@ export class FakeServer {
   /** What was asked of the server, in order. */
   readonly log: string[] = []
   readonly durability = {
-    checkpointRunning: false,
-    lastCheckpointMs: 1_700_000_000_000,
-    lastCheckpointOk: true,
-    lastCheckpointSeconds: 0,
-    changesSinceCheckpoint: 3,
+    checkpoints: { running: false, lastMs: 1_700_000_000_000, lastOk: true, lastSeconds: 0 },
     writeFault: undefined as string | undefined,
     congested: false,
     checkpoint: async () => void this.log.push('checkpoint'),
     synced: async () => void this.log.push('synced'),
     coldReadBuckets: () => [],
     figures: () => ({
+      changesSinceCheckpoint: 3,
       journalBytes: 12,
       dirtyBytes: 34,
       cacheLimitBytes: 256 << 20,
@@ -138,6 +135,7 @@ export class FakeServer {
       blockedKeyCount: 1,
       watchedKeyCount: 0,
       longReplies: { count: 0, started: 0, pinnedBytes: 0 },
+      replyBudget: { bytes: 0, bytesMax: 0 },
       activeExpire: true,
       sessions: () => [me, ...others],
       get sessionCount() {

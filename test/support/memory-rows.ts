@@ -163,6 +163,7 @@ export class MemoryRows implements Rows {
     const { epoch } = this
     const tables = this.#tables.map(rows => new Map(rows))
     return {
+      keptBytes: 0,
       read(table, key) {
         const kept = tables[table].get(key.toString('latin1'))
         return kept && Buffer.from(kept.bytes)

@@ -1,5 +1,7 @@
 // Bindings of the socket calls that bypass Node's streams.
 
+#include <linux/sockios.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
 
@@ -71,6 +73,15 @@ napi_value ShutDown(napi_env env, napi_callback_info info) {
   const int fd = args.Int(0);
   if (!args.ok()) return Number(env, -EINVAL);
   return Number(env, shutdown(fd, SHUT_WR) == 0 ? 0 : -errno);
+}
+
+// unsentInKernel(fd)
+napi_value Unsent(napi_env env, napi_callback_info info) {
+  Arguments<1> args(env, info);
+  const int fd = args.Int(0);
+  int bytes = 0;
+  if (!args.ok()) return Number(env, -EINVAL);
+  return Number(env, ioctl(fd, SIOCOUTQ, &bytes) == 0 ? bytes : -errno);
 }
 
 // tryReceive(fd, bytes)
@@ -145,7 +156,8 @@ bool ExportSockets(napi_env env, napi_value exports) {
   return Export(env, exports,
                 {{"sendBuffers", SendArray}, {"sendRange", SendRange}, {"sendEach", SendEach}, {"shutDown", ShutDown},
                  {"tryReceive", Receive}, {"tryAccept", Accept}, {"tuneSocket", Tune}, {"socketAddress", Address},
-                 {"socketPair", Pair}, {"sendDatagram", Datagram}, {"exchange", ExchangeWithPeer}});
+                 {"socketPair", Pair}, {"sendDatagram", Datagram}, {"exchange", ExchangeWithPeer},
+                 {"unsentInKernel", Unsent}});
 }
 
 }  // namespace millrace

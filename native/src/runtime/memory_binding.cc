@@ -2,6 +2,7 @@
 
 #include <malloc.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include "binding.h"
 #include "runtime/heap_trim.h"
@@ -50,6 +51,15 @@ napi_value CanMap(napi_env env, napi_callback_info info) {
   return result;
 }
 
+// discardMemory(bytes)
+napi_value DiscardMemory(napi_env env, napi_callback_info info) {
+  const Bytes bytes = Arguments<1>(env, info).Buffer(0);
+  const auto page = static_cast<uintptr_t>(sysconf(_SC_PAGESIZE)), start = reinterpret_cast<uintptr_t>(bytes.data);
+  const uintptr_t from = (start + page - 1) / page * page, to = (start + bytes.length) / page * page;
+  if (from < to) madvise(reinterpret_cast<void*>(from), to - from, MADV_DONTNEED);
+  return nullptr;
+}
+
 // allocatorUsage(): { usedBytes, freeBytes } of malloc in all threads; zeros where it does not tell
 napi_value AllocatorUsage(napi_env env, napi_callback_info) {
   size_t used_bytes = 0;
@@ -71,7 +81,7 @@ napi_value AllocatorUsage(napi_env env, napi_callback_info) {
 bool ExportMemory(napi_env env, napi_value exports) {
   return Export(env, exports,
                 {{"trimHeap", TrimHeap}, {"trimHeapSome", TrimHeapSome}, {"trimHeapEnds", TrimHeapEnds},
-                 {"allocatorUsage", AllocatorUsage}, {"canMap", CanMap}});
+                 {"allocatorUsage", AllocatorUsage}, {"canMap", CanMap}, {"discardMemory", DiscardMemory}});
 }
 
 }  // namespace millrace

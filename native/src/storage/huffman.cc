@@ -1,6 +1,7 @@
 #include "storage/huffman.h"
 
 #include <endian.h>
+#include <lz4.h>
 
 #include <algorithm>
 #include <cstring>
@@ -10,8 +11,7 @@ namespace millrace {
 
 namespace {
 
-constexpr unsigned kBitsMax = 12;
-constexpr unsigned kSymbols = 256;
+constexpr unsigned kBitsMax = HuffmanTables::kBitsMax;
 constexpr size_t kCodesKept = 8;
 // So many code words fit a 64-bit word beside the bits that are left of a byte.
 constexpr size_t kWordsAtOnce = 4;
@@ -22,35 +22,7 @@ constexpr size_t kParts = 4;
 constexpr size_t kPartedBytesMin = 640;
 constexpr size_t kPartSizesBytes = 2 * (kParts - 1);
 
-struct Tables {
-  uint8_t code[kHuffmanCodeBytes] = {};
-  bool is_valid = false;
-  uint16_t words[kSymbols];
-  uint8_t lengths[kSymbols];
-  // By the next kBitsMax bits: the symbol, and below it the length of its word.
-  uint16_t symbols[1 << kBitsMax];
-
-  bool Load(const uint8_t* wanted) {
-    std::memcpy(code, wanted, kHuffmanCodeBytes);
-    is_valid = false;
-    unsigned next[kBitsMax + 2] = {};
-    for (unsigned symbol = 0; symbol < kSymbols; symbol++) {
-      const unsigned length = lengths[symbol] = (code[symbol / 2] >> (symbol % 2 == 0 ? 4 : 0)) & 15;
-      if (length == 0 || length > kBitsMax) return false;
-      next[length + 1] += 1 << (kBitsMax - length);
-    }
-    for (unsigned length = 1; length <= kBitsMax; length++) next[length + 1] += next[length];
-    if (next[kBitsMax + 1] != 1 << kBitsMax) return false;
-    for (unsigned symbol = 0; symbol < kSymbols; symbol++) {
-      const unsigned length = lengths[symbol];
-      const unsigned span = 1 << (kBitsMax - length);
-      words[symbol] = static_cast<uint16_t>(next[length] / span);
-      std::fill_n(symbols + next[length], span, static_cast<uint16_t>(symbol << 8 | length));
-      next[length] += span;
-    }
-    return is_valid = true;
-  }
-};
+using Tables = HuffmanTables;
 
 // Returns null for a code that is not complete. Records and chunks have different codes and are used in turns, so the
 // tables of the last few codes are kept.
@@ -160,10 +132,37 @@ void TakeSideBySide(const Tables& tables, PartReader (&readers)[kParts], uint8_t
 
 }  // namespace
 
+bool HuffmanTables::Load(const uint8_t* wanted) {
+  std::memcpy(code, wanted, kHuffmanCodeBytes);
+  is_valid = is_lz4 = std::all_of(code, code + kHuffmanCodeBytes, [](uint8_t pair) { return pair == 0; });
+  if (is_lz4) return true;
+  unsigned next[kBitsMax + 2] = {};
+  for (unsigned symbol = 0; symbol < kSymbols; symbol++) {
+    const unsigned length = lengths[symbol] = (code[symbol / 2] >> (symbol % 2 == 0 ? 4 : 0)) & 15;
+    if (length == 0 || length > kBitsMax) return false;
+    next[length + 1] += 1 << (kBitsMax - length);
+  }
+  for (unsigned length = 1; length <= kBitsMax; length++) next[length + 1] += next[length];
+  if (next[kBitsMax + 1] != 1 << kBitsMax) return false;
+  for (unsigned symbol = 0; symbol < kSymbols; symbol++) {
+    const unsigned length = lengths[symbol];
+    const unsigned span = 1 << (kBitsMax - length);
+    words[symbol] = static_cast<uint16_t>(next[length] / span);
+    std::fill_n(symbols + next[length], span, static_cast<uint16_t>(symbol << 8 | length));
+    next[length] += span;
+  }
+  return is_valid = true;
+}
+
 size_t HuffmanEncode(const uint8_t* code, const uint8_t* source, size_t length, uint8_t* target) {
   const Tables* const found = TablesOf(code);
   if (found == nullptr) return 0;
   const Tables& tables = *found;
+  if (tables.is_lz4) {
+    const int bytes = static_cast<int>(length);
+    return static_cast<size_t>(
+        LZ4_compress_default(reinterpret_cast<const char*>(source), reinterpret_cast<char*>(target), bytes, bytes - 1));
+  }
   const size_t parts = length < kPartedBytesMin ? 1 : kParts;
   const size_t each = length / parts;
   size_t written = parts == 1 ? 0 : kPartSizesBytes;
@@ -180,8 +179,14 @@ size_t HuffmanEncode(const uint8_t* code, const uint8_t* source, size_t length, 
 
 bool HuffmanDecode(const uint8_t* code, const uint8_t* source, size_t source_bytes, uint8_t* target, size_t length) {
   const Tables* const found = TablesOf(code);
-  if (found == nullptr) return false;
-  const Tables& tables = *found;
+  return found != nullptr && HuffmanDecode(*found, source, source_bytes, target, length);
+}
+
+bool HuffmanDecode(const Tables& tables, const uint8_t* source, size_t source_bytes, uint8_t* target, size_t length) {
+  if (tables.is_lz4) {
+    return LZ4_decompress_safe(reinterpret_cast<const char*>(source), reinterpret_cast<char*>(target),
+                               static_cast<int>(source_bytes), static_cast<int>(length)) == static_cast<int>(length);
+  }
   if (length < kPartedBytesMin) return PartReader{source, source_bytes}.TakeRest(tables, target, length);
   if (source_bytes < kPartSizesBytes) return false;
   PartReader readers[kParts] = {};

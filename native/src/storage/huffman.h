@@ -7,15 +7,34 @@
 
 namespace millrace {
 
-// A code is the length of each byte value's code word, in four bits.
+// A code is the length of each byte value's code word, in four bits. A code of zeros stands for LZ4.
 constexpr size_t kHuffmanCodeBytes = 128;
 // What HuffmanEncode may write beyond `length` bytes.
 constexpr size_t kHuffmanSlackBytes = 16;
+
+struct HuffmanTables {
+  static constexpr unsigned kBitsMax = 12;
+  static constexpr unsigned kSymbols = 256;
+
+  uint8_t code[kHuffmanCodeBytes] = {};
+  bool is_valid = false;
+  bool is_lz4 = false;
+  uint16_t words[kSymbols];
+  uint8_t lengths[kSymbols];
+  // By the next kBitsMax bits: the symbol, and below it the length of its word.
+  uint16_t symbols[1 << kBitsMax];
+
+  // False for a code that is not complete.
+  bool Load(const uint8_t* wanted);
+};
 
 // Returns the number of bytes written, or 0 if that would not be below `length`, or the code is not a complete one.
 size_t HuffmanEncode(const uint8_t* code, const uint8_t* source, size_t length, uint8_t* target);
 
 // False unless `source` holds exactly `length` code words. Safe with any bytes.
 bool HuffmanDecode(const uint8_t* code, const uint8_t* source, size_t source_bytes, uint8_t* target, size_t length);
+// The same with valid tables of the caller's, which allocates nothing.
+bool HuffmanDecode(const HuffmanTables& tables, const uint8_t* source, size_t source_bytes, uint8_t* target,
+                   size_t length);
 
 }  // namespace millrace

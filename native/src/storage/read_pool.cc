@@ -1,6 +1,7 @@
 #include "storage/read_pool.h"
 
 #include <signal.h>
+#include <uv.h>
 
 #include <chrono>
 #include <utility>
@@ -35,7 +36,10 @@ ReadJob* ReadPool::Queue::Pop() {
 }
 
 ReadPool::ReadPool(RowFile& file, size_t threads_max, std::function<void()> on_done)
-    : file_(file), threads_max_(threads_max), on_done_(std::move(on_done)) {}
+    : file_(file),
+      threads_max_(threads_max),
+      on_done_(std::move(on_done)),
+      spare_cores_(uv_available_parallelism() - 1) {}
 
 ReadPool::~ReadPool() {
   {
@@ -57,7 +61,8 @@ void ReadPool::Submit(ReadJob* job) {
     // No thread can be started. Blocking here is slow, but correct.
     lock.unlock();
     Scratch scratch;
-    Run(job, scratch);
+    WindowReader windows(file_, scratch, [] {});
+    Run(job, scratch, windows);
     lock.lock();
     done_.Push(job);
     return on_done_();
@@ -109,6 +114,7 @@ void ReadPool::Work() {
   // Otherwise each completed read would preempt the owner, which has to process it.
   UseBatchScheduling(0);
   Scratch scratch;
+  WindowReader windows(file_, scratch, [this] { Wake(); });
   std::unique_lock lock(mutex_);
   while (!stopping_.load()) {
     ReadJob* const job = waiting_.Pop();
@@ -120,7 +126,7 @@ void ReadPool::Work() {
       continue;
     }
     lock.unlock();
-    Run(job, scratch);
+    Run(job, scratch, windows);
     lock.lock();
     done_.Push(job);
     if (done_.length > 1) continue;
@@ -130,19 +136,25 @@ void ReadPool::Work() {
   }
 }
 
-void ReadPool::Run(ReadJob* job, Scratch& scratch) {
+void ReadPool::Run(ReadJob* job, Scratch& scratch, WindowReader& windows) {
   RowQuery& query = job->query;
-  const bool is_located = query.extent.offset != 0;
-  if (job->kind == ReadJob::kRead) {
-    job->result = is_located ? file_.Read(query, RowFile::Mode::kWorkerCachedOnly, scratch) : int64_t{kRowNotCached};
+  const auto read = [&](RowFile::Mode mode) {
+    return job->kind == ReadJob::kRead ? file_.Read(query, mode, scratch) : file_.ReadAhead(query, mode, scratch);
+  };
+  if (job->kind == ReadJob::kReadWindow) {
+    if (++windows_running_ < spare_cores_) Wake();
+    job->result = windows.Read(job->window, RowFile::Mode::kWait);
+    windows_running_--;
+  } else if (job->kind == ReadJob::kReadTreeAhead) {
+    Wake();
+    file_.ReadTreeAhead(query.root, static_cast<unsigned>(query.from), query.flags != 0, stopping_);
+  } else {
+    query.flags |= kRowWarms;
+    job->result = read(RowFile::Mode::kCachedOnly);
     if (job->result == kRowNotCached) {
       Wake();
-      job->result = file_.Read(query, RowFile::Mode::kWorker, scratch);
+      job->result = read(RowFile::Mode::kWait);
     }
-  } else {
-    if (!is_located) Wake();
-    if (job->kind == ReadJob::kReadAhead) file_.ReadAhead(query, scratch);
-    else file_.ReadTreeAhead(query.root, static_cast<unsigned>(query.from), query.flags != 0, stopping_);
   }
   scratch.Shrink();
   job->took_ns = NowNs() - job->submitted_ns;

@@ -13,13 +13,13 @@
 #include <string>
 #include <vector>
 
-#include "storage/row_file.h"
+#include "storage/window_reader.h"
 
 namespace millrace {
 
 struct ReadJob {
   // src/native/row-file.ts repeats these numbers.
-  enum Kind : uint32_t { kRead = 0, kReadAhead = 1, kReadTreeAhead = 2 };
+  enum Kind : uint32_t { kRead = 0, kReadAhead = 1, kReadTreeAhead = 2, kReadWindow = 3 };
 
   uint32_t id;
   Kind kind;
@@ -27,6 +27,7 @@ struct ReadJob {
   std::string key;
   // For kReadTreeAhead, `from` is the tree's depth and `flags` says whether it has large values.
   RowQuery query;
+  WindowQuery window = {};
   uint64_t submitted_ns = 0;
   uint64_t took_ns = 0;
   int64_t result = 0;
@@ -58,7 +59,7 @@ class ReadPool {
 
   bool StartThread();
   void Work();
-  void Run(ReadJob* job, Scratch& scratch);
+  void Run(ReadJob* job, Scratch& scratch, WindowReader& windows);
   // With the lock held. Whether the caller must notify a thread.
   bool NeedsWakeUp();
 
@@ -66,6 +67,9 @@ class ReadPool {
   RowFile& file_;
   const size_t threads_max_;
   const std::function<void()> on_done_;
+  // So many windows are decoded at once without taking the owner's core.
+  const size_t spare_cores_;
+  std::atomic<size_t> windows_running_{0};
   std::vector<pthread_t> threads_;
   std::mutex mutex_;
   std::condition_variable has_work_;

@@ -13,7 +13,6 @@
 #include <cstring>
 #include <utility>
 
-#include "check.h"
 #include "storage/crc32c.h"
 #include "storage/lmdb_page.h"
 
@@ -22,7 +21,8 @@ namespace {
 
 static_assert(sizeof(size_t) == 8 && __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "LMDB's layout depends on both");
 
-constexpr size_t kScratchBytes = 128 * 1024;
+// Copying a smaller value costs less than a second system call for its header.
+constexpr size_t kCopiedBytesMax = 128 * 1024;
 constexpr unsigned kDepthMax = 32;
 constexpr uint64_t kPagesMax = uint64_t{1} << 40;
 constexpr size_t kChecksumBytes = 4;
@@ -82,8 +82,6 @@ uint32_t PlaceChecksum(const RowQuery& query) {
   return Crc32c(0, reinterpret_cast<const uint8_t*>(query.key.data()), query.key.size()) ^ (table + 1) * 0x9e3779b1u;
 }
 
-bool IsWorker(RowFile::Mode mode) { return mode == RowFile::Mode::kWorker || mode == RowFile::Mode::kWorkerCachedOnly; }
-
 int64_t Verified(const RowQuery& query, int64_t result) {
   const auto bytes = static_cast<size_t>(result);
   if (result < 0 || bytes > query.capacity || (query.flags & kRowChecksummed) == 0) return result;
@@ -99,7 +97,7 @@ int64_t Verified(const RowQuery& query, int64_t result) {
 uint8_t* Scratch::Room(size_t bytes) {
   if (data_ != nullptr && bytes <= bytes_) return data_;
   Release();
-  bytes = std::max(bytes, kScratchBytes);
+  bytes = std::max(bytes, kKeptBytes);
   void* const mapped = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   if (mapped == MAP_FAILED) return nullptr;
   bytes_ = bytes;
@@ -107,15 +105,15 @@ uint8_t* Scratch::Room(size_t bytes) {
 }
 
 void Scratch::Shrink() {
-  if (bytes_ > kScratchBytes) Release();
+  if (bytes_ > kKeptBytes) Release();
 }
 
 void Scratch::Release() {
   if (data_ != nullptr) munmap(std::exchange(data_, nullptr), std::exchange(bytes_, 0));
 }
 
-RowFile::RowFile(int fd, size_t page_bytes, std::string dictionary)
-    : fd_(fd), page_bytes_(page_bytes), dictionary_(std::move(dictionary)) {
+RowFile::RowFile(int fd, int direct_fd, size_t page_bytes, std::string dictionary)
+    : fd_(fd), direct_fd_(direct_fd), page_bytes_(page_bytes), dictionary_(std::move(dictionary)) {
   posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM);
   struct statfs system = {};
   is_in_memory_ = fstatfs(fd, &system) == 0 && (system.f_type == TMPFS_MAGIC || system.f_type == RAMFS_MAGIC);
@@ -124,11 +122,28 @@ RowFile::RowFile(int fd, size_t page_bytes, std::string dictionary)
   takes_nowait_ = preadv2(fd, &range, 1, 0, RWF_NOWAIT) >= 0 || errno == EAGAIN || errno == EINTR;
 }
 
-RowFile::~RowFile() { close(fd_); }
+RowFile::~RowFile() {
+  close(fd_);
+  if (direct_fd_ >= 0) close(direct_fd_);
+}
+
+bool RowFile::IsUncached(uint64_t offset, uint64_t bytes) const {
+  if (direct_fd_ < 0 || is_in_memory_ || offset % kDirectAlignment != 0) return false;
+  // cachestat came with Linux 6.5, and the C library of Debian 12 does not declare it. It counts cached pages first.
+  constexpr long kCachestat = 451;
+  const uint64_t range[] = {offset, bytes};
+  const auto page_bytes = static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
+  uint64_t pages[5];
+  return syscall(kCachestat, fd_, range, pages, 0) == 0 && pages[0] * page_bytes < bytes / 2;
+}
+
+bool RowFile::ReadDirect(uint64_t offset, size_t bytes, uint8_t* target) const {
+  const size_t aligned = (bytes + kDirectAlignment - 1) / kDirectAlignment * kDirectAlignment;
+  return pread(direct_fd_, target, aligned, static_cast<off_t>(offset)) >= static_cast<ssize_t>(bytes);
+}
 
 int64_t RowFile::ReadAt(uint64_t offset, size_t bytes, uint8_t* target, Mode mode) const {
-  if (mode == Mode::kRemembered) return kRowNotCached;
-  if ((mode == Mode::kCachedOnly || mode == Mode::kWorkerCachedOnly) && !is_in_memory_) {
+  if (mode == Mode::kCachedOnly && !is_in_memory_) {
     if (!takes_nowait_) return kRowNotCached;
     const iovec range = {target, bytes};
     // Any failure counts as a miss, because the blocking read reports real errors.
@@ -146,8 +161,7 @@ int64_t RowFile::ReadAt(uint64_t offset, size_t bytes, uint8_t* target, Mode mod
 
 int64_t RowFile::ReadLargeValue(const Extent& extent, uint8_t* target, Mode mode, Scratch& scratch,
                                 const uint8_t** value) const {
-  // Copying a small value costs less than a second system call for its header.
-  const bool is_split = target != nullptr && kPageHeaderBytes + extent.bytes > kScratchBytes;
+  const bool is_split = target != nullptr && kPageHeaderBytes + extent.bytes > kCopiedBytesMax;
   const uint64_t start = extent.offset - kPageHeaderBytes, bytes = kPageHeaderBytes + (is_split ? 0 : extent.bytes);
   uint8_t* const header = scratch.Room(bytes);
   if (header == nullptr) return kRowNoMemory;
@@ -156,42 +170,57 @@ int64_t RowFile::ReadLargeValue(const Extent& extent, uint8_t* target, Mode mode
   }
   if (const int64_t status = ReadAt(start, bytes, header, mode); status < 0) return status;
   *value = is_split ? target : header + kPageHeaderBytes;
-  return LmdbIsStaleValue(header, start / page_bytes_, extent.transaction) ? int64_t{kRowBadChecksum} : 0;
+  return IsStale(extent, header) ? int64_t{kRowBadChecksum} : 0;
 }
 
-int64_t RowFile::ReadTreePage(uint64_t transaction, uint64_t reference, Mode mode, Scratch& scratch,
-                              const uint8_t** page) {
+bool RowFile::IsStale(const Extent& extent, const uint8_t* header) const {
+  return LmdbIsStaleValue(header, extent.offset / page_bytes_, extent.transaction);
+}
+
+int64_t RowFile::ReadTreePage(uint64_t reference, Mode mode, Scratch& scratch, const uint8_t** page) const {
   const uint64_t number = LmdbPageOf(reference);
   if (number < kMetaPages || number >= kPagesMax) return kRowBadTree;
-  uint8_t* const slots = IsWorker(mode) ? nullptr : pages_.Room((kBranchSlots + kLeafSlots) * page_bytes_);
-  const size_t branch_slot = number % kBranchSlots, leaf_slot = kBranchSlots + number % kLeafSlots;
-  for (const size_t slot : {branch_slot, leaf_slot}) {
-    if (slots == nullptr || tags_[slot].reference != reference || tags_[slot].transaction != transaction) continue;
-    *page = slots + slot * page_bytes_;
-    return 0;
-  }
   uint8_t* const bytes = scratch.Room(page_bytes_);
   if (bytes == nullptr) return kRowNoMemory;
   if (const int64_t status = ReadAt(number * page_bytes_, page_bytes_, bytes, mode); status < 0) return status;
-  if (!LmdbIsTreePage(bytes, page_bytes_, reference, kPagesMax, false)) return kRowBadTree;
-  if (slots != nullptr) {
-    const size_t slot = TreePage{bytes, page_bytes_}.IsBranch() ? branch_slot : leaf_slot;
-    std::memcpy(slots + slot * page_bytes_, bytes, page_bytes_);
-    tags_[slot] = {transaction, reference};
-  }
   *page = bytes;
-  return 0;
+  return LmdbIsTreePage(bytes, page_bytes_, reference, kPagesMax, false) ? 0 : int64_t{kRowBadTree};
 }
 
-int64_t RowFile::Locate(RowQuery& query, Mode mode, Scratch& scratch, const uint8_t** value, uint64_t& reference) {
-  const bool is_block = !IsWorker(mode) && (query.flags & kRowPart) != 0;
+const uint8_t* RowFile::CachedPage(uint64_t transaction, uint64_t reference) const {
+  const uint64_t number = LmdbPageOf(reference);
+  if (number < kMetaPages) return nullptr;
+  for (const size_t slot : {number % kBranchSlots, kBranchSlots + number % kLeafSlots}) {
+    const PageTag& tag = tags_[slot];
+    if (tag.reference == reference && tag.transaction == transaction) return pages_.data() + slot * page_bytes_;
+  }
+  return nullptr;
+}
+
+void RowFile::CachePage(uint64_t transaction, uint64_t reference, const uint8_t* page) {
+  uint8_t* const slots = pages_.Room((kBranchSlots + kLeafSlots) * page_bytes_);
+  if (slots == nullptr) return;
+  const uint64_t number = LmdbPageOf(reference);
+  const bool is_branch = TreePage{page, page_bytes_}.IsBranch();
+  const size_t slot = is_branch ? number % kBranchSlots : kBranchSlots + number % kLeafSlots;
+  std::memcpy(slots + slot * page_bytes_, page, page_bytes_);
+  tags_[slot] = {transaction, reference};
+}
+
+int64_t RowFile::Locate(RowQuery& query, Mode mode, Scratch& scratch, const uint8_t** value) {
+  if (query.extent.offset != 0) return 0;
+  const bool is_block = (query.flags & kRowPart) != 0;
+  std::unique_lock lock(mutex_);
   if (is_block) query.extent = blocks_.Find(query.transaction, query.root, query.key);
   if (query.extent.offset != 0) return 0;
-  reference = query.root;
+  uint64_t reference = query.root;
   for (unsigned depth = 0; depth < kDepthMax; depth++) {
-    TreePage page = {nullptr, page_bytes_};
-    if (const int64_t status = ReadTreePage(query.transaction, reference, mode, scratch, &page.bytes); status < 0) {
-      return status;
+    TreePage page = {CachedPage(query.transaction, reference), page_bytes_};
+    if (page.bytes == nullptr) {
+      lock.unlock();
+      if (const int64_t status = ReadTreePage(reference, mode, scratch, &page.bytes); status < 0) return status;
+      lock.lock();
+      CachePage(query.transaction, reference, page.bytes);
     }
     const Node node = page.Search(query.key);
     if (page.IsBranch()) {
@@ -212,12 +241,8 @@ int64_t RowFile::Locate(RowQuery& query, Mode mode, Scratch& scratch, const uint
 }
 
 int64_t RowFile::Read(RowQuery& query, Mode mode, Scratch& scratch) {
-  CHECK(IsWorker(mode) || pthread_equal(pthread_self(), owner_), "only the owner uses what the file remembers");
   const uint8_t* stored = nullptr;
-  if (query.extent.offset == 0) {
-    uint64_t leaf = 0;
-    if (const int64_t status = Locate(query, mode, scratch, &stored, leaf); status < 0) return status;
-  }
+  if (const int64_t status = Locate(query, mode, scratch, &stored); status < 0) return status;
   const bool is_part = (query.flags & kRowPart) != 0;
   const uint64_t from = is_part ? query.from : 0;
   const uint64_t bytes = is_part ? query.capacity : query.extent.bytes;
@@ -228,7 +253,7 @@ int64_t RowFile::Read(RowQuery& query, Mode mode, Scratch& scratch) {
   } else {
     // Read straight into the target unless the value is probably compressed. One that fills it exactly seldom is.
     const bool is_direct = may_be_compressed ? bytes == query.capacity : bytes <= query.capacity;
-    if (!is_direct && !may_be_compressed && !IsWorker(mode)) return static_cast<int64_t>(bytes);
+    if (!is_direct && !may_be_compressed && (query.flags & kRowWarms) == 0) return static_cast<int64_t>(bytes);
     // The checksums of packed records name the version of their block, so a block's header is not needed.
     if (query.extent.transaction != 0 && (query.flags & kRowChecksummed) != 0 && !is_part) {
       const int64_t status = ReadLargeValue(query.extent, is_direct ? query.target : nullptr, mode, scratch, &stored);
@@ -240,24 +265,20 @@ int64_t RowFile::Read(RowQuery& query, Mode mode, Scratch& scratch) {
       stored = into;
     }
   }
-  if (may_be_compressed && stored[0] >= kCompressedMark) {
-    if (stored == query.target) {
-      uint8_t* const copy = scratch.Room(bytes);
-      if (copy == nullptr) return kRowNoMemory;
-      stored = static_cast<uint8_t*>(std::memcpy(copy, stored, bytes));
-    }
-    const ByteSpan dictionary = {reinterpret_cast<const uint8_t*>(dictionary_.data()), dictionary_.size()};
-    return Verified(query, DecompressRow({stored, bytes}, dictionary, query.target, query.capacity));
-  }
-  if (stored != query.target && bytes > 0 && bytes <= query.capacity) std::memcpy(query.target, stored, bytes);
-  return Verified(query, static_cast<int64_t>(bytes));
+  if (stored != query.target) return Decode(query, {stored, bytes});
+  if (!may_be_compressed || stored[0] < kCompressedMark) return Verified(query, static_cast<int64_t>(bytes));
+  uint8_t* const copy = scratch.Room(bytes);
+  if (copy == nullptr) return kRowNoMemory;
+  return Decode(query, {static_cast<uint8_t*>(std::memcpy(copy, stored, bytes)), bytes});
 }
 
-void RowFile::Prepare(RowQuery& query, Mode mode, Scratch& scratch) {
-  CHECK(pthread_equal(pthread_self(), owner_), "only the owner uses what the file remembers");
-  const uint8_t* in_leaf = nullptr;
-  uint64_t reached = query.root;
-  if (Locate(query, mode, scratch, &in_leaf, reached) == kRowNotCached) query.root = reached;
+int64_t RowFile::Decode(const RowQuery& query, ByteSpan stored) const {
+  if ((query.flags & kRowCompressed) != 0 && stored.length > 0 && stored.data[0] >= kCompressedMark) {
+    const ByteSpan dictionary = {reinterpret_cast<const uint8_t*>(dictionary_.data()), dictionary_.size()};
+    return Verified(query, DecompressRow(stored, dictionary, query.target, query.capacity));
+  }
+  if (stored.length > 0 && stored.length <= query.capacity) std::memcpy(query.target, stored.data, stored.length);
+  return Verified(query, static_cast<int64_t>(stored.length));
 }
 
 int64_t DecompressRow(ByteSpan stored, ByteSpan dictionary, uint8_t* target, size_t capacity) {
@@ -280,20 +301,20 @@ void RowFile::Advise(uint64_t offset, uint64_t bytes) const {
   if (bytes > 0) posix_fadvise(fd_, static_cast<off_t>(offset), static_cast<off_t>(bytes), POSIX_FADV_WILLNEED);
 }
 
-void RowFile::ReadAhead(RowQuery& query, Scratch& scratch) {
+int64_t RowFile::ReadAhead(RowQuery& query, Mode mode, Scratch& scratch) {
   const uint8_t* in_leaf = nullptr;
-  uint64_t leaf = 0;
-  if (query.extent.offset == 0 && Locate(query, Mode::kWorker, scratch, &in_leaf, leaf) < 0) return;
-  if (in_leaf != nullptr) return;
-  if ((query.flags & kRowPart) == 0) return Advise(query.extent.offset, query.extent.bytes);
-  if (query.from + query.capacity <= query.extent.bytes) Advise(query.extent.offset + query.from, query.capacity);
+  const int64_t status = Locate(query, mode, scratch, &in_leaf);
+  if (status < 0 || in_leaf != nullptr) return status;
+  if ((query.flags & kRowPart) == 0) Advise(query.extent.offset, query.extent.bytes);
+  else if (query.from + query.capacity <= query.extent.bytes) Advise(query.extent.offset + query.from, query.capacity);
+  return 0;
 }
 
 void RowFile::ReadTreeAhead(uint64_t root, unsigned depth, bool has_large_values, const std::atomic<bool>& stop) {
   if (depth == 0 || depth > kDepthMax || (depth == 1 && !has_large_values) || stop.load()) return;
   Scratch scratch;
   TreePage page = {nullptr, page_bytes_};
-  if (ReadTreePage(0, root, Mode::kWorker, scratch, &page.bytes) < 0) return;
+  if (ReadTreePage(root, Mode::kWait, scratch, &page.bytes) < 0) return;
   for (size_t i = 0; i < page.Count(); i++) {
     const Node node = page.NodeAt(i);
     if (page.IsBranch()) Advise(LmdbPageOf(node.Child()) * page_bytes_, page_bytes_);

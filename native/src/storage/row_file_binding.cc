@@ -14,6 +14,7 @@ namespace millrace {
 namespace {
 
 constexpr size_t kCompletionsMax = 256;
+constexpr size_t kWindowPagesMax = 256;
 
 // Memory shared with TypeScript, since each argument would cost a call of N-API. See src/native/row-file.ts.
 struct ControlBlock {
@@ -24,6 +25,14 @@ struct ControlBlock {
 };
 static_assert(sizeof(ControlBlock) == (5 + 3 * kCompletionsMax) * sizeof(double));
 
+// Stands in the place of a key when a window is read.
+struct WindowPlan {
+  double transaction, pages_root, deltas_root, records_root, tree_id, page_count;
+  struct {
+    double id, is_chunk, entries, body_bytes;
+  } pages[kWindowPagesMax];
+};
+
 struct Binding {
   napi_env env;
   ControlBlock* control;
@@ -32,6 +41,7 @@ struct Binding {
   std::unique_ptr<RowFile> file = nullptr;
   std::unique_ptr<ReadPool> pool = nullptr;
   Scratch scratch = {};
+  std::unique_ptr<WindowReader> windows = nullptr;
   uv_async_t* signal = nullptr;
   // Wakes a thread once for all jobs of an event-loop iteration, just before the loop polls.
   uv_prepare_t* waker = nullptr;
@@ -47,6 +57,7 @@ struct Binding {
   void Close() {
     cleanup.Cancel();
     pool.reset();
+    windows.reset();
     file.reset();
     uv_close(reinterpret_cast<uv_handle_t*>(signal),
              [](uv_handle_t* handle) { delete reinterpret_cast<uv_async_t*>(handle); });
@@ -62,6 +73,28 @@ RowQuery QueryOf(Arguments<kCount>& args, const ControlBlock& control) {
   const Bytes target = args.Buffer(2);
   return {static_cast<uint64_t>(control.transaction), static_cast<uint64_t>(control.root), args.View(1),
           static_cast<uint32_t>(control.flags), static_cast<uint64_t>(control.from), target.data, target.length, {}};
+}
+
+// From the plan and the target that follow the handle.
+template <size_t kCount>
+WindowQuery WindowOf(Arguments<kCount>& args) {
+  const auto whole = [](double number) { return static_cast<uint64_t>(number); };
+  const Bytes key = args.Buffer(1), target = args.Buffer(2);
+  const bool is_aligned = reinterpret_cast<uintptr_t>(key.data) % alignof(WindowPlan) == 0;
+  if (!args.Require(key.length == sizeof(WindowPlan) && is_aligned)) return {};
+  const auto& plan = *reinterpret_cast<const WindowPlan*>(key.data);
+  WindowQuery query = {whole(plan.transaction), whole(plan.pages_root), whole(plan.deltas_root),
+                       whole(plan.records_root), whole(plan.tree_id), {}, target.data};
+  if (!args.Require(plan.page_count >= 1 && plan.page_count <= kWindowPagesMax)) return query;
+  query.pages.reserve(whole(plan.page_count));
+  for (size_t i = 0; i < plan.page_count; i++) {
+    const auto& [id, is_chunk, entries, body_bytes] = plan.pages[i];
+    args.Require(entries >= 0 && entries <= UINT32_MAX && body_bytes >= 0 && body_bytes <= UINT32_MAX);
+    query.pages.push_back({whole(id), is_chunk != 0, whole(entries), whole(body_bytes)});
+  }
+  args.Require(query.TargetBytes() <= target.length);
+  args.Require(reinterpret_cast<uintptr_t>(target.data) % alignof(uint32_t) == 0);
+  return query;
 }
 
 void OnDone(uv_async_t* signal) {
@@ -100,7 +133,8 @@ napi_value Open(napi_env env, napi_callback_info info) {
   if (!args.ok() || napi_get_uv_event_loop(env, &loop) != napi_ok) return Number(env, -EINVAL);
   const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (fd < 0) return Number(env, -errno);
-  auto file = std::make_unique<RowFile>(fd, page_bytes, std::move(dictionary));
+  const int direct_fd = open(path.c_str(), O_RDONLY | O_CLOEXEC | O_DIRECT);
+  auto file = std::make_unique<RowFile>(fd, direct_fd, page_bytes, std::move(dictionary));
   auto signal = std::make_unique<uv_async_t>();
   if (const int status = uv_async_init(loop, signal.get(), OnDone); status < 0) return Number(env, status);
   auto* binding = new Binding{env, reinterpret_cast<ControlBlock*>(control.data)};
@@ -111,6 +145,7 @@ napi_value Open(napi_env env, napi_callback_info info) {
   uv_prepare_init(loop, binding->waker);
   binding->waker->data = binding;
   binding->file = std::move(file);
+  binding->windows = std::make_unique<WindowReader>(*binding->file, binding->scratch, [] {});
   const auto on_done = [binding] { uv_async_send(binding->signal); };
   binding->pool = std::make_unique<ReadPool>(*binding->file, threads_max, on_done);
   napi_create_reference(env, args.Value(4), 1, &binding->control_ref);
@@ -132,22 +167,32 @@ napi_value Read(napi_env env, napi_callback_info info) {
   return Number(env, result);
 }
 
+// rowFileReadWindow(handle, plan, target, mayWait): as WindowReader::Read, or undefined for invalid arguments
+napi_value ReadWindow(napi_env env, napi_callback_info info) {
+  Arguments<4> args(env, info);
+  Binding* const binding = args.Handle<Binding>();
+  if (binding == nullptr) return nullptr;
+  WindowQuery query = WindowOf(args);
+  const auto mode = args.Int(3) != 0 ? RowFile::Mode::kWait : RowFile::Mode::kCachedOnly;
+  if (!args.ok()) return nullptr;
+  const int64_t result = binding->windows->Read(query, mode);
+  binding->scratch.Shrink();
+  return Number(env, result);
+}
+
 // rowFileSubmit(handle, key, target, kind, id): the target must stay alive until the completion
 napi_value Submit(napi_env env, napi_callback_info info) {
   Arguments<5> args(env, info);
   Binding* const binding = args.Handle<Binding>();
   if (binding == nullptr) return Number(env, -EINVAL);
   RowQuery query = QueryOf(args, *binding->control);
-  const size_t kind = args.Size(3, ReadJob::kReadTreeAhead);
+  const size_t kind = args.Size(3, ReadJob::kReadWindow);
   const auto id = static_cast<uint32_t>(args.Size(4));
+  WindowQuery window = kind == ReadJob::kReadWindow ? WindowOf(args) : WindowQuery{};
+  if (kind == ReadJob::kReadWindow) query.key = {};
   if (!args.ok()) return Number(env, -EINVAL);
-  if (kind == ReadJob::kRead) binding->file->Prepare(query, RowFile::Mode::kRemembered, binding->scratch);
-  if (kind == ReadJob::kReadAhead) {
-    query.capacity = static_cast<size_t>(binding->control->bytes);
-    // The read that follows needs the same leaf on this thread.
-    binding->file->Prepare(query, RowFile::Mode::kCachedOnly, binding->scratch);
-  }
-  auto* job = new ReadJob{id, static_cast<ReadJob::Kind>(kind), std::string(query.key), query};
+  if (kind == ReadJob::kReadAhead) query.capacity = static_cast<size_t>(binding->control->bytes);
+  auto* job = new ReadJob{id, static_cast<ReadJob::Kind>(kind), std::string(query.key), query, std::move(window)};
   job->query.key = job->key;
   if (binding->in_flight++ == 0) uv_ref(reinterpret_cast<uv_handle_t*>(binding->signal));
   binding->pool->Submit(job);
@@ -173,6 +218,7 @@ bool ExportRowFile(napi_env env, napi_value exports) {
   return Export(env, exports,
                 {{"rowFileOpen", Open},
                  {"rowFileRead", Read},
+                 {"rowFileReadWindow", ReadWindow},
                  {"rowFileSubmit", Submit},
                  {"rowFileReadsWithoutWaiting", ReadsWithoutWaiting},
                  {"rowFileClose", Close}});

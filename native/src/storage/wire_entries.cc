@@ -5,9 +5,6 @@
 namespace millrace {
 namespace {
 
-// A number with this many digits cannot overflow.
-constexpr ptrdiff_t kDigitsMax = 19;
-
 // Each step is false when the bytes are something else.
 struct Cursor {
   const uint8_t* at;
@@ -19,8 +16,10 @@ struct Cursor {
 
   bool Decimal(uint64_t* value) {
     const uint8_t* first = at;
-    for (*value = 0; at < end && *at >= '0' && *at <= '9'; at++) *value = *value * 10 + (*at - '0');
-    return at - first == 1 || (at > first && at - first <= kDigitsMax && *first != '0');
+    for (*value = 0; at < end && *at >= '0' && *at <= '9'; at++) {
+      if (__builtin_mul_overflow(*value, 10, value) || __builtin_add_overflow(*value, *at - '0', value)) return false;
+    }
+    return at - first == 1 || (at > first && *first != '0');
   }
 
   bool Id(std::pair<uint64_t, uint64_t>* id) {

@@ -9,8 +9,7 @@ namespace millrace {
 // Of an entry: the four halves of its ID, most significant first, then its offset.
 constexpr size_t kEntryWords = 5;
 
-// Fills in `words`. False unless bytes[from, to) are exactly `count` entries with ascending IDs, and also if a part of
-// an ID has twenty digits.
+// Fills in `words`. False unless bytes[from, to) are exactly `count` entries with ascending IDs.
 bool PlaceEntries(const uint8_t* bytes, size_t from, size_t to, uint32_t* words, size_t count);
 
 }  // namespace millrace

@@ -7,13 +7,12 @@ import { ArchiveFault, missingRecords, recordsOf } from '../../archive/extract.j
 import { gapsBetween, gapsIn, spansOf } from '../../archive/reach.js'
 import { firstMsOf, lastMsOf } from '../../archive/readings.js'
 import { LATEST } from '../../archive/routes.js'
-import { systemClock } from '../../base/clock.js'
 import { CorruptionError } from '../../base/errors.js'
 import { parseTime, timeText } from '../../base/time-text.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
 import { formatSpans } from '../../cluster/reshard/plan.js'
 import { quoted } from '../../integrity/finding-text.js'
-import { wholeNumber } from '../../sdk/client/tool-connection.js'
+import { wholeNumber } from './tool-connection.js'
 import { sequenceAt } from '../../storage/wal/journal-record.js'
 import { RecordReader } from '../../storage/wal/record-reader.js'
 import { openArchive, reachText } from './archive-point.js'
@@ -98,7 +97,7 @@ class KeyHistory {
     const wanted = this.#timelines.flatMap(timeline => this.#segmentsOf(timeline)).sort((a, b) => a.orderMs - b.orderMs)
     this.#noteGapsBetweenTimelines()
     const total = wanted.reduce((sum, { segment }) => sum + segment.end - segment.first, 0)
-    const progress = new Progress(this.#output, systemClock, 'read % journal records', total)
+    const progress = new Progress(this.#output, 'read % journal records', total)
     const effects = new DestructiveEffects(this.#key, this.#database, this.#options.all === true)
     for (const { timeline, segment } of wanted) {
       try {

@@ -6,7 +6,6 @@ import { join } from 'node:path'
 import type { Base } from '../../archive/catalog.js'
 import { ArchiveFault, evidenceAt, extractJournal, extractStore } from '../../archive/extract.js'
 import type { View } from '../../archive/views.js'
-import { systemClock } from '../../base/clock.js'
 import { CorruptionError } from '../../base/errors.js'
 import { silentLog } from '../../base/log.js'
 import { timeText } from '../../base/time-text.js'
@@ -78,13 +77,13 @@ class Restore {
 
   async #build({ timeline, end, last, atMs: routeMs, notes }: View, base: Base): Promise<string> {
     const [dir, output, point] = [this.#dir, this.#output, this.#point]
-    const records = new Progress(output, systemClock, 'read % journal records', end - base.sequence)
+    const records = new Progress(output, 'read % journal records', end - base.sequence)
     const lastMs = extractJournal(join(dir, 'journal'), base, timeline.segments, end, () => records.step())
     const atMs = point.untilMs < Infinity ? point.untilMs : lastMs
     const evidence = evidenceAt(timeline.segments.slice(0, last + 1), point.before < Infinity ? routeMs : point.untilMs)
     let copying: Progress | undefined
     extractStore(join(dir, 'store'), base, (bytes, total) => {
-      copying ??= new Progress(output, systemClock, 'copied % bytes of the base backup', total)
+      copying ??= new Progress(output, 'copied % bytes of the base backup', total)
       copying.update(bytes)
     })
     const keys = await this.#replay(base)
@@ -102,7 +101,7 @@ class Restore {
   async #replay({ path }: Base): Promise<number> {
     const [dir, output] = [this.#dir, this.#output]
     new DataDirectory(dir, () => true).release()
-    if (this.#checks && !isUsable(await checkDirectory(dir, output, systemClock))) {
+    if (this.#checks && !isUsable(await checkDirectory(dir, output))) {
       throw new ArchiveFault(`The store in ${path} was corrupt when it was archived.`, path)
     }
     const log = {

@@ -1,13 +1,13 @@
 // Which shard of an archive is meant, and which one had a key when.
 
 import { isDeepStrictEqual } from 'node:util'
+import { hashSlot } from 'millrace-client/shared/hash-slot'
 import { shardOf } from '../../archive/catalog.js'
 import type { Segment, Timeline } from '../../archive/catalog.js'
 import { ArchiveFault, evidenceAt, recordsOf } from '../../archive/extract.js'
 import type { Point } from '../../archive/routes.js'
 import { agreeUpTo, viewsAt } from '../../archive/views.js'
 import { UsageError } from '../../base/errors.js'
-import { hashSlot } from '../../base/hash-slot.js'
 import { compareVersions } from '../../cluster/evidence/shard-evidence.js'
 import type { ShardEvidence } from '../../cluster/evidence/shard-evidence.js'
 import { sequenceAt } from '../../storage/wal/journal-record.js'

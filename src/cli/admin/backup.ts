@@ -3,7 +3,6 @@
 // The directory of `millrace cluster host` is copied with all its shards.
 
 import { join } from 'node:path'
-import { systemClock } from '../../base/clock.js'
 import { UsageError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
 import { isHostDirectory, shardsOf } from '../cluster/host/directory.js'
@@ -32,12 +31,10 @@ export const backupTool: ToolRun = async (argv, output) => {
   const [folder, target] = command.args
   const { check, json } = command.opts<Options>()
   const isHost = isHostDirectory(folder)
-  const reports = isHost
-    ? await backUpHost(folder, target, output)
-    : [await copyDirectory(folder, target, output, systemClock)]
+  const reports = isHost ? await backUpHost(folder, target, output) : [await copyDirectory(folder, target, output)]
   const copies: (CopyReport & { whole?: boolean })[] = []
   for (const [i, path] of dataDirectoriesIn(target).entries()) {
-    const whole = check === true ? isWhole(await checkDirectory(path, output, systemClock)) : undefined
+    const whole = check === true ? isWhole(await checkDirectory(path, output)) : undefined
     copies.push({ ...reports[i], whole })
     const verdict = whole === undefined ? '' : whole ? '; verified' : '; damaged, see: millrace check'
     if (json !== true) output.out(`${reportText(path, reports[i])}${verdict}\n`)
@@ -66,9 +63,7 @@ export const restoreTool: ToolRun = async (argv, output) => {
     return 0
   }
   if (flags.check === true) for (const path of dataDirectoriesIn(backup)) await refuseCorrupt(path, output)
-  const reports = isHost
-    ? await restoreHost(backup, folder, output)
-    : [await copyDirectory(backup, folder, output, systemClock)]
+  const reports = isHost ? await restoreHost(backup, folder, output) : [await copyDirectory(backup, folder, output)]
   for (const [i, path] of dataDirectoriesIn(folder).entries()) output.out(`${reportText(path, reports[i])}\n`)
   return 0
 }
@@ -83,7 +78,7 @@ function reportText(path: string, { storeBytes, records, slots }: CopyReport): s
 }
 
 async function refuseCorrupt(backup: string, output: ToolOutput): Promise<void> {
-  if (isUsable(await checkDirectory(backup, output, systemClock))) return
+  if (isUsable(await checkDirectory(backup, output))) return
   throw new UsageError(
     `The backup ${backup} is damaged: millrace check says where, and millrace check --repair makes a new folder of ` +
       'what is whole.',

@@ -1,7 +1,6 @@
 // `millrace check`: verifies a data directory and says what is wrong, by key. Exit status 0 when it is whole, 2 when
 // not.
 
-import { systemClock } from '../../base/clock.js'
 import { CorruptionError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
 import { findingText } from '../../integrity/finding-text.js'
@@ -19,7 +18,7 @@ export const checkTool: ToolRun = async (argv, output) => {
   if (!parsed(command, argv)) return 0
   const options = command.opts<{ json?: boolean; repair?: string }>()
   try {
-    const report = await checkDirectory(command.args[0], output, systemClock)
+    const report = await checkDirectory(command.args[0], output)
     if (options.json === true) output.out(`${JSON.stringify(asJson(report))}\n`)
     else printReport(report, output)
     if (options.repair === undefined) return isWhole(report) ? 0 : STATUS_CORRUPT
@@ -29,8 +28,7 @@ export const checkTool: ToolRun = async (argv, output) => {
     output.err(`${error.message}\n`)
   }
   const { repairDirectory } = await import('./repair.js')
-  for (const what of await repairDirectory(command.args[0], options.repair, output, systemClock))
-    output.out(`${what}\n`)
+  for (const what of await repairDirectory(command.args[0], options.repair, output)) output.out(`${what}\n`)
   output.out(`${options.repair} holds what is whole of ${command.args[0]}\n`)
   return 0
 }

@@ -3,7 +3,6 @@
 
 import { existsSync, fsyncSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { systemClock } from '../../base/clock.js'
 import { copyPermissions, makeDirectory, renameDurably, withFile } from '../../base/durable-file.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
@@ -57,7 +56,7 @@ async function compact({ path, store }: DataDirectory, output: ToolOutput): Prom
     }
     makeDirectory(draft)
     const digest = await digestOf(store)
-    await rewriteStore(store, draft, output, systemClock)
+    await rewriteStore(store, draft, output)
     if ((await digestOf(draft)) !== digest) throw new CorruptionError('The compacted copy differs and was discarded.')
     install(draft, store)
   } catch (error) {

@@ -2,7 +2,6 @@
 
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Clock } from '../../base/clock.js'
 import { withFile } from '../../base/durable-file.js'
 import { CorruptionError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
@@ -12,6 +11,7 @@ import { FreeListCheck } from '../../storage/lmdb/free-list-check.js'
 import { readFreeList } from '../../storage/lmdb/free-list.js'
 import { intactMetas } from '../../storage/lmdb/meta-pages.js'
 import { PageFile } from '../../storage/lmdb/page-file.js'
+import { DATA_FILE } from '../../storage/lmdb/store-files.js'
 import { UncachedEnvironment } from '../../storage/lmdb/uncached-environment.js'
 import { Table } from '../../storage/row.js'
 import { EMPTY_POSITION } from '../../storage/lmdb/store-position.js'
@@ -21,8 +21,6 @@ import { Progress } from './progress.js'
 import type { Finding } from '../../integrity/key-check.js'
 import { checkStore } from '../../integrity/store-walk.js'
 import type { StoreReport } from '../../integrity/store-audit.js'
-
-export const STORE_FILE = 'data.mdb'
 
 export interface DirectoryReport {
   readonly folder: string
@@ -43,15 +41,15 @@ const NO_STORE: StoreReport = {
 }
 
 /** @throws UsageError when it is no data directory */
-export async function checkDirectory(folder: string, output: ToolOutput, clock: Clock): Promise<DirectoryReport> {
+export async function checkDirectory(folder: string, output: ToolOutput): Promise<DirectoryReport> {
   const places = placesIn(folder)
   const { inUse } = places
-  if (!existsSync(join(places.store, STORE_FILE))) {
+  if (!existsSync(join(places.store, DATA_FILE))) {
     return { folder, inUse, store: NO_STORE, journal: checkJournal(places.journal, () => 1, inUse) }
   }
   const environment = UncachedEnvironment.open(places.store)
   try {
-    const progress = new Progress(output, clock, 'checked % pages', environment.countOf(Table.Pages))
+    const progress = new Progress(output, 'checked % pages', environment.countOf(Table.Pages))
     const walked = checkStore(environment, () => progress.step())
     const freeList = checkFreeList(environment, places.store, walked.findings.length === 0)
     const store = { ...walked, findings: [...walked.findings, ...freeList] }
@@ -67,7 +65,7 @@ export async function checkDirectory(folder: string, output: ToolOutput, clock: 
 
 /** Checking that no page on the free list is in use needs intact trees. Otherwise the list is only read. */
 function checkFreeList(environment: Environment, store: string, areTreesSound: boolean): Finding[] {
-  const path = join(store, STORE_FILE)
+  const path = join(store, DATA_FILE)
   // The transaction keeps a server from reusing the pages of this checkpoint and of all later ones.
   const transaction = environment.beginRead()
   try {

@@ -21,8 +21,7 @@ import {
   statSync,
 } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
-import type { Clock } from '../../base/clock.js'
-import { FILE_MODE, makeDirectory, renameDurably, syncPath, writeAll } from '../../base/durable-file.js'
+import { makeDirectory, renameDurably, syncPath, withFile, writeAll } from '../../base/durable-file.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
 import { EVIDENCE_FILE, readEvidence, writeEvidence } from '../../cluster/evidence/shard-evidence.js'
@@ -31,6 +30,7 @@ import { IDENTITY_FILE } from '../../cluster/failover/identity.js'
 import { formatSpans } from '../../cluster/reshard/plan.js'
 import { FORMAT_NAME, isRedisFile, makePrivate, placesIn } from '../../storage/data-directory.js'
 import type { DirectoryPaths } from '../../storage/data-directory.js'
+import { DATA_FILE } from '../../storage/lmdb/store-files.js'
 import { UncachedEnvironment } from '../../storage/lmdb/uncached-environment.js'
 import { chooseCopyOnWrite } from '../../storage/disk/copy-on-write.js'
 import { allocatedBytes } from '../../storage/disk/holes.js'
@@ -38,11 +38,9 @@ import { dropFile } from '../../storage/disk/uncached-file.js'
 import { listSegments } from '../../storage/wal/journal-segment.js'
 import { lostCheckpoint, readTrimMark } from '../../storage/wal/trim-mark.js'
 import { LOCK_NAME } from '../../storage/lock.js'
-import { Table } from '../../storage/row.js'
-import { decodePosition, EMPTY_POSITION, POSITION_KEY } from '../../storage/lmdb/store-position.js'
+import { EMPTY_POSITION } from '../../storage/lmdb/store-position.js'
 import { storeFailureText } from '../../storage/system-error.js'
-import { STORE_FILE } from './directory-check.js'
-import { checkJournal } from './journal-check.js'
+import { checkJournal, latestPosition } from './journal-check.js'
 import { Progress } from './progress.js'
 
 const POLL_MS = 20
@@ -63,9 +61,9 @@ export interface CopyReport {
  * durable.
  * @throws UsageError when that cannot be; CorruptionError when the journal of `from` is corrupt
  */
-export async function copyDirectory(from: string, to: string, output: ToolOutput, clock: Clock): Promise<CopyReport> {
+export async function copyDirectory(from: string, to: string, output: ToolOutput): Promise<CopyReport> {
   const places = placesIn(from)
-  return buildDirectory(to, draft => copyInto(draft, places, output, clock))
+  return buildDirectory(to, draft => copyInto(draft, places, output))
 }
 
 /**
@@ -110,7 +108,7 @@ function moveContents(draft: string, target: string): void {
   rmdirSync(draft)
 }
 
-async function copyInto(draft: string, places: DirectoryPaths, output: ToolOutput, clock: Clock): Promise<CopyReport> {
+async function copyInto(draft: string, places: DirectoryPaths, output: ToolOutput): Promise<CopyReport> {
   for (let tries = 1; ; tries++) {
     const copy = { store: join(draft, 'store'), journal: join(draft, 'journal') }
     const held = new HeldSegments(places.journal)
@@ -121,7 +119,7 @@ async function copyInto(draft: string, places: DirectoryPaths, output: ToolOutpu
       mkdirSync(copy.journal)
       held.poll()
       const trimMark = readTrimMark(places.journal)
-      await copyStore(places.store, copy.store, output, clock)
+      await copyStore(places.store, copy.store, output)
       held.poll()
       const position = await positionOf(copy.store)
       const evidence = readEvidence(places.path)
@@ -134,7 +132,7 @@ async function copyInto(draft: string, places: DirectoryPaths, output: ToolOutpu
         for (const { path } of listSegments(copy.journal)) await dropFile(path)
         copyOthers(places.path, draft)
         copyEvidence(evidence, draft, 'backup')
-        const storeBytes = statSync(join(copy.store, STORE_FILE), { throwIfNoEntry: false })?.size ?? 0
+        const storeBytes = statSync(join(copy.store, DATA_FILE), { throwIfNoEntry: false })?.size ?? 0
         return { storeBytes, journalBytes, records, ...(slots !== undefined && { slots }) }
       }
       if (hasMoved && tries === TRIES_MAX) throw new UsageError('Slots keep moving; try again after the rebalance.')
@@ -149,12 +147,12 @@ async function copyInto(draft: string, places: DirectoryPaths, output: ToolOutpu
 }
 
 /** A snapshot of the store's file in `from`. */
-async function copyStore(from: string, to: string, output: ToolOutput, clock: Clock): Promise<void> {
-  const file = join(from, STORE_FILE)
+async function copyStore(from: string, to: string, output: ToolOutput): Promise<void> {
+  const file = join(from, DATA_FILE)
   if (!existsSync(file)) return
-  const copied = join(to, STORE_FILE)
+  const copied = join(to, DATA_FILE)
   const environment = UncachedEnvironment.open(from)
-  const progress = new Progress(output, clock, 'copied % bytes', allocatedBytes(statSync(file)))
+  const progress = new Progress(output, 'copied % bytes', allocatedBytes(statSync(file)))
   const timer = setInterval(() => progress.update(statSync(copied, { throwIfNoEntry: false })?.size ?? 0), 200)
   try {
     // Compact: the free pages of the file are left out. LMDB writes the copy with direct I/O.
@@ -170,11 +168,10 @@ async function copyStore(from: string, to: string, output: ToolOutput, clock: Cl
 }
 
 export async function positionOf(store: string): Promise<number> {
-  if (!existsSync(join(store, STORE_FILE))) return EMPTY_POSITION.sequence
+  if (!existsSync(join(store, DATA_FILE))) return EMPTY_POSITION.sequence
   const environment = UncachedEnvironment.open(store, 'paced')
   try {
-    const row = environment.read(Table.Server, POSITION_KEY)
-    return row === undefined ? EMPTY_POSITION.sequence : decodePosition(row).sequence
+    return latestPosition(environment).sequence
   } finally {
     await environment.close()
   }
@@ -243,8 +240,7 @@ class HeldSegments {
 }
 
 function copyBytes(from: number, length: number, path: string): number {
-  const to = openSync(path, 'wx', FILE_MODE)
-  try {
+  withFile(path, 'wx', to => {
     const buffer = Buffer.allocUnsafe(COPY_BYTES)
     for (let at = 0; at < length;) {
       const read = readSync(from, buffer, 0, Math.min(COPY_BYTES, length - at), at)
@@ -253,8 +249,6 @@ function copyBytes(from: number, length: number, path: string): number {
       at += read
     }
     fsyncSync(to)
-  } finally {
-    closeSync(to)
-  }
+  })
   return length
 }

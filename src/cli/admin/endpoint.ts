@@ -1,10 +1,10 @@
 // Connections to one server, or to all primaries of a cluster. It follows no redirections.
 
 import type { Redis } from 'ioredis'
+import { hashSlot, SLOT_COUNT } from 'millrace-client/shared/hash-slot'
 import { UsageError } from '../../base/errors.js'
-import { hashSlot, SLOT_COUNT } from '../../base/hash-slot.js'
-import { connectTool } from '../../sdk/client/tool-connection.js'
-import type { ServerTarget } from '../../sdk/client/tool-connection.js'
+import { connectTool } from './tool-connection.js'
+import type { ServerTarget } from './tool-connection.js'
 
 type SlotRange = [from: number, to: number, primary: [host: string | null, port: number]]
 

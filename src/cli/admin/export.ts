@@ -3,16 +3,15 @@
 import { existsSync, fsyncSync, mkdtempSync, rmSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { Option } from 'commander'
-import { systemClock } from '../../base/clock.js'
+import { systemClock } from 'millrace-client/shared/clock'
 import { renameDurably, withFile, writeAll } from '../../base/durable-file.js'
 import { UsageError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
 import { Config } from '../../config/config.js'
 import { VERSION_DEPENDENT } from '../../rdb/listpack.js'
-import { DIALECTS, LOSSLESS } from '../../rdb/rdb-dialect.js'
+import { DIALECTS, LOSSLESS, OWN_DIALECT } from '../../rdb/rdb-dialect.js'
 import type { DialectName } from '../../rdb/rdb-dialect.js'
-import { exportRdb } from '../../rdb/rdb-export.js'
-import { JOB_RECORDS, POLICIES } from '../../rdb/stream-rdb.js'
+import { exportRdb, lossesIn } from '../../rdb/rdb-export.js'
 import { openOffline } from '../../server/import/import-files.js'
 import { placesIn } from '../../storage/data-directory.js'
 import { UncachedEnvironment } from '../../storage/lmdb/uncached-environment.js'
@@ -39,12 +38,12 @@ interface Report {
 }
 
 export const exportTool: ToolRun = async (argv, output) => {
-  const target = new Option('--target <version>', 'the server that will load it (default: the oldest Redis that can)')
+  const target = new Option('--target <version>', 'the server that will load it (default: the oldest that can)')
   const command = toolCommand('export', 'Writes a data directory as an RDB file; a server may be using it.', output)
     .argument('<directory>', 'the data directory')
     .argument('<file>', 'the new RDB file')
     .addOption(target.choices(Object.keys(DIALECTS)))
-    .option('--allow-loss', 'leave out what the target cannot hold instead of failing')
+    .option('--allow-loss', 'write a file for Redis, without what the target cannot hold')
     .option('--checkpoint', 'export the last checkpoint, without the journal after it')
     .option('--memory-budget <bytes>', 'for replaying the journal, such as 512mb')
     .option('--json', 'the report as JSON')
@@ -58,12 +57,14 @@ export const exportTool: ToolRun = async (argv, output) => {
     const store = await currentStore(dir, join(scratch, 'copy'), options, output)
     const report = await write(store, join(scratch, 'incomplete'), options, output)
     renameDurably(join(scratch, 'incomplete'), file)
-    const [reader] = Object.entries(DIALECTS).find(([, { version }]) => version === report.version)!
+    const reader = Object.entries(DIALECTS).find(([, { version }]) => version === report.version)?.[0]
+    const format =
+      reader === undefined
+        ? "in Millrace's own format, because Redis cannot hold all of the data; see --allow-loss"
+        : `RDB version ${report.version} (${reader} or later)`
     if (options.json === true) output.out(`${JSON.stringify({ dir, file, ...report })}\n`)
     else {
-      output.out(
-        `${file}: ${report.keys} keys in ${report.bytes} bytes, RDB version ${report.version} (${reader} or later)\n`,
-      )
+      output.out(`${file}: ${report.keys} keys in ${report.bytes} bytes, ${format}\n`)
       for (const what of report.omitted) output.out(`Left out ${what}.\n`)
     }
     return 0
@@ -82,11 +83,11 @@ async function currentStore(dir: string, copy: string, options: Options, output:
     const { records, findings } = checkJournal(journal, () => position, inUse)
     if (records + findings.length === 0) return store
   }
-  await copyDirectory(dir, copy, output, systemClock)
+  await copyDirectory(dir, copy, output)
   const offline = await openOffline(copy, { memoryBudget: values.memoryBudget })
   try {
     do await offline.store.checkpoint()
-    while (offline.store.changesSinceCheckpoint > 0)
+    while (offline.store.figures().changesSinceCheckpoint > 0)
   } catch (error) {
     throw new UsageError(`The journal cannot be replayed in ${copy}. ${(error as Error).message}.`)
   } finally {
@@ -98,23 +99,31 @@ async function currentStore(dir: string, copy: string, options: Options, output:
 async function write(store: string, file: string, options: Options, output: ToolOutput): Promise<Report> {
   const environment = UncachedEnvironment.open(store)
   const omitted = new Set<string>()
+  const onLoss = (what: string, where: string): void => {
+    if (what === VERSION_DEPENDENT) throw new UsageError(`Cannot export ${where} without --target: it has ${what}.`)
+    if (options.allowLoss === true) return void omitted.add(what)
+    throw new UsageError(`Cannot export ${where}: the target cannot hold ${what}; --allow-loss leaves it out.`)
+  }
   let bytes = 0
   try {
-    const progress = new Progress(output, systemClock, 'exported % keys', countStoredKeys(environment))
+    let dialect = options.target === undefined ? LOSSLESS : DIALECTS[options.target]
+    for (const { what, where } of lossesIn(environment, dialect, systemClock.nowMs())) {
+      if (options.target !== undefined || options.allowLoss === true) onLoss(what, where)
+      else {
+        dialect = OWN_DIALECT
+        break
+      }
+    }
+    const progress = new Progress(output, 'exported % keys', countStoredKeys(environment))
     return withFile(file, 'wx', fd => {
       const report = exportRdb(environment, {
-        dialect: options.target === undefined ? LOSSLESS : DIALECTS[options.target],
+        dialect,
         write(chunk) {
           writeAll(fd, chunk)
           bytes += chunk.length
           progress.update()
         },
-        onLoss(what, where) {
-          if (what === VERSION_DEPENDENT)
-            throw new UsageError(`Cannot export ${where} without --target: it has ${what}.`)
-          if (options.allowLoss === true || what === POLICIES || what === JOB_RECORDS) return void omitted.add(what)
-          throw new UsageError(`Cannot export ${where}: the target cannot hold ${what}; --allow-loss leaves it out.`)
-        },
+        onLoss,
         onKey: () => progress.step(),
       })
       fsyncSync(fd)

@@ -3,7 +3,6 @@
 
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { systemClock } from '../../base/clock.js'
 import { UsageError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
 import { compareVersions, readEvidence } from '../../cluster/evidence/shard-evidence.js'
@@ -54,7 +53,7 @@ async function copyHost(from: string, to: string, output: ToolOutput, afterShard
   return buildDirectory(to, async draft => {
     const reports: CopyReport[] = []
     for (const name of names) {
-      reports.push(await copyDirectory(join(from, name), join(draft, name), output, systemClock))
+      reports.push(await copyDirectory(join(from, name), join(draft, name), output))
       afterShard()
     }
     copyOthers(from, draft)

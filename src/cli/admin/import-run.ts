@@ -2,7 +2,6 @@
 
 import { statSync } from 'node:fs'
 import type { Command } from 'commander'
-import { systemClock } from '../../base/clock.js'
 import { UsageError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
 import { Config } from '../../config/config.js'
@@ -40,7 +39,7 @@ export class ImportRun {
     this.values = Config.fromCommandLine(memoryBudget === undefined ? [] : ['--memory-budget', memoryBudget]).values
     this.bytes = files.reduce((sum, path) => sum + statSync(path).size, 0)
     this.#files = files
-    const progress = new Progress(output, systemClock, 'imported % bytes', this.bytes)
+    const progress = new Progress(output, 'imported % bytes', this.bytes)
     this.#options = {
       origin,
       skipModules,

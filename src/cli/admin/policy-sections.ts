@@ -1,13 +1,14 @@
 // Policies in a stream file. Each section holds the arguments of XCFGSET or XCFGRESTORE commands, so that the server
 // validates and authorizes whatever `load-stream` sends.
 
+import { GROUP_OPTIONS, policyArguments } from 'millrace-client/shared/policy-options'
 import { batches } from '../../base/batches.js'
-import { GROUP_OPTIONS, policyArguments } from '../../base/policy-options.js'
 import { formatId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { originsOf } from '../../commands/queue/delivery/dead-letters.js'
 import { COUNTERS } from '../../commands/queue/delivery/policy-outcome.js'
 import { choicesOf } from '../../commands/queue/jobs/open-defaults.js'
+import { renamedQueuesOf } from '../../commands/queue/jobs/queue-letters.js'
 import { QUEUE_NAMES } from '../../commands/queue/policy/config-restore.js'
 import { receiptArguments } from '../../commands/queue/schedule/receipts.js'
 import { parseOne } from '../../resp/request-parser.js'
@@ -79,6 +80,10 @@ export function writePolicies(file: StreamFileWriter, stream: StreamValue, onSec
       .filter(([name]) => !DERIVED_STATE.includes(name) && name !== AGE_MARKS && !JOB_NAMES.includes(name))
       .map(([name, value]) => ['COUNTER', name, value]),
   )
+  write(
+    SECTION.policyState,
+    renamedQueuesOf(stream).map(name => ['RENAMED', name]),
+  )
   const marks = ageMarksOf(policy)
   if (marks.length > 0) write(SECTION.policyState, [ageMarkArguments(marks)])
   const options = Object.entries(policy.settings)
@@ -147,7 +152,8 @@ function* groupState(group: StreamGroup, delivery: GroupDelivery, lists: Pending
   const prefix = ['GROUP', group.name]
   const { record } = delivery
   for (const name of COUNTERS) if (record.counter(name) > 0) yield [...prefix, 'COUNTER', name, record.counter(name)]
-  const [untilMs, pauseMs] = [record.counter(PAUSED_UNTIL), record.counter(PAUSED_FOR)]
+  const untilMs = Math.max(record.counter(PAUSED_UNTIL), delivery.policy.pausedUntil ?? 0)
+  const pauseMs = record.counter(PAUSED_FOR)
   if (untilMs > 0) yield [...prefix, 'PAUSED-UNTIL', untilMs, ...optional(pauseMs || undefined)]
   for (const origin of originsOf(delivery)) yield [...prefix, 'ORIGIN', origin]
   for (const row of lists.all(group).entries()) {
@@ -179,9 +185,15 @@ function* groupState(group: StreamGroup, delivery: GroupDelivery, lists: Pending
     const numbers = [pausedUntil, rate?.count ?? 0, rate?.periodMs ?? 0, maxPending, maxBacklog]
     yield [...prefix, 'LIMITS', value, ...numbers, ...optional(pausedFor)]
   }
-  for (const { key, lastId } of purges.all()) yield [...prefix, 'PURGED', key, formatId(lastId)]
   for (const id of skips.ahead()) yield [...prefix, 'SKIPPED', formatId(id)]
-  if (backlog.indexedTo === undefined) return
+  if (backlog.indexedTo !== undefined) yield* indexState(group, delivery)
+  // Last, because a purge with a field starts the indexing.
+  const field = optional(purges.isByFormerField ? purges.field : undefined)
+  for (const { key, lastId } of purges.all()) yield [...prefix, 'PURGED', key, formatId(lastId), ...field]
+}
+
+function* indexState(group: StreamGroup, { scheduler: { backlog, skips } }: GroupDelivery): Generator<Arguments> {
+  const prefix = ['GROUP', group.name]
   const ids: StreamId[] = []
   for (const { id } of backlog.withGapFrom(backlog.floor)) {
     if (backlog.isAhead(id) && (skips.has(id) || group.pending(id) !== undefined)) continue

@@ -1,6 +1,7 @@
 // How far a long tool has come, on standard error: a line now and then, none for what is quick.
 
-import type { Clock } from '../../base/clock.js'
+import { systemClock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-client/shared/clock'
 import type { ToolOutput } from '../../base/tool.js'
 
 const PAUSE_US = 2_000_000
@@ -16,7 +17,7 @@ export class Progress {
   #looked = 0
 
   /** @param doing '%' stands for how much: 'checked % pages' */
-  constructor(output: ToolOutput, clock: Clock, doing: string, total: number) {
+  constructor(output: ToolOutput, doing: string, total: number, clock: Clock = systemClock) {
     this.#output = output
     this.#clock = clock
     this.#doing = doing

@@ -6,7 +6,6 @@
 
 import { existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Clock } from '../../base/clock.js'
 import { CorruptionError, unlessCorrupt, UsageError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
 import { readEvidence } from '../../cluster/evidence/shard-evidence.js'
@@ -46,7 +45,7 @@ import { checkStore } from '../../integrity/store-walk.js'
 import type { StoreReport } from '../../integrity/store-audit.js'
 
 /** Returns what was done, one sentence each. @throws UsageError when it cannot be done */
-export async function repairDirectory(from: string, to: string, output: ToolOutput, clock: Clock): Promise<string[]> {
+export async function repairDirectory(from: string, to: string, output: ToolOutput): Promise<string[]> {
   const places = placesIn(from)
   if (places.inUse) throw new UsageError(`The data folder ${from} is in use: stop the server before it is repaired.`)
   const done: string[] = []
@@ -55,7 +54,7 @@ export async function repairDirectory(from: string, to: string, output: ToolOutp
     mkdirSync(store)
     mkdirSync(journal)
     const hasStore = existsSync(join(places.store, DATA_FILE))
-    const copied = hasStore ? await rewriteStore(places.store, store, output, clock) : undefined
+    const copied = hasStore ? await rewriteStore(places.store, store, output) : undefined
     copyOthers(places.path, draft)
     copyEvidence(readEvidence(places.path), draft, 'repair')
     upgradeFormat(draft)

@@ -2,18 +2,19 @@
 
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { CorruptionError, UsageError } from '../../base/errors.js'
+import { unlessCorrupt, UsageError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
 import { StoredKeys } from '../../keyspace/stored-keys.js'
 import type { StoredKey } from '../../keyspace/stored-keys.js'
 import { placesIn } from '../../storage/data-directory.js'
 import { unallocatedBytes } from '../../storage/disk/holes.js'
+import { fileBytes } from '../../storage/disk/volume.js'
 import { Environment } from '../../storage/lmdb/environment.js'
+import { DATA_FILE } from '../../storage/lmdb/store-files.js'
 import { listSegments } from '../../storage/wal/journal-segment.js'
 import { TABLE_NAMES } from '../../storage/lmdb/table-name.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import { quoted } from '../../integrity/finding-text.js'
-import { STORE_FILE } from './directory-check.js'
 import { ReadRows } from '../../storage/read-rows.js'
 import { parsed, toolCommand } from './tool-arguments.js'
 
@@ -64,18 +65,17 @@ export const statsTool: ToolRun = async (argv, output) => {
 export async function statsOf(folder: string, top: number): Promise<DirectoryStats> {
   const places = placesIn(folder)
   const segments = listSegments(places.journal)
-  const sizes = segments.map(({ path }) => statSync(path, { throwIfNoEntry: false })?.size ?? 0)
-  const journal = { journalBytes: sizes.reduce((sum, size) => sum + size, 0), journalSegments: segments.length }
-  const rest = { folder, inUse: places.inUse, ...journal }
-  if (!existsSync(join(places.store, STORE_FILE))) {
+  const journalBytes = segments.reduce((sum, { path }) => sum + fileBytes(path), 0)
+  const rest = { folder, inUse: places.inUse, journalBytes, journalSegments: segments.length }
+  if (!existsSync(join(places.store, DATA_FILE))) {
     return { ...rest, keys: {}, streams: [], tables: {}, fileBytes: 0, reclaimableBytes: 0, returnedBytes: 0 }
   }
   const environment = new Environment(places.store, 'read')
   try {
-    const { fileBytes, freeBytes, tables } = environment.space()
+    const { fileBytes: storeBytes, freeBytes, tables } = environment.space()
     const named = Object.fromEntries(tables.map((table, i) => [TABLE_NAMES[i], table]))
-    const returnedBytes = Math.min(unallocatedBytes(statSync(join(places.store, STORE_FILE))), freeBytes)
-    const space = { fileBytes, reclaimableBytes: freeBytes, returnedBytes }
+    const returnedBytes = Math.min(unallocatedBytes(statSync(join(places.store, DATA_FILE))), freeBytes)
+    const space = { fileBytes: storeBytes, reclaimableBytes: freeBytes, returnedBytes }
     return { ...rest, ...countKeys(environment, top), tables: named, ...space }
   } finally {
     await environment.close()
@@ -105,15 +105,12 @@ function largest(streams: StreamStats[], top: number): StreamStats[] {
 
 /** Undefined when its head or groups are corrupt. */
 function streamStats({ database, name: key, load }: StoredKey): StreamStats | undefined {
-  try {
+  return unlessCorrupt(() => {
     const stream = load() as StreamValue
     let pending = 0
     for (const group of stream.groups()) pending += group.pendingCount
     return { database, key, entries: stream.length, groups: stream.groupCount, pending, bytes: stream.memoryUsage() }
-  } catch (error) {
-    if (error instanceof CorruptionError) return undefined
-    throw error
-  }
+  }, undefined)
 }
 
 function print(stats: DirectoryStats, output: ToolOutput): void {

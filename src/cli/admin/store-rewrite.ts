@@ -2,7 +2,6 @@
 
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Clock } from '../../base/clock.js'
 import { syncPath, withFile } from '../../base/durable-file.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
@@ -35,9 +34,9 @@ export interface RewriteReport {
  * @param to an empty directory
  * @throws CorruptionError if nothing can be read; UsageError if the copy cannot be written
  */
-export async function rewriteStore(from: string, to: string, output: ToolOutput, clock: Clock): Promise<RewriteReport> {
+export async function rewriteStore(from: string, to: string, output: ToolOutput): Promise<RewriteReport> {
   const path = join(from, DATA_FILE)
-  const progress = new Progress(output, clock, 'copied % bytes', allocatedBytes(statSync(path)))
+  const progress = new Progress(output, 'copied % bytes', allocatedBytes(statSync(path)))
   const environment = new Environment(to, 'both', undefined, { noSync: true })
   try {
     const { rowCounts, unknownLeaves } = withFile(path, 'r', fd => {

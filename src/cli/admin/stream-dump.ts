@@ -1,19 +1,23 @@
 // `millrace dump-stream`: one stream of a data directory, with its groups, consumers and pending entries, to a file.
 // It reads the last checkpoint, also beside a running server, and refuses if the journal has later changes of the key.
 
-import { existsSync, renameSync, rmSync } from 'node:fs'
-import { dirname, join, resolve } from 'node:path'
+import { existsSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { systemClock } from 'millrace-client/shared/clock'
 import { batches } from '../../base/batches.js'
-import { systemClock } from '../../base/clock.js'
+import { renameDurably } from '../../base/durable-file.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import { compareIds, formatId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
 import { StoredKeys } from '../../keyspace/stored-keys.js'
+import { dumpWithoutEntries } from '../../rdb/dump-payload.js'
+import { IDEMPOTENT_IDS, ownStateOf } from '../../rdb/losses.js'
 import { viewCommand } from '../../recovery/replay.js'
 import { Request } from '../../resp/request.js'
-import { placesIn, syncPath } from '../../storage/data-directory.js'
+import { placesIn } from '../../storage/data-directory.js'
 import { Environment } from '../../storage/lmdb/environment.js'
+import { DATA_FILE } from '../../storage/lmdb/store-files.js'
 import { recoverJournal } from '../../storage/wal/recovery.js'
 import type { Effect } from '../../storage/wal/journal-record.js'
 import { policyOf } from '../../types/queue/accessors.js'
@@ -24,7 +28,6 @@ import type { Pending } from '../../types/stream/pel/pending.js'
 import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import { partsOf } from '../../types/stream/stream-parts.js'
 import { quoted } from '../../integrity/finding-text.js'
-import { STORE_FILE } from './directory-check.js'
 import { latestPosition, readFromCheckpoint } from './journal-check.js'
 import { writePolicies } from './policy-sections.js'
 import { Progress } from './progress.js'
@@ -51,7 +54,7 @@ export const dumpStreamTool: ToolRun = async (argv, output) => {
   if (existsSync(file)) throw new UsageError(`The file ${file} exists: a dump is written to a new one.`)
   const name = Buffer.from(key).latin1Slice()
   const places = placesIn(folder)
-  if (!existsSync(join(places.store, STORE_FILE))) throw new UsageError(`${folder} has no checkpoint yet.`)
+  if (!existsSync(join(places.store, DATA_FILE))) throw new UsageError(`${folder} has no checkpoint yet.`)
   const environment = new Environment(places.store, 'read')
   try {
     if (checkpoint === true) environment.refresh()
@@ -60,8 +63,7 @@ export const dumpStreamTool: ToolRun = async (argv, output) => {
     rmSync(draft, { force: true })
     try {
       const report = dumpStream(environment, Number(db), name, draft, output)
-      renameSync(draft, file)
-      syncPath(dirname(resolve(file)))
+      renameDurably(draft, file)
       output.out(`${file}: ${report}\n`)
     } finally {
       rmSync(draft, { force: true })
@@ -112,14 +114,15 @@ export function dumpStream(
   if (key.quarantined) throw new UsageError(`The key ${quoted(name)} is quarantined: repair the folder first.`)
   if (key.type !== 'stream') throw new UsageError(`The key ${quoted(name)} is not a stream.`)
   const stream = key.load() as StreamValue
-  const file = new StreamFileWriter(path, policyOf(stream) !== undefined)
+  const file = new StreamFileWriter(path, stream.usesIdempotence ? 3 : policyOf(stream) === undefined ? 1 : 2)
   try {
     const { lastId, maxDeletedId, entriesAdded, length, groupCount } = stream
     const ids = [formatId(lastId), formatId(maxDeletedId)]
     file.texts(SECTION.stream, [name, db, key.expireAtMs, ...ids, entriesAdded, length, groupCount])
+    if (stream.usesIdempotence) writeIdempotence(file, stream)
     const dump = { file, advance: () => rows.cache.advance() }
     writeDeleted(dump, stream)
-    const { entries, pending } = writeParts(dump, stream, new Progress(output, systemClock, 'dumped % entries', length))
+    const { entries, pending } = writeParts(dump, stream, new Progress(output, 'dumped % entries', length))
     writePolicies(file, stream, dump.advance)
     file.texts(SECTION.end, [entries, groupCount, pending])
     file.close()
@@ -135,6 +138,13 @@ interface Dump {
   readonly file: StreamFileWriter
   /** Lets the cache evict what has been read. */
   readonly advance: () => void
+}
+
+function writeIdempotence(file: StreamFileWriter, stream: StreamValue): void {
+  file.section(SECTION.idempotence, writer => {
+    writer.varint(ownStateOf(stream, systemClock.nowMs()).get(IDEMPOTENT_IDS) ?? 0)
+    writer.sized(dumpWithoutEntries(stream, false, Infinity))
+  })
 }
 
 /** IDs that are pending but deleted. A loader adds them for a while, since only an entry can be made pending. */

@@ -8,10 +8,11 @@ import { ByteReader } from '../../storage/pages/byte-reader.js'
 import { ByteWriter } from '../../storage/pages/byte-writer.js'
 
 export const STREAM_FILE_MAGIC = 'MILLSTRM'
-export const STREAM_FILE_VERSION = 2
+export const STREAM_FILE_VERSION = 3
 /** Kinds of sections, frozen. */
 export const SECTION = {
   stream: 'S',
+  idempotence: 'I',
   deleted: 'D',
   entries: 'E',
   group: 'G',
@@ -33,8 +34,8 @@ export class StreamFileWriter {
   readonly #fd: number
   bytes = 0
 
-  /** @param path must not exist @param hasPolicy without one, earlier releases can read it @throws UsageError */
-  constructor(path: string, hasPolicy = false) {
+  /** @param path must not exist @param version the oldest that holds the stream @throws UsageError */
+  constructor(path: string, version = 1) {
     try {
       this.#fd = openSync(path, 'wx', 0o640)
     } catch (error) {
@@ -42,7 +43,7 @@ export class StreamFileWriter {
     }
     const head = Buffer.alloc(FILE_HEAD_BYTES)
     head.latin1Write(STREAM_FILE_MAGIC)
-    head.writeUInt32BE(hasPolicy ? STREAM_FILE_VERSION : 1, STREAM_FILE_MAGIC.length)
+    head.writeUInt32BE(version, STREAM_FILE_MAGIC.length)
     this.#write(head)
   }
 

@@ -1,23 +1,27 @@
 // `millrace load-stream`: a dumped stream into a running server, Millrace or Redis 7, by ordinary commands. The file is
 // verified first; the stream grows under a name of its own and takes the key when it is whole, so that nobody sees a
-// part of it. Consumers' times and the idempotence state, which only RESTORE can set, are kept only with a StreamBase.
+// part of it. Consumers' times, which only RESTORE can set, are kept only with a base that has the groups.
 
 import type { ChainableCommander, Redis } from 'ioredis'
 import RedisParser from 'redis-parser'
+import { systemClock } from 'millrace-client/shared/clock'
+import { hashSlot } from 'millrace-client/shared/hash-slot'
 import { deadLetterKey } from '../../base/dead-letter-key.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
-import { hashSlot } from '../../base/hash-slot.js'
 import { randomBelow } from '../../base/random.js'
 import { compareIds, formatId, ID_MAX, parseId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
+import { timeText } from '../../base/time-text.js'
 import type { ToolRun } from '../../base/tool.js'
-import { addConnectionOptions, connectTool, serverTarget, splitUrl } from '../../sdk/client/tool-connection.js'
-import type { ConnectionFlags } from '../../sdk/client/tool-connection.js'
+import { addConnectionOptions, connectTool, serverTarget, splitUrl } from './tool-connection.js'
+import type { ConnectionFlags } from './tool-connection.js'
 import type { ByteReader } from '../../storage/pages/byte-reader.js'
 import { quoted } from '../../integrity/finding-text.js'
+import type { LiftedLimits } from './lifted-limits.js'
 import { deadLetterAt, readPolicySection } from './policy-sections.js'
 import { readStreamFile, SECTION } from './stream-file.js'
 import { parsed, toolCommand } from './tool-arguments.js'
+import { isUnknownCommand } from './verify-pair.js'
 
 const COMMANDS_PER_BATCH = 1000
 const IDS_PER_CLAIM = 1000
@@ -28,6 +32,7 @@ interface Options extends ConnectionFlags {
   readonly key?: string
   readonly replace?: boolean
   readonly policies: boolean
+  readonly expiry: boolean
 }
 
 type Argument = string | number | Buffer
@@ -49,6 +54,8 @@ interface Heading {
   readonly entriesAdded: string
   readonly length: number
   readonly groups: number
+  /** The number of IDs that were known, and a payload for RESTORE with nothing but them and their limits. */
+  readonly idempotence?: { readonly ids: number; readonly payload: Buffer }
 }
 
 export const loadStreamTool: ToolRun = async (argv, output) => {
@@ -57,14 +64,18 @@ export const loadStreamTool: ToolRun = async (argv, output) => {
     .argument('[url]', 'the same as --url')
     .option('--key <name>', 'another name for the stream')
     .option('--replace', 'takes the place of the key if there is one')
-    .option('--no-policies', 'leaves out policies and scheduled entries, which Redis does not have')
+    .option('--no-policies', 'leaves out policies, scheduled entries, and in Redis idempotent IDs')
+    .option('--no-expiry', 'leaves out the time at which the key expires')
   if (!parsed(addConnectionOptions(command), argv)) return 0
   const options = command.opts<Options>()
   const { url, rest } = splitUrl(command.args, options.url)
   if (rest.length !== 1) throw new UsageError('load-stream takes one file and at most one redis:// or rediss:// URL.')
   const [file] = rest
   const target = serverTarget({ ...options, url })
-  const heading = verified(file)
+  const heading = { ...verified(file), ...(!options.expiry && { expireAtMs: 0 }) }
+  if (heading.expireAtMs > 0 && heading.expireAtMs <= systemClock.nowMs()) {
+    throw new UsageError(`The stream expired at ${timeText(heading.expireAtMs)}; --no-expiry loads it all the same.`)
+  }
   const key = options.key === undefined ? Buffer.from(heading.key, 'latin1') : Buffer.from(options.key)
   const client = await connectTool({ ...target, db: target.db ?? heading.database }, 'The stream was not loaded')
   try {
@@ -86,6 +97,8 @@ export function verified(path: string): Heading {
   for (const { kind, body } of readStreamFile(path)) {
     if (heading === undefined && kind !== SECTION.stream) throw disordered(path)
     if (kind === SECTION.stream) heading = readHeading(body)
+    else if (kind === SECTION.idempotence)
+      heading = { ...heading!, idempotence: { ids: body.varint(), payload: body.sized() } }
     else if (kind === SECTION.entries) counted.entries += body.varint()
     else if (kind === SECTION.group) counted.groups++
     else if (kind === SECTION.pending) counted.pending += body.varint()
@@ -160,6 +173,7 @@ export class StreamLoad {
   #pending = 0
   #hasPolicies = false
   #isCluster: boolean | undefined
+  #limits: LiftedLimits | undefined
 
   constructor(client: Redis, file: string, heading: Heading, key: Buffer, base?: StreamBase) {
     this.#client = client
@@ -171,21 +185,28 @@ export class StreamLoad {
   }
 
   /** Returns what was loaded, in words. */
-  async run(replace: boolean, policies: boolean): Promise<string> {
+  async run(replace: boolean, policies: boolean, limits?: LiftedLimits): Promise<string> {
     const target = this.#target
     if (!replace && (await this.#client.exists(target)) > 0) {
       throw new UsageError(`The server has the key ${quoted(target.latin1Slice())} already; --replace takes its place.`)
     }
     this.#key = latin1(temporaryName(target.latin1Slice(), await prefixesOf(this.#client)))
+    const { expireAtMs, length, groups, idempotence } = this.#heading
+    const isRedis = await this.#client.call('XCFGGET', this.#key).then(() => false, isUnknownCommand)
+    this.#limits = isRedis ? undefined : limits
     try {
-      await this.#fill()
-      const { expireAtMs, length, groups } = this.#heading
+      if (isRedis && policies && (idempotence?.ids ?? 0) > 0) throw cannotHold('idempotent IDs')
+      await this.#fill(this.#base?.payload ?? (isRedis ? undefined : idempotence?.payload))
+      if (isRedis && policies && this.#hasPolicies) throw cannotHold('policies or scheduled entries')
       if (policies && this.#hasPolicies) await this.#loadPolicies()
+      const unlimited = this.#limits?.options
+      if (unlimited !== undefined) this.#send('XCFGSET', this.#key, ...unlimited)
       this.#send(replace ? 'RENAME' : 'RENAMENX', this.#key, target)
       const renamed = await this.#flush()
       if (renamed === 0)
         throw new UsageError(`The key ${quoted(target.latin1Slice())} was made by somebody else meanwhile.`)
       if (expireAtMs > 0) await this.#client.call('PEXPIREAT', target, expireAtMs)
+      await this.#limits?.settle(this.#client, target)
       return `${length} entries, ${groups} groups, ${this.#pending} pending`
     } catch (error) {
       await this.#client.unlink(this.#key).catch(() => undefined)
@@ -193,8 +214,8 @@ export class StreamLoad {
     }
   }
 
-  async #fill(): Promise<void> {
-    this.#create()
+  async #fill(payload: Buffer | undefined): Promise<void> {
+    this.#create(payload)
     let afterEntries = false
     for (const { kind, body } of readStreamFile(this.#file)) {
       if (this.#base?.hasGroups === true && GROUP_CONTENTS.has(kind)) continue
@@ -206,7 +227,7 @@ export class StreamLoad {
         if (kind === SECTION.group) this.#createGroup(body)
       } else if (kind === SECTION.consumer) this.#createConsumer(body)
       else if (kind === SECTION.pending) this.#claim(body)
-      else if (kind !== SECTION.stream) this.#hasPolicies = true
+      else if (kind !== SECTION.stream && kind !== SECTION.idempotence) this.#hasPolicies = true
       if (this.#queued >= COMMANDS_PER_BATCH) await this.#flush()
     }
     this.#setCounters()
@@ -215,8 +236,8 @@ export class StreamLoad {
     await this.#flush()
   }
 
-  #create(): void {
-    if (this.#base !== undefined) return this.#send('RESTORE', this.#key, 0, this.#base.payload)
+  #create(payload: Buffer | undefined): void {
+    if (payload !== undefined) return this.#send('RESTORE', this.#key, 0, payload)
     // A stream may be empty: only a group makes such a one.
     this.#send('XGROUP', 'CREATE', this.#key, 'nobody', '0', 'MKSTREAM')
     this.#send('XGROUP', 'DESTROY', this.#key, 'nobody')
@@ -237,16 +258,13 @@ export class StreamLoad {
 
   /** Leaves the groups' options in a transaction for the rename to join, so no dead letter has the temporary name. */
   async #loadPolicies(): Promise<void> {
-    await this.#client.call('XCFGGET', this.#key).catch((error: Error) => {
-      if (!error.message.includes('unknown command')) return
-      throw new UsageError('The server has no policies or scheduled entries; --no-policies loads the rest.')
-    })
     const transaction = this.#client.multi()
     for (const { kind, body } of readStreamFile(this.#file)) {
       if (kind !== SECTION.policyState && kind !== SECTION.streamOptions && kind !== SECTION.groupOptions) continue
       for (const args of readPolicySection(body)) {
         if (kind === SECTION.groupOptions) transaction.call('XCFGSET', [this.#key, ...(await this.#inSlot(args))])
-        else this.#sendList(kind === SECTION.policyState ? 'XCFGRESTORE' : 'XCFGSET', [this.#key, ...args])
+        else if (kind === SECTION.policyState) this.#sendList('XCFGRESTORE', [this.#key, ...args])
+        else this.#sendList('XCFGSET', [this.#key, ...(this.#limits?.without(args) ?? args)])
       }
       await this.#flush()
     }
@@ -354,6 +372,10 @@ export class StreamLoad {
     for (const [error] of replies) if (error !== null) throw error
     return replies.at(-1)?.[1]
   }
+}
+
+function cannotHold(what: string): UsageError {
+  return new UsageError(`The server cannot hold the stream's ${what}; --no-policies loads the rest.`)
 }
 
 /** Commands refuse a counter that has wrapped around. */

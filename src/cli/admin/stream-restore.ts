@@ -4,20 +4,21 @@
 import { existsSync, mkdirSync, mkdtempSync, rmSync, statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { hashSlot } from 'millrace-client/shared/hash-slot'
 import { CorruptionError, UsageError } from '../../base/errors.js'
-import { hashSlot } from '../../base/hash-slot.js'
 import { timeText } from '../../base/time-text.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
 import { readEvidence } from '../../cluster/evidence/shard-evidence.js'
 import { quoted } from '../../integrity/finding-text.js'
-import { addConnectionOptions, serverTarget, wholeNumber } from '../../sdk/client/tool-connection.js'
-import type { ConnectionFlags, ServerTarget } from '../../sdk/client/tool-connection.js'
+import { addConnectionOptions, serverTarget, wholeNumber } from './tool-connection.js'
+import type { ConnectionFlags, ServerTarget } from './tool-connection.js'
 import { Environment } from '../../storage/lmdb/environment.js'
 import { addPointOptions, findPoint } from './archive-point.js'
 import type { PointFlags } from './archive-point.js'
 import { restorePoint } from './archive-restore.js'
 import { ownerIn } from './archive-shards.js'
 import { Endpoint } from './endpoint.js'
+import { LiftedLimits } from './lifted-limits.js'
 import { dumpStream } from './stream-dump.js'
 import { StreamLoad, verified } from './stream-load.js'
 import { parsed, toolCommand } from './tool-arguments.js'
@@ -31,6 +32,7 @@ interface Options extends ConnectionFlags, PointFlags {
   readonly fromDb?: string
   readonly replace?: boolean
   readonly policies: boolean
+  readonly keepLimits?: boolean
   readonly tempDir?: string
 }
 
@@ -42,6 +44,7 @@ export const restoreStreamTool: ToolRun = async (argv, output) => {
     .option('--from-db <n>', 'the database that it was in (default: the one that it goes to)')
     .option('--replace', 'takes the place of the key if there is one')
     .option('--no-policies', 'leaves out policies and scheduled entries')
+    .option('--keep-limits', 'lets its own and inherited retention limits trim it at once')
     .option('--temp-dir <folder>', 'where the whole data set is restored meanwhile')
     .option('--no-check', 'does not verify the store of the base backup')
   if (!parsed(addConnectionOptions(addPointOptions(command)), argv)) return 0
@@ -104,10 +107,14 @@ async function load(
   // An expiry may be the very thing that is being undone.
   if (heading.expireAtMs > 0) output.err(`note: Its expiry at ${timeText(heading.expireAtMs)} is not restored.\n`)
   const timer = setInterval(() => output.err(`loading ${heading.length} entries into the server\n`), LOAD_REPORT_MS)
-  return withOwner(to, name, client => {
+  const limits = options.keepLimits === true ? undefined : new LiftedLimits()
+  const report = await withOwner(to, name, client => {
     const loading = new StreamLoad(client, file, { ...heading, expireAtMs: 0 }, Buffer.from(name, 'latin1'))
-    return loading.run(options.replace === true, options.policies)
+    return loading.run(options.replace === true, options.policies, limits)
   }).finally(() => clearInterval(timer))
+  const former = [...(limits?.former ?? [])].flat().join(' ')
+  if (former !== '') output.err(`note: Its limits are lifted. To put them back: XCFGSET ${quoted(name)} ${former}\n`)
+  return report
 }
 
 async function withOwner<T>(

@@ -9,6 +9,13 @@ import type { Endpoint } from './endpoint.js'
 export type Reply = string | number | null | Reply[]
 type Words = readonly (string | number)[]
 
+/** What a comparison of keys leaves out. */
+export interface Tolerance {
+  readonly ignoreDeliveryCounts?: boolean
+  /** What only Millrace keeps. */
+  readonly allowLoss?: boolean
+}
+
 export interface Finding {
   readonly what: string
   /** State that also differs between a Redis primary and its own replicas. */
@@ -52,13 +59,13 @@ export class ServerPair {
     return Promise.all([this.call<T>(0, words), this.call<T>(1, words)])
   }
 
-  /** As both(); undefined for a server that lacks the command. */
-  ifKnown<T extends Reply>(words: Words): Promise<(T | undefined)[]> {
+  /** As both(); undefined for a server that lacks the command, or gives the error `lacksForm`. */
+  ifKnown<T extends Reply>(words: Words, lacksForm?: RegExp): Promise<(T | undefined)[]> {
     const attempt = async (side: number): Promise<T | undefined> => {
-      const command = `${side} ${words[0]}`
+      const command = `${side} ${words[0]} ${lacksForm}`
       if (this.#unknown.has(command)) return undefined
       return this.call<T>(side, words).catch((error: Error) => {
-        if (!isUnknownCommand(error)) throw error
+        if (!isUnknownCommand(error) && lacksForm?.test(error.message) !== true) throw error
         return void this.#unknown.add(command)
       })
     }

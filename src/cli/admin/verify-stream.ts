@@ -1,9 +1,10 @@
 // Compares a stream on two servers: entries, counters, groups, consumers and pending entries.
 
-import { systemClock } from '../../base/clock.js'
+import { systemClock } from 'millrace-client/shared/clock'
 import { formatId, nextId, parseId } from '../../base/stream-id.js'
 import { fieldsOf, PAGE, shown } from './verify-pair.js'
-import type { Checks, Finding, Reply, ServerPair } from './verify-pair.js'
+import type { Checks, Finding, Reply, ServerPair, Tolerance } from './verify-pair.js'
+import { comparePolicies } from './verify-policies.js'
 
 /** For the difference between the servers' clocks. */
 const IDLE_TOLERANCE_MS = 1000
@@ -11,7 +12,8 @@ const IDLE_TOLERANCE_MS = 1000
 type Fields = ReturnType<typeof fieldsOf>
 type PendingRow = [id: string, owner: string, idleMs: number, deliveries: number]
 
-export async function* compareStreams(pair: ServerPair, key: string, ignoreDeliveryCounts: boolean): Checks {
+export async function* compareStreams(pair: ServerPair, key: string, tolerance: Tolerance): Checks {
+  const { ignoreDeliveryCounts = false, allowLoss = false } = tolerance
   const infos = (await pair.both(['XINFO', 'STREAM', key])).map(fieldsOf)
   for (const name of ['length', 'last-generated-id', 'entries-added']) yield compareField(pair, infos, name)
   yield minor(compareField(pair, infos, 'max-deleted-entry-id'))
@@ -38,6 +40,7 @@ export async function* compareStreams(pair: ServerPair, key: string, ignoreDeliv
       yield finding && { ...finding, what: `group ${shown(name)}: ${finding.what}` }
     }
   }
+  if (!allowLoss) yield* comparePolicies(pair, key, infos, [...a.keys()])
 }
 
 async function* compareGroups(pair: ServerPair, key: string, infos: Fields[], ignoreDeliveryCounts: boolean): Checks {

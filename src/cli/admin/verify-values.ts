@@ -1,14 +1,14 @@
 // Compares one key on two servers, a page at a time.
 
 import { PAGE, shown } from './verify-pair.js'
-import type { Checks, ServerPair } from './verify-pair.js'
+import type { Checks, ServerPair, Tolerance } from './verify-pair.js'
 import { compareStreams } from './verify-stream.js'
 
 const STRING_PAGE_BYTES = 256 * 1024
 /** For servers before 7.0, which report only the time left. */
 const TTL_TOLERANCE_MS = 2000
 /** The key changed during the comparison, or cannot be read. */
-const KEY_ERROR = /: (WRONGTYPE|NOGROUP|CORRUPT|ERR no such key)/
+const KEY_ERROR = /: (WRONGTYPE|NOGROUP|NOJOBS|CORRUPT|ERR no such key)/
 
 const BY_TYPE = new Map<string, [lengthCommand: string, (pair: ServerPair, key: string, length: number) => Checks]>([
   ['string', ['STRLEN', compareStrings]],
@@ -18,13 +18,13 @@ const BY_TYPE = new Map<string, [lengthCommand: string, (pair: ServerPair, key: 
   ['hash', ['HLEN', compareHashes]],
 ])
 
-export async function* compareKey(pair: ServerPair, key: string, ignoreDeliveryCounts: boolean): Checks {
+export async function* compareKey(pair: ServerPair, key: string, tolerance: Tolerance): Checks {
   try {
     const types = await pair.both<string>(['TYPE', key])
     yield pair.missing('', types[0] !== 'none', types[1] !== 'none') ?? pair.differs('the type', types)
     if (types[0] === 'none') return
     yield* compareExpiry(pair, key)
-    if (types[0] === 'stream') return yield* compareStreams(pair, key, ignoreDeliveryCounts)
+    if (types[0] === 'stream') return yield* compareStreams(pair, key, tolerance)
     const type = BY_TYPE.get(types[0])
     if (type === undefined) return yield { what: `values of type ${shown(types[0])} cannot be compared` }
     const lengths = await pair.both<number>([type[0], key])

@@ -1,27 +1,28 @@
 // `millrace verify`: compares the data of two running servers or clusters, using read commands only.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { systemClock } from '../../base/clock.js'
 import { UsageError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
-import { addTlsOptions, serverTarget } from '../../sdk/client/tool-connection.js'
-import type { ConnectionFlags } from '../../sdk/client/tool-connection.js'
+import { addTlsOptions, serverTarget } from './tool-connection.js'
+import type { ConnectionFlags } from './tool-connection.js'
 import { quoted } from '../../integrity/finding-text.js'
 import { withoutServerAlias } from '../../rdb/portable-library.js'
 import { Endpoint } from './endpoint.js'
 import { Progress } from './progress.js'
 import { parsed, toolCommand } from './tool-arguments.js'
 import { fieldsOf, isUnknownCommand, ServerPair } from './verify-pair.js'
-import type { Finding, Reply } from './verify-pair.js'
+import type { Finding, Reply, Tolerance } from './verify-pair.js'
+import { comparePrefixes } from './verify-policies.js'
 import { compareKey } from './verify-values.js'
 
 const KEYS_AT_ONCE = 64
 const LISTED_MAX = 100
 const RETRY_MS = 200
+/** Of those without keys, so many are searched for prefix definitions. */
+const EMPTY_DATABASES_MAX = 1024
 
-export interface VerifyOptions {
+export interface VerifyOptions extends Tolerance {
   readonly strict?: boolean
-  readonly ignoreDeliveryCounts?: boolean
   readonly retries: string
   readonly json?: boolean
   readonly secondMayHaveMore?: boolean
@@ -38,6 +39,7 @@ export const verifyTool: ToolRun = async (argv, output) => {
     .option('--cluster', 'a node of a cluster stands for all its shards')
     .option('--strict', "also fail on stream state that Redis' replication does not keep")
     .option('--ignore-delivery-counts', 'Redis does not replicate those of history reads')
+    .option('--allow-loss', 'ignore policies, schedules, job records and idempotent IDs')
     .option('--retries <n>', 'how often to recheck a key that differs', '3')
     .option('--json', 'the report as JSON')
   if (!parsed(addTlsOptions(command), argv)) return 0
@@ -70,8 +72,11 @@ export class Verification {
     const sizes = await Promise.all([this.#sizes(0), this.#sizes(1)])
     if (first !== undefined) await this.#compareDatabase(first, second ?? first, sizes[0].get(first))
     else {
-      for (const db of new Set([...sizes[0].keys(), ...sizes[1].keys()]))
-        await this.#compareDatabase(db, db, sizes[0].get(db))
+      const used = new Set([...sizes[0].keys(), ...sizes[1].keys()])
+      for (const db of used) await this.#compareDatabase(db, db, sizes[0].get(db))
+      for (let db = 0; db < EMPTY_DATABASES_MAX && (await this.#maySelect(db)); db++) {
+        if (!used.has(db)) await this.#comparePrefixes(db)
+      }
       await this.#compareLibraries()
     }
     const { keys, counts, listed, output } = this
@@ -114,10 +119,24 @@ export class Verification {
     }
   }
 
+  /** Selects it on both sides. */
+  async #maySelect(db: number): Promise<boolean> {
+    const results = await Promise.allSettled([0, 1].map(side => this.pair.everywhere(side, ['SELECT', db])))
+    return results.every(({ status }) => status === 'fulfilled')
+  }
+
+  async #comparePrefixes(db: number): Promise<void> {
+    if (this.options.allowLoss === true) return
+    for await (const finding of comparePrefixes(this.pair, this.options.secondMayHaveMore === true)) {
+      if (finding !== undefined) return this.#report(`database ${db}`, finding)
+    }
+  }
+
   async #compareDatabase(first: number, second: number, size = 0): Promise<void> {
     const { pair } = this
     await Promise.all([pair.everywhere(0, ['SELECT', first]), pair.everywhere(1, ['SELECT', second])])
-    const progress = new Progress(this.output, systemClock, `database ${first}: compared % keys`, size)
+    await this.#comparePrefixes(first)
+    const progress = new Progress(this.output, `database ${first}: compared % keys`, size)
     for await (const keys of pair.keys(0, KEYS_AT_ONCE)) {
       await Promise.all(keys.map(key => this.#compare(first, key)))
       progress.step(keys.length)
@@ -143,7 +162,7 @@ export class Verification {
 
   async #worstFinding(key: string): Promise<Finding | undefined> {
     let note: Finding | undefined
-    for await (const finding of compareKey(this.pair, key, this.options.ignoreDeliveryCounts === true)) {
+    for await (const finding of compareKey(this.pair, key, this.options)) {
       if (finding !== undefined && (finding.minor !== true || this.options.strict === true))
         return { what: finding.what }
       note ??= finding

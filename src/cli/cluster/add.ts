@@ -2,11 +2,10 @@
 
 import { Option } from 'commander'
 import { UsageError } from '../../base/errors.js'
-import { knowsPrefixes, stampIn } from '../../cluster/prefixes/record.js'
 import { nodeKey, shardKey } from '../../cluster/records.js'
 import type { NodeRecord, ShardRecord } from '../../cluster/records.js'
 import { newShard, withReplica } from '../../cluster/shard-changes.js'
-import { wholeNumber } from '../../sdk/client/tool-connection.js'
+import { wholeNumber } from '../admin/tool-connection.js'
 import type { ClusterAdmin, Subcommand } from './admin.js'
 import { placeNodes, REPLICAS_MAX } from './create.js'
 import { existingShard, findShard } from './shard-names.js'
@@ -67,10 +66,6 @@ async function join(admin: ClusterAdmin, group: readonly NodeRecord[], shardId: 
       if (current !== undefined && topology.shardOfNode(node.id) === undefined) return current
       throw new UsageError(`${admin.addressOf(node)} was added or removed meanwhile`)
     })
-    const old = stampIn(topology) > 0 ? nodes.find(node => !knowsPrefixes(node)) : undefined
-    if (old !== undefined) {
-      throw new UsageError(`${admin.addressOf(old)} runs an earlier release, which has no prefix groups`)
-    }
     shard = shardId === undefined ? newShard(nodes[0], []) : existingShard(topology, shardId)
     for (const { id } of nodes) shard = withReplica(shard, id)
     if (shard.nodes.length > REPLICAS_MAX + 1) throw new UsageError(`a shard has at most ${REPLICAS_MAX} replicas`)

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Option } from 'commander'
 import type { Command } from 'commander'
 import type { Redis } from 'ioredis'
-import { systemClock } from '../../base/clock.js'
+import { systemClock } from 'millrace-client/shared/clock'
 import { UsageError } from '../../base/errors.js'
 import { printable } from '../../base/printable.js'
 import type { ToolOutput } from '../../base/tool.js'
@@ -16,8 +16,8 @@ import type { NodeRecord } from '../../cluster/records.js'
 import { ClusterStore } from '../../cluster/store.js'
 import type { Change } from '../../cluster/store.js'
 import type { Topology } from '../../cluster/topology.js'
-import { addTlsOptions, connectTool, serverTarget, wholeNumber } from '../../sdk/client/tool-connection.js'
-import type { ConnectionFlags, ServerTarget } from '../../sdk/client/tool-connection.js'
+import { addTlsOptions, connectTool, serverTarget, wholeNumber } from '../admin/tool-connection.js'
+import type { ConnectionFlags, ServerTarget } from '../admin/tool-connection.js'
 
 export interface Subcommand {
   readonly name: string
@@ -180,11 +180,9 @@ export class ClusterAdmin {
     return JSON.parse(await this.call<string>(address, ['CLUSTER', 'EVIDENCE']))
   }
 
-  /** Before a node joins another shard than the one that it remembers. Nodes of earlier releases remember none. */
+  /** Before a node joins another shard than the one that it remembers. */
   async forgetEvidence(address: string): Promise<void> {
-    await this.call(address, ['CLUSTER', 'EVIDENCE', 'FORGET']).catch((error: Error) => {
-      if (!/unknown subcommand/i.test(error.message)) throw error
-    })
+    await this.call(address, ['CLUSTER', 'EVIDENCE', 'FORGET'])
   }
 
   /** Repeats `ask` while the node is starting or registering, for at most --timeout. */

@@ -1,11 +1,10 @@
 // `millrace cluster create`: forms shards from empty nodes and assigns all slots, in one etcd transaction.
 
 import { UsageError } from '../../base/errors.js'
-import { knowsPrefixes } from '../../cluster/prefixes/record.js'
 import { shardKey, SLOT_COUNT, SLOTS_KEY } from '../../cluster/records.js'
 import { newShard } from '../../cluster/shard-changes.js'
 import type { Topology } from '../../cluster/topology.js'
-import { wholeNumber } from '../../sdk/client/tool-connection.js'
+import { wholeNumber } from '../admin/tool-connection.js'
 import type { ClusterAdmin, Subcommand } from './admin.js'
 import { formatStatus, readStatus, untilState } from './status.js'
 import type { ClusterStatus } from './status.js'
@@ -91,7 +90,7 @@ export async function createCluster(
   }
   refuseExisting(await admin.store.refresh())
   const nodes = await admin.emptySpares(addresses, keepData ? addresses[0] : undefined)
-  for (const address of keepData ? [] : addresses.filter((_, i) => knowsPrefixes(nodes[i]))) {
+  for (const address of keepData ? [] : addresses) {
     // A primary that has slots would give its definitions to the whole cluster.
     if (!(await admin.account(address)).prefixes) continue
     throw new UsageError(`${address} has prefix definitions; start it with a new data directory, or use --keep-data`)

@@ -7,7 +7,7 @@ import { UsageError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
 import { readCommandLine } from '../../config/command-line.js'
 import { withEnvironmentDefaults } from '../../config/environment.js'
-import { wholeNumber } from '../../sdk/client/tool-connection.js'
+import { wholeNumber } from '../admin/tool-connection.js'
 import { DirectoryLock } from '../../storage/lock.js'
 import { parsed, toolCommand } from '../admin/tool-arguments.js'
 import { ClusterAdmin } from './admin.js'
@@ -106,7 +106,10 @@ class DevCluster {
     const { etcdProgram, dir, port, nodes, directives } = plan
     const url = `http://${LOOPBACK}:${port + nodes}`
     const supervision = { backoff: BACKOFF, mustStart: true, report: (message: string) => output.err(`${message}\n`) }
-    const etcdCommand = [etcdProgram, ...etcdArguments(join(dir, 'etcd'), url, [port + nodes + 1], 0)]
+    const etcdCommand = [
+      etcdProgram,
+      ...etcdArguments(join(dir, 'etcd'), url, `http://${LOOPBACK}:${port + nodes + 1}`),
+    ]
     this.#etcd = new SupervisedProcess('etcd', etcdCommand, ETCD_READY, supervision)
     const pass = directives.find((_, i) => directives[i - 1] === '--requirepass')
     for (let i = 0; i < nodes; i++) {

@@ -10,7 +10,7 @@ import { createLog } from '../../base/log.js'
 import type { ToolOutput } from '../../base/tool.js'
 import { startServer } from '../../index.js'
 import { withRuntimeTuning } from '../../runtime/tuning.js'
-import { serverTarget } from '../../sdk/client/tool-connection.js'
+import { serverTarget } from '../admin/tool-connection.js'
 import { sourceFiles } from '../../server/import/import-source.js'
 import { Endpoint } from '../admin/endpoint.js'
 import { addImportOptions, ImportRun, interruptible } from '../admin/import-run.js'
@@ -116,7 +116,7 @@ async function verify(
 ): Promise<number> {
   const pass = randomBytes(32).toString('hex')
   const log = createLog('warning', { write: () => undefined })
-  const server = await startServer({ dir, bind: [LOOPBACK], port: 0, requirePass: pass, memoryBudget, log })
+  const server = await startServer({ dir, bind: [LOOPBACK], port: 0, requirepass: pass, memoryBudget, log })
   try {
     const target = serverTarget({ host: LOOPBACK, port: String(server.port), pass })
     return await using(Endpoint.connect(target, false), files => {

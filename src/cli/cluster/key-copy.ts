@@ -1,13 +1,13 @@
-// Copies the keys and function libraries of a data directory into a running cluster, with ordinary commands.
+// Copies the keys, prefixes and function libraries of a data directory into a running cluster, with ordinary commands.
 
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Redis } from 'ioredis'
-import { systemClock } from '../../base/clock.js'
+import { systemClock } from 'millrace-client/shared/clock'
+import { GROUP_OPTIONS, policyArguments } from 'millrace-client/shared/policy-options'
 import { ReplyError, UsageError } from '../../base/errors.js'
 import { printable } from '../../base/printable.js'
 import type { ToolOutput } from '../../base/tool.js'
-import type { Effect } from '../../cluster/reshard/effect-batches.js'
 import { exportValue } from '../../cluster/reshard/snapshot-export.js'
 import { wholeMs } from '../../commands/shared/expire-time.js'
 import { NODE_LIMITS_COMMAND } from '../../commands/stream/write/node-limits.js'
@@ -15,15 +15,18 @@ import { Config } from '../../config/config.js'
 import { Libraries } from '../../keyspace/libraries.js'
 import { countStoredKeys, StoredKeys } from '../../keyspace/stored-keys.js'
 import type { StoredKey } from '../../keyspace/stored-keys.js'
-import { dumpOf, sealed } from '../../rdb/dump-payload.js'
-import { DIALECTS } from '../../rdb/rdb-dialect.js'
+import { dumpOf, dumpWithoutEntries } from '../../rdb/dump-payload.js'
+import type { Effect } from '../../rdb/effect-batches.js'
+import { lossesOf } from '../../rdb/losses.js'
+import { DIALECTS, OWN_DIALECT } from '../../rdb/rdb-dialect.js'
+import { catalogsIn } from '../../rdb/rdb-export.js'
 import { quotedName } from '../../rdb/rdb-loader.js'
-import { RdbWriter } from '../../rdb/rdb-writer.js'
-import { writeWithoutEntries } from '../../rdb/stream-rdb.js'
 import { placesIn } from '../../storage/data-directory.js'
 import { Environment } from '../../storage/lmdb/environment.js'
 import { ReadRows } from '../../storage/read-rows.js'
 import type { KeyValue } from '../../types/key-value.js'
+import { optionsOf, weightsOf } from '../../types/queue/delivery/group-policy.js'
+import type { Definition } from '../../types/queue/prefix/catalog.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import type { Endpoint } from '../admin/endpoint.js'
 import { Progress } from '../admin/progress.js'
@@ -71,7 +74,12 @@ class KeyCopy {
       const subject = `function library ${quotedName(name)}`
       for (const node of this.cluster.nodes) await this.#send(node, ['FUNCTION', 'LOAD', 'REPLACE', code], subject)
     }
-    const progress = new Progress(this.output, systemClock, 'copied % keys', countStoredKeys(this.environment))
+    for (const definition of catalogsIn(this.#rows).get(0)?.definitions ?? []) {
+      const subject = `prefix ${quotedName(definition.prefix)}`
+      for (const command of definitionCommands(definition)) await this.#send(this.cluster.nodes[0], command, subject)
+    }
+    await this.#drain()
+    const progress = new Progress(this.output, 'copied % keys', countStoredKeys(this.environment))
     for (const key of new StoredKeys(this.#rows).of(0)) {
       const value = key.load()
       await this.#copy(key, value)
@@ -84,7 +92,8 @@ class KeyCopy {
   async #copy({ name, expireAtMs }: StoredKey, value: KeyValue): Promise<void> {
     const node = this.cluster.nodeOf(name)
     const subject = `key ${quotedName(name)}`
-    const payload = ifSmall(() => dumpOf(value, RESTORE_BYTES_MAX, DIALECTS['8.8']))
+    const dialect = lossesOf(value, DIALECTS['8.8'], systemClock.nowMs()).length > 0 ? OWN_DIALECT : DIALECTS['8.8']
+    const payload = ifSmall(() => dumpOf(value, RESTORE_BYTES_MAX, dialect))
     if (payload !== undefined) {
       return this.#send(node, ['RESTORE', name, wholeMs(expireAtMs), payload, 'REPLACE', 'ABSTTL'], subject)
     }
@@ -130,14 +139,20 @@ class KeyCopy {
   }
 }
 
-/** Commands can rebuild large groups, except for the consumers' times, but not the idempotence state. */
+/** Commands can rebuild large groups, except for the consumers' times. */
 export function streamBase(stream: StreamValue, bytesMax = RESTORE_BYTES_MAX): StreamBase {
-  const base = (hasGroups: boolean): StreamBase => {
-    const writer = new RdbWriter(hasGroups ? bytesMax : Infinity, DIALECTS['8.8'])
-    writeWithoutEntries(writer, stream, hasGroups)
-    return { payload: sealed(writer), hasGroups }
+  const payload = ifSmall(() => dumpWithoutEntries(stream, true, bytesMax))
+  return { payload: payload ?? dumpWithoutEntries(stream, false, Infinity), hasGroups: payload !== undefined }
+}
+
+function* definitionCommands({ prefix, settings, groups }: Definition): Generator<Effect> {
+  yield ['XPREFIXSET', prefix, ...Object.entries(settings).flat()]
+  for (const { name, settings: policy } of groups) {
+    const pauseMs = Math.max((policy.pausedUntil ?? 0) - systemClock.nowMs(), 0) || null
+    const options = Object.entries({ ...optionsOf(policy), weights: Object.fromEntries(weightsOf(policy)), pauseMs })
+    const set = Object.fromEntries(options.filter(([, value]) => value !== null))
+    yield ['XPREFIXSET', prefix, 'GROUP', name, ...policyArguments(GROUP_OPTIONS, set)]
   }
-  return ifSmall(() => base(true)) ?? base(false)
 }
 
 function ifSmall<T>(dump: () => T): T | undefined {

@@ -12,7 +12,6 @@ export const LOOPBACK = '127.0.0.1'
 export const NODE_READY = /^millrace \S+ ready on /m
 export const ETCD_READY = /ready to serve client requests/
 
-const LOG_CHARS_MAX = 200_000
 const LOG_LINES_IN_ERROR = 5
 /**
  * etcd refuses to start if a variable and a flag give the same setting. The other variables hold this process' own
@@ -62,36 +61,25 @@ export function listenFault(host: string, port: number): Promise<Error | undefin
   })
 }
 
-/** The arguments for the etcd member at `index` of `peers`. A peer is a URL, or a port on loopback. */
-export function etcdArguments(
-  dir: string,
-  clientUrl: string,
-  peers: readonly (number | string)[],
-  index: number,
-): string[] {
-  const peerUrls = peers.map(peer => (typeof peer === 'number' ? `http://${LOOPBACK}:${peer}` : peer))
+/** The arguments for an etcd with one member. */
+export function etcdArguments(dir: string, clientUrl: string, peerUrl: string): string[] {
   return Object.entries({
-    name: `member${index}`,
+    name: 'member0',
     'data-dir': dir,
     'listen-client-urls': clientUrl,
     'advertise-client-urls': clientUrl,
-    'listen-peer-urls': peerUrls[index],
-    'initial-advertise-peer-urls': peerUrls[index],
-    'initial-cluster': peerUrls.map((url, i) => `member${i}=${url}`).join(','),
+    'listen-peer-urls': peerUrl,
+    'initial-advertise-peer-urls': peerUrl,
+    'initial-cluster': `member0=${peerUrl}`,
     'auto-compaction-retention': '1h',
   }).map(([name, value]) => `--${name}=${value}`)
 }
 
 export class LocalProcess {
-  /** The end of its output, across restarts. */
-  log = ''
-  /** Called when it ends after it was ready, other than by kill(). */
-  onCrash: (status: string) => void = () => undefined
   /** The exit status or signal with which the process last ended. */
   ending: number | NodeJS.Signals | undefined
   #child: ChildProcess | undefined
   #closed: Promise<void> = Promise.resolve()
-  #expectsExit = false
 
   constructor(
     readonly name: string,
@@ -123,12 +111,10 @@ export class LocalProcess {
     this.ending = undefined
     const child = spawn(program, args, { stdio, env, cwd, detached, serialization: 'advanced' })
     this.#child = child
-    this.#expectsExit = false
     this.#closed = new Promise(resolve => child.once('close', () => resolve()))
     await new Promise<void>((resolve, reject) => {
       let startup: string | undefined = ''
       const append = (text: string): void => {
-        this.log = (this.log + text).slice(-LOG_CHARS_MAX)
         if (startup === undefined || !this.ready.test((startup += text))) return
         startup = undefined
         resolve()
@@ -139,7 +125,6 @@ export class LocalProcess {
         this.ending = code ?? signal!
         const lines = startup?.trim().split('\n').slice(-LOG_LINES_IN_ERROR)
         if (lines !== undefined) reject(new UsageError(`${this.name} did not start:\n${lines.join('\n')}`))
-        else if (!this.#expectsExit) this.onCrash(String(this.ending))
       })
       for (const stream of [child.stdout!, child.stderr!]) {
         stream.setEncoding('utf8').on('data', append)
@@ -158,17 +143,9 @@ export class LocalProcess {
 
   /** Resolves when it has exited. */
   kill(signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
-    this.#expectsExit = true
     this.#child?.kill(signal)
-    this.resume()
-    return this.#closed
-  }
-
-  pause(): void {
-    this.#child?.kill('SIGSTOP')
-  }
-
-  resume(): void {
+    // A stopped process would not act on the signal.
     this.#child?.kill('SIGCONT')
+    return this.#closed
   }
 }

@@ -1,8 +1,8 @@
 // `millrace cluster rebalance`: evens out the shards' slots, moves chosen ones, or cancels the moves in progress.
 
 import { Option } from 'commander'
+import { SLOT_COUNT } from 'millrace-client/shared/hash-slot'
 import { UsageError } from '../../base/errors.js'
-import { SLOT_COUNT } from '../../base/hash-slot.js'
 import { cancelled, isSpan, PLAN_KEY, planOf, slotsIn } from '../../cluster/reshard/plan.js'
 import type { Move } from '../../cluster/reshard/plan.js'
 import { balancingMoves, movesTo } from '../../cluster/reshard/planner.js'

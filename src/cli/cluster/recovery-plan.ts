@@ -72,7 +72,7 @@ export function planRecovery(topology: Topology, copies: readonly Copy[]): Recov
  */
 function recoverPrefixes(topology: Topology, serving: readonly RecoveredShard[]): { goBack: boolean; notes: string[] } {
   const restored = serving.filter(({ isKept, best }) => !isKept && best.evidence?.copy === 'backup')
-  const older = restored.filter(({ best }) => (best.prefixStamp ?? Infinity) < stampIn(topology))
+  const older = restored.filter(({ best }) => best.prefixStamp < stampIn(topology))
   if (older.length === serving.length) {
     return { goBack: true, notes: ["the prefix definitions go back to those of the restored data; etcd's are dropped"] }
   }

@@ -1,12 +1,12 @@
 // Gives the demo's job queues a day of history, with an outage. A server whose clock is behind runs those jobs.
 
 import { Redis } from 'ioredis'
-import { systemClock } from '../../base/clock.js'
-import type { Clock } from '../../base/clock.js'
+import { encodeValue } from 'millrace-client/internal'
+import { systemClock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-client/shared/clock'
+import { QUEUE_GROUP } from 'millrace-client/shared/queue-defaults'
 import { silentLog } from '../../base/log.js'
-import { QUEUE_GROUP } from '../../base/queue-defaults.js'
 import { Config } from '../../config/config.js'
-import { encodeValue } from '../../sdk/delivery/jobs/job-values.js'
 import { MillraceServer } from '../../server/server.js'
 import { sampleJob } from './sample-jobs.js'
 import type { SampleJob, SampleQueue } from './sample-jobs.js'

@@ -2,13 +2,12 @@
 
 import { ReplyError } from '../../base/errors.js'
 import type { Cluster, NodeView, ShardView } from '../../commands/table/cluster.js'
+import type { PeerParts } from '../local-node.js'
 import { SharedCatalog } from '../prefixes/shared-catalog.js'
 import { nodeKey, shardKey } from '../records.js'
 import type { ShardRecord } from '../records.js'
-import type { PeerParts } from '../reshard/parts.js'
 import { withSuccessor, withTakeover } from '../shard-changes.js'
 import type { Topology } from '../topology.js'
-import type { FrontendParts } from './parts.js'
 import { Relay } from './relay.js'
 import { Router } from './router.js'
 
@@ -16,9 +15,9 @@ export class ClusterFrontend implements Cluster {
   readonly router: Router
   readonly relay: Relay
   readonly prefixes: SharedCatalog
-  readonly #parts: FrontendParts
+  readonly #parts: PeerParts
 
-  constructor(parts: FrontendParts & PeerParts) {
+  constructor(parts: PeerParts) {
     this.#parts = parts
     this.router = new Router(parts)
     this.relay = new Relay(parts)

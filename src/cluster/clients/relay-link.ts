@@ -7,7 +7,7 @@ import { printable } from '../../base/printable.js'
 import type { LinkView } from '../../commands/table/cluster.js'
 import { replicationTlsOptions } from '../../config/tls-options.js'
 import { requestOf } from '../../resp/request.js'
-import type { FrontendParts } from './parts.js'
+import type { PeerParts } from '../local-node.js'
 
 const RECONNECT_US = 100_000
 const REPLY_TIMEOUT_MS = 30_000
@@ -17,14 +17,14 @@ const WRITE_OVERHEAD_BYTES = 256
 export class RelayLink implements LinkView {
   createdAtMs = 0
   queuedBytes = 0
-  readonly #parts: FrontendParts
+  readonly #parts: PeerParts
   #socket: Socket | undefined
   #replyTimer: NodeJS.Timeout | undefined
   #failedUs = -Infinity
   #lastFailure = ''
 
   constructor(
-    parts: FrontendParts,
+    parts: PeerParts,
     readonly nodeId: string,
   ) {
     this.#parts = parts

@@ -4,7 +4,7 @@
 import type { LinkView, MessageRelay } from '../../commands/table/cluster.js'
 import { NO_TRANSPORT } from '../../exec/clients/no-transport.js'
 import { ClientSession } from '../../exec/clients/session.js'
-import type { FrontendParts } from './parts.js'
+import type { PeerParts } from '../local-node.js'
 import { RelayLink } from './relay-link.js'
 
 type Scope = 'cluster' | 'shard'
@@ -13,12 +13,12 @@ const DEFAULT_LIMIT_BYTES = 32 * 1024 * 1024
 
 export class Relay implements MessageRelay {
   readonly stats = { sent: 0, received: 0, overflows: 0 }
-  readonly #parts: FrontendParts
+  readonly #parts: PeerParts
   readonly #targets: Record<Scope, RelayLink[]> = { cluster: [], shard: [] }
   readonly #outboxes: Partial<Record<Scope, ClientSession>> = {}
   #stopped = false
 
-  constructor(parts: FrontendParts) {
+  constructor(parts: PeerParts) {
     this.#parts = parts
     this.#update()
     parts.node.onChange(() => this.#update())

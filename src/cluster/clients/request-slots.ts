@@ -1,7 +1,7 @@
 // Finds the slot that a request addresses through its keys or shard channels.
 
+import { hashSlotOfBytes } from 'millrace-client/shared/hash-slot'
 import { ReplyError } from '../../base/errors.js'
-import { hashSlotOfBytes } from '../../base/hash-slot.js'
 import type { KeySpec } from '../../commands/table/spec.js'
 import { keysOf } from '../../commands/table/table.js'
 import type { CommandTable, CommandEntry } from '../../commands/table/table.js'

@@ -1,8 +1,8 @@
 // Decides whether a client's command runs on this node, waits for a handover, or is redirected. Every retry of a
 // command passes admission again, so only clients that are blocked, subscribed or watching need to hear of a change.
 
+import { hashSlot, SLOT_COUNT } from 'millrace-client/shared/hash-slot'
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import { hashSlot, SLOT_COUNT } from '../../base/hash-slot.js'
 import { endpointOf, portFor } from '../../commands/cluster/endpoints.js'
 import { scopeChanged } from '../../commands/queue/prefix/adoption-pass.js'
 import { queuesOf } from '../../commands/queue/queues-of.js'
@@ -15,7 +15,7 @@ import type { CommandEntry } from '../../commands/table/table.js'
 import { LOADING } from '../../exec/admission.js'
 import type { Request } from '../../resp/request.js'
 import { isQueueKey } from '../../types/queue/prefix/ready-queue.js'
-import type { FrontendParts } from './parts.js'
+import type { PeerParts } from '../local-node.js'
 import { commonSlot, NO_KEYS, RequestSlots, SEVERAL_SLOTS, slotOfArgument } from './request-slots.js'
 
 const CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot"
@@ -36,7 +36,7 @@ function mayReachAnySlot({ flags, spec, runsCommands }: CommandEntry): boolean {
 }
 
 export class Router implements Routing {
-  readonly #parts: FrontendParts
+  readonly #parts: PeerParts
   readonly #slots: RequestSlots
   readonly #execRow: CommandEntry | undefined
   /** By slot: 1 if it belongs to this node's shard. */
@@ -50,7 +50,7 @@ export class Router implements Routing {
   readonly #deferredKeys = new Set<string>()
   readonly #script = { slot: NO_KEYS, mayCrossSlots: false, readsFromReplica: false }
 
-  constructor(parts: FrontendParts) {
+  constructor(parts: PeerParts) {
     this.#parts = parts
     this.#slots = new RequestSlots(parts.executor.table)
     this.#execRow = parts.executor.table.byName('exec')

@@ -18,10 +18,10 @@ export interface NodeAccount {
   readonly claim?: Claim
   /** Set if its journal has lost its tail: the last record that it once had. */
   readonly lostUpTo?: number
-  /** The number of prefixes that it has definitions for; absent on earlier releases. */
-  readonly prefixes?: number
-  /** The stamp of those definitions; absent on earlier releases. */
-  readonly prefixStamp?: number
+  /** The number of prefixes that it has definitions for. */
+  readonly prefixes: number
+  /** The stamp of those definitions. */
+  readonly prefixStamp: number
   /** For the slots in which it has any. */
   readonly keys: readonly (readonly [slot: number, count: number])[]
 }

@@ -43,10 +43,6 @@ export class HeldReplies implements ReplyGate {
     this.#observer = observer
   }
 
-  get isEmpty(): boolean {
-    return this.#batches.length === 0
-  }
-
   refusal(command: CommandEntry): string | undefined {
     const { role } = this
     if (role.availability !== 'down' || !usesData(command)) return undefined

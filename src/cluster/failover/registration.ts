@@ -3,7 +3,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Log } from '../../base/log.js'
 import type { Server } from '../../commands/table/server.js'
-import { PREFIXES_FEATURE } from '../prefixes/record.js'
 import { nodeKey, presenceKey } from '../records.js'
 import type { NodeRecord, PresenceRecord, ShardRecord } from '../records.js'
 import { announcement } from '../settings.js'
@@ -116,7 +115,7 @@ export class Registration {
 
   get record(): NodeRecord {
     const { id, incarnation, starts } = this.#identity
-    return { id, ...this.#announced!, incarnation, starts, features: [PREFIXES_FEATURE] }
+    return { id, ...this.#announced!, incarnation, starts, features: ['prefixes'] }
   }
 
   async #register(): Promise<boolean> {

@@ -3,11 +3,8 @@
 import { decodeCatalog, encodeCatalog } from '../../types/queue/prefix/catalog.js'
 import type { Catalog } from '../../types/queue/prefix/catalog.js'
 import { PREFIXES_KEY } from '../records.js'
-import type { NodeRecord } from '../records.js'
 import type { Topology } from '../topology.js'
 
-/** In NodeRecord.features. */
-export const PREFIXES_FEATURE = 'prefixes'
 /** etcd takes requests of 1.5 MiB, and every change sends the whole record to every node. */
 export const RECORD_BYTES_MAX = 512 << 10
 
@@ -24,9 +21,4 @@ export function stampIn(topology: Topology): number {
 
 export function recordOf(catalog: Catalog): object {
   return JSON.parse(encodeCatalog(catalog)) as object
-}
-
-/** A node of an earlier release cannot apply the journal of a primary that has definitions. */
-export function knowsPrefixes(node: NodeRecord | undefined): boolean {
-  return node?.features?.includes(PREFIXES_FEATURE) === true
 }

@@ -3,9 +3,9 @@
 // that has lost theirs. See docs/internals/cluster.md#shared-prefixes.
 
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { SLOT_COUNT } from 'millrace-client/shared/hash-slot'
 import { stopIfInvariantBroken } from '../../base/assert.js'
 import { ReplyError } from '../../base/errors.js'
-import { SLOT_COUNT } from '../../base/hash-slot.js'
 import { printable } from '../../base/printable.js'
 import { mayAdopt } from '../../commands/queue/prefix/adoption-pass.js'
 import { LOAD_COMMAND } from '../../commands/queue/prefix/prefix-effects.js'
@@ -18,13 +18,14 @@ import { Applier } from '../../replication/applier.js'
 import { requestOf } from '../../resp/request.js'
 import { EMPTY_CATALOG, encodeCatalog } from '../../types/queue/prefix/catalog.js'
 import type { Catalog } from '../../types/queue/prefix/catalog.js'
+import type { Router } from '../clients/router.js'
+import type { PeerParts } from '../local-node.js'
 import { PREFIXES_KEY } from '../records.js'
-import type { PeerParts, ReshardParts } from '../reshard/parts.js'
 import { PeerLink } from '../reshard/peer-link.js'
 import { CURRENT_MS } from '../store.js'
 import type { Change } from '../store.js'
 import type { Topology } from '../topology.js'
-import { catalogIn, knowsPrefixes, RECORD_BYTES_MAX, recordOf, stampIn } from './record.js'
+import { catalogIn, RECORD_BYTES_MAX, recordOf, stampIn } from './record.js'
 
 const RETRY_MS = 1000
 const POLL_MS = 10
@@ -46,7 +47,7 @@ export class SharedCatalog implements SharedPrefixes {
   #wasPrimary = false
   #releaseSlots: (() => void) | undefined
 
-  constructor(parts: PeerParts, router: Pick<ReshardParts['router'], 'hold'>) {
+  constructor(parts: PeerParts, router: Router) {
     this.#parts = parts
     parts.node.onChange(() => {
       const { role, topology } = parts.node
@@ -227,19 +228,14 @@ export class SharedCatalog implements SharedPrefixes {
       if (store.writeFailure !== undefined) unreachable(store.writeFailure)
       // The clock puts a change after those that a restored etcd has forgotten and this node has never seen.
       const stamp = changed || before.stamp === 0 ? Math.max(before.stamp + 1, this.#parts.clock.nowMs()) : before.stamp
-      const committed = await store.commit(topology, writeOf(topology, before, { ...after, stamp })).catch(unconfirmed)
+      const committed = await store.commit(topology, writeOf(before, { ...after, stamp })).catch(unconfirmed)
       if (committed) return changed
     }
   }
 }
 
 /** @throws ReplyError */
-function writeOf(topology: Topology, before: Catalog, after: Catalog): Change {
-  const members = [...topology.shards.values()].flatMap(({ nodes }) => nodes)
-  const old = members.find(id => !knowsPrefixes(topology.nodes.get(id)))
-  if (old !== undefined && stampIn(topology) === 0) {
-    throw new ReplyError(`ERR node ${old} runs an earlier release; upgrade all nodes before defining prefixes`)
-  }
+function writeOf(before: Catalog, after: Catalog): Change {
   const [bytesBefore, bytes] = [before, after].map(catalog => Buffer.byteLength(encodeCatalog(catalog)))
   if (bytes > RECORD_BYTES_MAX && after.definitions !== before.definitions && bytes > bytesBefore) {
     throw new ReplyError(`ERR the prefix definitions of a cluster take at most ${RECORD_BYTES_MAX >> 10} KiB`)

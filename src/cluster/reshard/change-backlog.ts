@@ -1,7 +1,7 @@
 // Collects the effects on the slots that are being moved, on disk, until the target can take them.
 
+import { hashSlotOfBytes } from 'millrace-client/shared/hash-slot'
 import { assert, stopIfInvariantBroken } from '../../base/assert.js'
-import { hashSlotOfBytes } from '../../base/hash-slot.js'
 import { NODE_LIMITS_COMMAND } from '../../commands/stream/write/node-limits.js'
 import { keysOf } from '../../commands/table/table.js'
 import type { CommandEntry } from '../../commands/table/table.js'

@@ -1,22 +1,12 @@
 // What slot moves need of the server, and what they report.
 
-import type { ReplicationParts } from '../../replication/parts.js'
-import type { LocalNode } from '../local-node.js'
-
-export interface PeerParts extends ReplicationParts {
-  readonly node: LocalNode
-}
+import type { Router } from '../clients/router.js'
+import type { PeerParts } from '../local-node.js'
+import type { SharedCatalog } from '../prefixes/shared-catalog.js'
 
 export interface ReshardParts extends PeerParts {
-  readonly router: {
-    /** Postpones all client commands on the slots until the result is called. */
-    hold(slots: Iterable<number>): () => void
-    owns(slot: number): boolean
-    isHeld(slot: number): boolean
-    rescope(): void
-  }
-  /** See SharedCatalog. */
-  readonly prefixes: { settled(): Promise<void>; adopted(signal: AbortSignal): Promise<void> }
+  readonly router: Router
+  readonly prefixes: SharedCatalog
 }
 
 export interface MoveProgress {

@@ -4,7 +4,7 @@ import { authenticate, openSocket } from '../../replication/handshake.js'
 import type { LinkSocket } from '../../replication/link-socket.js'
 import { INITIAL_STATS } from '../../replication/parts.js'
 import { requestOf } from '../../resp/request.js'
-import type { PeerParts } from './parts.js'
+import type { PeerParts } from '../local-node.js'
 
 const REFRESH_MS_MAX = 1000
 const TIMEOUT_MS_MAX = 2 ** 31 - 1

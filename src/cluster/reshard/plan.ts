@@ -1,7 +1,7 @@
 // The etcd record that lists the slot moves still to be made. Nodes work on the first. See docs/format/resharding.md.
 
+import { SLOT_COUNT } from 'millrace-client/shared/hash-slot'
 import { UsageError } from '../../base/errors.js'
-import { SLOT_COUNT } from '../../base/hash-slot.js'
 import type { SlotRange, SlotsRecord } from '../records.js'
 import type { Topology } from '../topology.js'
 

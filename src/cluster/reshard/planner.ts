@@ -1,5 +1,6 @@
 // Chooses slot moves. It balances the number of slots, not their size or load.
 
+import { batches } from '../../base/batches.js'
 import { UsageError } from '../../base/errors.js'
 import type { Topology } from '../topology.js'
 import { slotsIn, spansOf } from './plan.js'
@@ -23,7 +24,7 @@ export function balancingMoves(topology: Topology, drained: readonly string[] = 
       if (count <= 0) continue
       const slots = source.slots.splice(-count)
       target.slots = target.slots.concat(slots)
-      for (const move of batches(source.id, target.id, slots)) moves.push(move)
+      for (const move of movesOf(source.id, target.id, slots)) moves.push(move)
     }
   }
   return moves
@@ -39,13 +40,9 @@ export function movesTo(topology: Topology, target: string, slots: readonly numb
     bySource.get(source)!.push(slot)
   }
   bySource.delete(target)
-  return Array.from(bySource).flatMap(([source, taken]) => batches(source, target, taken))
+  return Array.from(bySource).flatMap(([source, taken]) => movesOf(source, target, taken))
 }
 
-function batches(source: string, target: string, slots: readonly number[]): Move[] {
-  return Array.from({ length: Math.ceil(slots.length / SLOTS_PER_MOVE) }, (_, i) => ({
-    source,
-    target,
-    slots: spansOf(slots.slice(i * SLOTS_PER_MOVE, (i + 1) * SLOTS_PER_MOVE)),
-  }))
+function movesOf(source: string, target: string, slots: readonly number[]): Move[] {
+  return Array.from(batches(slots, { items: SLOTS_PER_MOVE }), batch => ({ source, target, slots: spansOf(batch) }))
 }

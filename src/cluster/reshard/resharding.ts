@@ -2,12 +2,12 @@
 // shard's primary carries on after a crash. See docs/internals/cluster.md#slot-moves.
 
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { hashSlot } from 'millrace-client/shared/hash-slot'
 import { stopIfInvariantBroken } from '../../base/assert.js'
 import { CorruptionError } from '../../base/errors.js'
-import { hashSlot } from '../../base/hash-slot.js'
 import type { SlotMoves } from '../../commands/table/slot-moves.js'
 import type { KeyScope } from '../../keyspace/key-scope.js'
-import { knowsPrefixes, stampIn } from '../prefixes/record.js'
+import { stampIn } from '../prefixes/record.js'
 import { shardKey } from '../records.js'
 import { newProgress } from './parts.js'
 import type { ReshardParts } from './parts.js'
@@ -193,9 +193,6 @@ export class Resharding implements SlotMoves, KeyScope {
     await this.#changePlan(signal, plan => plan)
     signal.throwIfAborted()
     const start = this.#parts.node.topology
-    const members = start.shards.get(planOf(start)!.moves[0].target)?.nodes ?? []
-    const old = stampIn(start) > 0 ? members.find(id => !knowsPrefixes(start.nodes.get(id))) : undefined
-    if (old !== undefined) throw new Error(`node ${old} runs an earlier release, which has no prefix groups`)
     const sender = new SlotSender(this.#parts, { start, progress, signal, closing: this.#closing.signal })
     await sender.run().catch(async (error: Error) => {
       if (!error.message.includes(NO_ROOM)) throw error

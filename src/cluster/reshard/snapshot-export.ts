@@ -1,7 +1,7 @@
 // Turns the keys of some hash slots, as a checkpoint has them, into effects that rebuild them elsewhere.
 
+import { hashSlot } from 'millrace-client/shared/hash-slot'
 import { CorruptionError } from '../../base/errors.js'
-import { hashSlot } from '../../base/hash-slot.js'
 import { formatDouble } from '../../base/numbers.js'
 import { wholeMs } from '../../commands/shared/expire-time.js'
 import { journaledLimits, NODE_LIMITS_COMMAND } from '../../commands/stream/write/node-limits.js'
@@ -10,7 +10,10 @@ import { IMPORT_COMMAND } from '../../commands/queue/import.js'
 import type { WriteSettings } from '../../commands/table/settings.js'
 import { StoredKeys } from '../../keyspace/stored-keys.js'
 import type { StoredKey } from '../../keyspace/stored-keys.js'
+import { batched, EFFECT_BYTES } from '../../rdb/effect-batches.js'
+import type { Effect } from '../../rdb/effect-batches.js'
 import { quotedName } from '../../rdb/rdb-loader.js'
+import { encodePart } from '../../rdb/stream-export.js'
 import { ReadRows } from '../../storage/read-rows.js'
 import type { Rows } from '../../storage/rows.js'
 import { HashValue } from '../../types/hash/hash-value.js'
@@ -22,12 +25,10 @@ import { SetValue } from '../../types/set/set-value.js'
 import { PrefixRegistry } from '../../types/queue/prefix/prefix-registry.js'
 import { PackedStream } from '../../types/stream/stream-api.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
+import { partsOf } from '../../types/stream/stream-parts.js'
 import { ChunkedString } from '../../types/string/chunked-string.js'
 import type { StringValue } from '../../types/string/string-value.js'
 import { ZsetValue } from '../../types/zset/zset-value.js'
-import { batched, EFFECT_BYTES } from './effect-batches.js'
-import type { Effect } from './effect-batches.js'
-import { exportStream } from './stream-export.js'
 
 const CACHE_BYTES = 2 * 1024 * 1024
 
@@ -71,13 +72,14 @@ function* exportKey(rows: Rows, key: StoredKey, settings: WriteSettings): Genera
 function* exportAnyStream(rows: Rows, key: string, stream: StreamValue): Generator<Effect> {
   const space = PrefixRegistry.of(rows).spaces.get(0)
   // One that is not adopted yet is adopted by a later effect, or by the target once it owns the slot.
-  const isAdopted = space !== undefined && !space.awaitsPass(key) && !space.unadopted.has(key)
+  const isAdopted = space !== undefined && !space.adoption.awaitsPass(key) && !space.adoption.unadopted.has(key)
   // The number of a shared policy is local to a server, as are chunks, so a record with either is sent in parts.
   const isPlainRecord = stream instanceof PackedStream && !hasOwnPolicy(stream) && !stream.hasChunks
   if (isPlainRecord && isAdopted && isMember(stream)) {
     return yield [IMPORT_COMMAND, key, 'RECORD', stream.record.slice(0, stream.record.length)]
   }
-  yield* exportStream(key, stream)
+  yield [IMPORT_COMMAND, key, 'CREATE']
+  for (const part of partsOf(stream)) for (const args of encodePart(part)) yield [IMPORT_COMMAND, key, ...args]
   if (!isPlainRecord && isAdopted && space.covers(key)) yield [APPLY_COMMAND, key]
 }
 

@@ -94,10 +94,6 @@ export class AclSelector {
     return this.allCommands && this.allKeys && this.allChannels
   }
 
-  get channels(): readonly string[] {
-    return [...this.#channels]
-  }
-
   /** @throws AclFault */
   apply(rule: string): void {
     switch (rule.toLowerCase()) {

@@ -69,7 +69,7 @@ export class AclUser {
     if (this.unrestricted) return undefined
     const keys = () => (accesses ??= keyAccesses(command.spec, request))
     let worst: Denial = { reason: Denied.Command, at: 0 }
-    for (const selector of this.#selectors) {
+    for (const selector of this.selectors) {
       const denial = selector.check(command, request, keys)
       if (denial === undefined) return undefined
       if (denial.reason > worst.reason || (denial.reason === worst.reason && denial.at > worst.at)) worst = denial
@@ -80,13 +80,13 @@ export class AclUser {
   /** Whether it may run the command and, besides, read every key: for what reads keys that it does not name. */
   readsEveryKeyWith(command: CommandEntry, request: Request): boolean {
     const keys = () => keyAccesses(command.spec, request)
-    return this.#selectors.some(
+    return this.selectors.some(
       selector => selector.readsEveryKey && selector.check(command, request, keys) === undefined,
     )
   }
 
   opensChannel(name: string, pattern: boolean): boolean {
-    return this.#selectors.some(selector => selector.opensChannel(name, pattern))
+    return this.selectors.some(selector => selector.opensChannel(name, pattern))
   }
 
   accepts(password: string): boolean {
@@ -109,17 +109,13 @@ export class AclUser {
 
   /** The first is the one that has always been there, the others stand in parentheses. */
   get selectors(): readonly AclSelector[] {
-    return this.#selectors
+    return [this.#root, ...this.#more]
   }
 
   /** The line of ACL LIST, of a configuration file or of an aclfile. */
   line(): string {
     const words = [...this.flags, ...this.passwords.map(hash => `#${hash}`), this.#root.line()]
     return ['user', this.name, ...words, ...this.#more.map(selector => `(${selector.line(true)})`)].join(' ')
-  }
-
-  get #selectors(): AclSelector[] {
-    return [this.#root, ...this.#more]
   }
 
   #apply(rule: string): void {
@@ -188,7 +184,7 @@ export class AclUser {
   }
 }
 
-function hashOf(password: string): string {
+export function hashOf(password: string): string {
   return createHash('sha256').update(password, 'latin1').digest('hex')
 }
 

@@ -15,16 +15,17 @@ import { AclFileFault, isUserName } from './acl-users.js'
 import type { Args } from '../table/args.js'
 import { CATEGORIES } from '../table/command-info.js'
 import type { CommandContext } from '../table/context.js'
-import { helpRow } from '../shared/help.js'
 import { innerRequest } from '../shared/inner-request.js'
+import { defineContainer } from '../shared/container.js'
 import type { Session } from '../table/session.js'
 import { defineCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
+import { subcommandSyntax } from '../stream/arguments.js'
 
 const ALL_NODES = ['request_policy:all_nodes', 'response_policy:all_succeeded']
 const OPEN = Flag.NoScript | Flag.Loading | Flag.Stale
 const ADMIN = OPEN | Flag.Admin
-const COMMON = { categories: [], keys: [], group: 'server' } as const
+const COMMON = { keys: [], group: 'server' } as const
 
 const NO_FILE =
   'ERR This Redis instance is not configured to use an ACL file. You may want to specify users via the ACL SETUSER ' +
@@ -39,11 +40,6 @@ const BITS_DEFAULT = 256
 const LOGGED_DEFAULT = 10
 
 const nothing = (): undefined => undefined
-
-function wrongUse(args: Args): ReplyError {
-  const given = args.request.text(1)
-  return new ReplyError(quoting`ERR unknown subcommand or wrong number of arguments for '${given}'. Try ACL HELP.`)
-}
 
 // --- users
 
@@ -207,7 +203,7 @@ function refusedArgument(username: string, request: Request, at: number, what: s
 // --- the log
 
 function parseLog(args: Args): number | 'reset' {
-  if (args.remaining > 1) throw wrongUse(args)
+  if (args.remaining > 1) throw subcommandSyntax('ACL', args)
   if (args.remaining === 0) return LOGGED_DEFAULT
   return args.take('RESET') ? 'reset' : Math.max(0, args.integer())
 }
@@ -260,7 +256,7 @@ const subcommands: readonly CommandSpec<never>[] = [
     summary: 'The categories of commands, or the commands of one.',
     complexity: 'O(1), or O(N) in the number of commands of the category',
     parse(args) {
-      if (args.remaining > 1) throw wrongUse(args)
+      if (args.remaining > 1) throw subcommandSyntax('ACL', args)
       return args.remaining === 1 ? args.text() : undefined
     },
     run: listCategories,
@@ -297,7 +293,7 @@ const subcommands: readonly CommandSpec<never>[] = [
     summary: 'A password drawn at random, in hexadecimal.',
     complexity: 'O(1)',
     parse(args) {
-      if (args.remaining > 1) throw wrongUse(args)
+      if (args.remaining > 1) throw subcommandSyntax('ACL', args)
       const bits = args.remaining === 1 ? args.integer() : BITS_DEFAULT
       if (bits <= 0 || bits > BITS_MAX) throw new ReplyError(BAD_BITS)
       return bits
@@ -403,36 +399,27 @@ const subcommands: readonly CommandSpec<never>[] = [
     parse: nothing,
     run: ({ reply, session }) => reply.latin1(session.account.name),
   }),
-  helpRow(
-    'acl',
-    'server',
-    [],
-    [
-      ['CAT [<category>]', 'The categories of commands, or the commands of one.'],
-      ['DELUSER <username> [<username> ...]', 'Removes users.'],
-      ['DRYRUN <username> <command> [<arg> ...]', 'Whether a user may run a command, which is not run.'],
-      ['GETUSER <username>', 'What is known of a user.'],
-      ['GENPASS [<bits>]', 'A password of 256 bits, or of as many as wanted.'],
-      ['LIST', 'All users as lines of an aclfile.'],
-      ['LOAD', 'Reads the aclfile again.'],
-      ['LOG [<count> | RESET]', 'What users were denied lately.'],
-      ['SAVE', 'Writes the aclfile.'],
-      ['SETUSER <username> <attribute> [<attribute> ...]', 'Makes or changes a user.'],
-      ['USERS', 'The names of all users.'],
-      ['WHOAMI', 'The user of this connection.'],
-    ],
-  ),
 ]
 
-export const aclCommand = defineCommand({
-  ...COMMON,
+export const aclCommand = defineContainer({
   name: 'acl',
-  arity: -2,
-  flags: 0,
+  group: 'server',
   since: '6.0.0',
   summary: 'Users and what they may do.',
   complexity: 'Depends on the subcommand',
   subcommands,
-  parse: nothing,
-  run: nothing,
+  help: [
+    ['CAT [<category>]', 'The categories of commands, or the commands of one.'],
+    ['DELUSER <username> [<username> ...]', 'Removes users.'],
+    ['DRYRUN <username> <command> [<arg> ...]', 'Whether a user may run a command, which is not run.'],
+    ['GETUSER <username>', 'What is known of a user.'],
+    ['GENPASS [<bits>]', 'A password of 256 bits, or of as many as wanted.'],
+    ['LIST', 'All users as lines of an aclfile.'],
+    ['LOAD', 'Reads the aclfile again.'],
+    ['LOG [<count> | RESET]', 'What users were denied lately.'],
+    ['SAVE', 'Writes the aclfile.'],
+    ['SETUSER <username> <attribute> [<attribute> ...]', 'Makes or changes a user.'],
+    ['USERS', 'The names of all users.'],
+    ['WHOAMI', 'The user of this connection.'],
+  ],
 })

@@ -10,6 +10,7 @@ import type { Server } from '../table/server.js'
 import type { Session } from '../table/session.js'
 import { defineCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
+import { writeMap } from '../shared/reply-fields.js'
 
 const WRONG_PASSWORD = 'WRONGPASS invalid username-password pair or user is disabled.'
 const NO_PASSWORD_SET =
@@ -107,19 +108,15 @@ function hello(ctx: CommandContext, { protocol, credentials, name }: Hello): voi
   if (!session.authenticated) throw new ReplyError(HELLO_NOAUTH)
   if (name !== undefined) session.name = name
   if (protocol !== undefined) session.protocol = protocol
-  reply.map(7)
-  reply.latin1('server')
-  reply.latin1('redis')
-  reply.latin1('version')
-  reply.latin1(ctx.server.config.values.reportedRedisVersion)
-  reply.latin1('proto')
-  reply.integer(session.protocol)
-  reply.latin1('id')
-  reply.integer(session.id)
-  reply.latin1('mode')
-  reply.latin1(ctx.server.cluster === undefined ? 'standalone' : 'cluster')
-  reply.latin1('role')
-  reply.latin1(ctx.server.replication.isReplica ? 'replica' : 'master')
+  const fields = {
+    server: 'redis',
+    version: ctx.server.config.values.reportedRedisVersion,
+    proto: session.protocol,
+    id: session.id,
+    mode: ctx.server.cluster === undefined ? 'standalone' : 'cluster',
+    role: ctx.server.replication.isReplica ? 'replica' : 'master',
+  }
+  writeMap(reply, fields, 1)
   reply.latin1('modules')
   reply.array(0)
 }
@@ -129,7 +126,6 @@ export const authenticationCommands: readonly CommandSpec<never>[] = [
     name: 'auth',
     arity: -2,
     flags: FLAGS,
-    categories: ['connection'],
     keys: [],
     group: 'connection',
     since: '1.0.0',
@@ -151,7 +147,6 @@ export const authenticationCommands: readonly CommandSpec<never>[] = [
     name: 'hello',
     arity: -1,
     flags: FLAGS,
-    categories: ['connection'],
     keys: [],
     group: 'connection',
     since: '6.0.0',
@@ -165,7 +160,6 @@ export const authenticationCommands: readonly CommandSpec<never>[] = [
     name: 'reset',
     arity: 1,
     flags: FLAGS,
-    categories: ['connection'],
     keys: [],
     group: 'connection',
     since: '6.2.0',

@@ -1,7 +1,7 @@
 // CLUSTER, ASKING, READONLY and READWRITE. Outside cluster mode each says so, which clients that probe rely on.
 
+import { hashSlot } from 'millrace-client/shared/hash-slot'
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import { hashSlot } from '../../base/hash-slot.js'
 import { writeHelp } from '../shared/help.js'
 import type { Args } from '../table/args.js'
 import type { Cluster } from '../table/cluster.js'
@@ -37,7 +37,6 @@ function command(name: string, arity: number, summary: string, run: Handler, det
     arity,
     summary,
     flags: ALWAYS,
-    categories: [],
     keys: [],
     group: 'cluster',
     since: '3.0.0',

@@ -1,8 +1,8 @@
 // What cluster mode forbids beyond routing. Replay is exempt: the journal may be older than the mode.
 
+import { hashSlot, hashTag } from 'millrace-client/shared/hash-slot'
 import { isReachableFrom } from '../../base/dead-letter-key.js'
 import { ReplyError } from '../../base/errors.js'
-import { hashSlot, hashTag } from '../../base/hash-slot.js'
 import type { CommandContext } from '../table/context.js'
 
 function applies(ctx: CommandContext): boolean {

@@ -1,7 +1,7 @@
 // Counts and lists keys by slot. Keys of a slot that is still being imported, or was handed over, are left out.
 
+import { SLOT_COUNT } from 'millrace-client/shared/hash-slot'
 import { ReplyError } from '../../base/errors.js'
-import { SLOT_COUNT } from '../../base/hash-slot.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import { NameList } from '../keys/name-list.js'
 import type { Args } from '../table/args.js'

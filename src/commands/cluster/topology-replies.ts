@@ -1,10 +1,10 @@
 // The replies that describe the cluster, in Redis' formats: SLOTS, SHARDS, NODES, REPLICAS, LINKS and INFO.
 
+import { SLOT_COUNT } from 'millrace-client/shared/hash-slot'
 import { quoting, ReplyError } from '../../base/errors.js'
-import { SLOT_COUNT } from '../../base/hash-slot.js'
-import type { Reply } from '../../resp/reply.js'
 import type { Cluster, NodeView, ShardView } from '../table/cluster.js'
 import type { CommandContext } from '../table/context.js'
+import { writeMap } from '../shared/reply-fields.js'
 import { endpointOf, portFor } from './endpoints.js'
 
 function nodesOf({ primary, replicas }: ShardView): NodeView[] {
@@ -16,15 +16,6 @@ export function shardOf(shards: readonly ShardView[], nodeId: string): ShardView
   const found = shards.find(shard => nodesOf(shard).some(({ id }) => id === nodeId))
   if (found === undefined) throw new ReplyError(quoting`ERR Unknown node ${nodeId}`)
   return found
-}
-
-function writeFields(reply: Reply, fields: Record<string, string | number>): void {
-  reply.map(Object.keys(fields).length)
-  for (const [name, value] of Object.entries(fields)) {
-    reply.latin1(name)
-    if (typeof value === 'number') reply.integer(value)
-    else reply.latin1(value)
-  }
 }
 
 export function replySlots({ reply, server, session }: CommandContext, cluster: Cluster): void {
@@ -44,7 +35,7 @@ export function replySlots({ reply, server, session }: CommandContext, cluster: 
       else reply.latin1(endpointOf(values, ip, hostname))
       reply.integer(portFor(session, node))
       reply.latin1(node.id)
-      writeFields(reply, { ...(type !== 'ip' && { ip }), ...(type !== 'hostname' && hostname !== '' && { hostname }) })
+      writeMap(reply, { ...(type !== 'ip' && { ip }), ...(type !== 'hostname' && hostname !== '' && { hostname }) })
     }
   }
 }
@@ -63,7 +54,7 @@ export function replyShards({ reply, server }: CommandContext, cluster: Cluster)
     reply.latin1('nodes')
     reply.array(1 + shard.replicas.length)
     for (const { id, ip, hostname, port, tlsPort, offset, health } of nodesOf(shard)) {
-      writeFields(reply, {
+      writeMap(reply, {
         id,
         ...(port !== 0 && { port }),
         ...(tlsPort !== 0 && { 'tls-port': tlsPort }),
@@ -121,7 +112,7 @@ export function replyFailureReports({ reply, request }: CommandContext, cluster:
 export function replyLinks({ reply }: CommandContext, { relay: { links } }: Cluster): void {
   reply.array(links.length)
   for (const { nodeId, createdAtMs, queuedBytes } of links) {
-    writeFields(reply, {
+    writeMap(reply, {
       direction: 'to',
       node: nodeId,
       'create-time': createdAtMs,

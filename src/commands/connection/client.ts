@@ -10,9 +10,9 @@ import type { ClientType } from './client-line.js'
 import { ADMIN, clientRow } from './client-row.js'
 import { clientTrackingRows } from './client-tracking.js'
 import type { CommandContext } from '../table/context.js'
-import { helpRow } from '../shared/help.js'
-import { defineCommand } from '../table/spec.js'
+import { defineContainer } from '../shared/container.js'
 import type { CommandSpec } from '../table/spec.js'
+import { subcommandSyntax } from '../stream/arguments.js'
 
 const ALL_NODES = ['request_policy:all_nodes', 'response_policy:all_succeeded']
 
@@ -57,14 +57,8 @@ function sizeOf(request: Request): number {
   return request.to - request.from
 }
 
-function tooManyArguments({ request }: Args): ReplyError {
-  return new ReplyError(
-    `ERR unknown subcommand or wrong number of arguments for '${request.text(1)}'. Try CLIENT HELP.`,
-  )
-}
-
 function parsePause(args: Args): { timeoutMs: number; mode: 'write' | 'all' } {
-  if (args.remaining > 2) throw tooManyArguments(args)
+  if (args.remaining > 2) throw subcommandSyntax('CLIENT', args)
   const timeoutMs = args.integer('ERR timeout is not an integer or out of range')
   if (timeoutMs < 0) throw new ReplyError('ERR timeout is negative')
   if (args.remaining === 0 || args.take('ALL')) return { timeoutMs, mode: 'all' }
@@ -73,7 +67,7 @@ function parsePause(args: Args): { timeoutMs: number; mode: 'write' | 'all' } {
 }
 
 function parseUnblock(args: Args): { id: number; how: 'timeout' | 'error' } {
-  if (args.remaining > 2) throw tooManyArguments(args)
+  if (args.remaining > 2) throw subcommandSyntax('CLIENT', args)
   const id = args.integer()
   if (args.remaining === 0 || args.take('TIMEOUT')) return { id, how: 'timeout' }
   if (args.take('ERROR')) return { id, how: 'error' }
@@ -237,58 +231,47 @@ const rows: readonly CommandSpec<never>[] = [
     run: ({ reply, server }, { id, how }) => reply.integer(server.session(id)?.unblock(how) ? 1 : 0),
   }),
   ...clientTrackingRows,
-  helpRow(
-    'client',
-    'connection',
-    ['connection'],
-    [
-      ['CACHING (YES|NO)', 'Whether the next command is tracked, in the modes OPTIN and OPTOUT.'],
-      ['GETREDIR', 'The connection that is told of changed keys in place of this one.'],
-      ['GETNAME', 'The name of this connection.'],
-      ['ID', 'The number of this connection.'],
-      ['INFO', 'This connection, described as in CLIENT LIST.'],
-      ['KILL <ip:port>', 'Closes the connection from that address.'],
-      [
-        'KILL <option> <value> [<option> <value> [...]]',
-        'Closes all connections that fit every option:',
-        '* ADDR (<ip:port>|<unixsocket>:0)',
-        '* LADDR (<ip:port>|<unixsocket>:0)',
-        '* ID <client-id>',
-        '* TYPE (NORMAL|MASTER|REPLICA|PUBSUB)',
-        '* USER <username>',
-        '* MAXAGE <seconds>, connections at least this old.',
-        '* SKIPME (YES|NO), whether this connection is spared (default: yes).',
-      ],
-      ['LIST [TYPE (NORMAL|MASTER|REPLICA|PUBSUB)|ID <client-id> [...]]', 'Connections, one per line.'],
-      ['UNPAUSE', 'Ends a pause.'],
-      ['PAUSE <timeout> [WRITE|ALL]', 'Keeps back writes, or all commands, for <timeout> milliseconds.'],
-      ['REPLY (ON|OFF|SKIP)', 'Whether this connection is answered.'],
-      ['SETNAME <name>', 'Names this connection.'],
-      ['SETINFO (LIB-NAME|LIB-VER) <value>', 'Notes the client library.'],
-      [
-        'TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> [...]]',
-        '         [OPTIN] [OPTOUT] [NOLOOP]',
-        'Whether this connection is told of changed keys that it may have cached.',
-      ],
-      ['TRACKINGINFO', 'How this connection tracks keys.'],
-      ['UNBLOCK <clientid> [TIMEOUT|ERROR]', 'Ends the wait of a blocked client.'],
-      ['NO-EVICT (ON|OFF)', 'Spares this connection when clients need too much memory.'],
-      ['NO-TOUCH (ON|OFF)', 'Leaves access times alone.'],
-    ],
-  ),
 ]
 
-export const clientCommand = defineCommand({
+export const clientCommand = defineContainer({
   name: 'client',
-  arity: -2,
-  flags: 0,
-  categories: [],
-  keys: [],
   group: 'connection',
   since: '2.4.0',
   summary: 'Everything about client connections.',
   complexity: 'Depends on the subcommand',
   subcommands: rows,
-  parse: nothing,
-  run: nothing,
+  help: [
+    ['CACHING (YES|NO)', 'Whether the next command is tracked, in the modes OPTIN and OPTOUT.'],
+    ['GETREDIR', 'The connection that is told of changed keys in place of this one.'],
+    ['GETNAME', 'The name of this connection.'],
+    ['ID', 'The number of this connection.'],
+    ['INFO', 'This connection, described as in CLIENT LIST.'],
+    ['KILL <ip:port>', 'Closes the connection from that address.'],
+    [
+      'KILL <option> <value> [<option> <value> [...]]',
+      'Closes all connections that fit every option:',
+      '* ADDR (<ip:port>|<unixsocket>:0)',
+      '* LADDR (<ip:port>|<unixsocket>:0)',
+      '* ID <client-id>',
+      '* TYPE (NORMAL|MASTER|REPLICA|PUBSUB)',
+      '* USER <username>',
+      '* MAXAGE <seconds>, connections at least this old.',
+      '* SKIPME (YES|NO), whether this connection is spared (default: yes).',
+    ],
+    ['LIST [TYPE (NORMAL|MASTER|REPLICA|PUBSUB)|ID <client-id> [...]]', 'Connections, one per line.'],
+    ['UNPAUSE', 'Ends a pause.'],
+    ['PAUSE <timeout> [WRITE|ALL]', 'Keeps back writes, or all commands, for <timeout> milliseconds.'],
+    ['REPLY (ON|OFF|SKIP)', 'Whether this connection is answered.'],
+    ['SETNAME <name>', 'Names this connection.'],
+    ['SETINFO (LIB-NAME|LIB-VER) <value>', 'Notes the client library.'],
+    [
+      'TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> [...]]',
+      '         [OPTIN] [OPTOUT] [NOLOOP]',
+      'Whether this connection is told of changed keys that it may have cached.',
+    ],
+    ['TRACKINGINFO', 'How this connection tracks keys.'],
+    ['UNBLOCK <clientid> [TIMEOUT|ERROR]', 'Ends the wait of a blocked client.'],
+    ['NO-EVICT (ON|OFF)', 'Spares this connection when clients need too much memory.'],
+    ['NO-TOUCH (ON|OFF)', 'Leaves access times alone.'],
+  ],
 })

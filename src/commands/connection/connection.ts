@@ -7,12 +7,12 @@ import { commandCommand } from '../server/command.js'
 import { defineCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { forbidInCluster } from '../cluster/restrictions.js'
+import { parseInt32 } from '../keys/keys-move.js'
 
 const ping = defineCommand({
   name: 'ping',
   arity: -1,
   flags: Flag.Fast,
-  categories: ['connection'],
   keys: [],
   group: 'connection',
   since: '1.0.0',
@@ -42,7 +42,6 @@ const echo = defineCommand({
   name: 'echo',
   arity: 2,
   flags: Flag.Loading | Flag.Stale | Flag.Fast,
-  categories: ['connection'],
   keys: [],
   group: 'connection',
   since: '1.0.0',
@@ -56,17 +55,12 @@ const select = defineCommand({
   name: 'select',
   arity: 2,
   flags: Flag.Loading | Flag.Stale | Flag.Fast,
-  categories: ['connection'],
   keys: [],
   group: 'connection',
   since: '1.0.0',
   summary: 'Selects the database of the connection.',
   complexity: 'O(1)',
-  parse(args) {
-    const index = args.integer()
-    if (index < -INT32_MAX - 1 || index > INT32_MAX) throw new ReplyError(OUT_OF_INT32)
-    return index
-  },
+  parse: parseInt32,
   run(ctx, index) {
     if (index !== 0) forbidInCluster(ctx, 'SELECT')
     if (index < 0 || index >= ctx.keyspace.databases.length) throw new ReplyError('ERR DB index is out of range')
@@ -75,14 +69,10 @@ const select = defineCommand({
   },
 })
 
-const INT32_MAX = 2147483647
-const OUT_OF_INT32 = 'ERR value is out of range, value must between -2147483648 and 2147483647'
-
 const quit = defineCommand({
   name: 'quit',
   arity: -1,
   flags: Flag.NoScript | Flag.Loading | Flag.Stale | Flag.Fast | Flag.NoAuth | Flag.AllowBusy,
-  categories: ['connection'],
   keys: [],
   group: 'connection',
   since: '1.0.0',

@@ -6,10 +6,11 @@ import { ReplyError } from '../../base/errors.js'
 import { requireEntries } from '../../base/working-memory.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { helpRow } from '../shared/help.js'
+import { defineContainer } from '../shared/container.js'
 import type { SubscriptionKind } from '../table/session.js'
 import { defineCommand, Flag } from '../table/spec.js'
-import type { CommandSpec, KeySpec } from '../table/spec.js'
+import type { CommandSpec, KeySpec, SubcommandRow } from '../table/spec.js'
+import { subcommandSyntax } from '../stream/arguments.js'
 
 const COMMON = Flag.PubSub | Flag.Loading | Flag.Stale
 
@@ -33,14 +34,13 @@ function subscribing(name: string, { kind, ...row }: Row): CommandSpec<never> {
     name,
     arity: -2,
     flags: COMMON | Flag.NoScript,
-    categories: [],
     keys: kind === 'shard' ? shardNames(-1) : [],
     channels: { first: 1, last: -1, pattern: kind === 'pattern' },
     group: 'pubsub',
     parse: (args: Args) => args.texts(),
     run(ctx, wanted) {
       // Redis lets the older two into transactions for the sake of what was written before it knew better.
-      if (kind === 'shard' && !ctx.mayBlock) throw new ReplyError(NO_WAITING)
+      if (kind === 'shard' && !ctx.isTopLevel) throw new ReplyError(NO_WAITING)
       requireEntries(ctx.server.pubsub.count(kind), wanted.length)
       for (const one of wanted) ctx.server.pubsub.subscribe(ctx.session, kind, one)
     },
@@ -53,7 +53,6 @@ function leaving(name: string, { kind, ...row }: Row): CommandSpec<never> {
     name,
     arity: -1,
     flags: COMMON | Flag.NoScript,
-    categories: [],
     keys: kind === 'shard' ? shardNames(-1) : [],
     group: 'pubsub',
     parse: (args: Args) => args.texts(),
@@ -70,7 +69,6 @@ function publishing(name: string, { kind, ...row }: Row): CommandSpec<never> {
     name,
     arity: 3,
     flags: COMMON | Flag.Fast | Flag.MayReplicate,
-    categories: [],
     keys: kind === 'shard' ? shardNames(0) : [],
     channels: { first: 1, last: 1, pattern: false },
     group: 'pubsub',
@@ -94,10 +92,7 @@ export function publishMessage({ server, db }: CommandContext, channel: string, 
 }
 
 function parsePattern(args: Args): string | undefined {
-  if (args.remaining > 1) {
-    const given = args.request.text(1)
-    throw new ReplyError(`ERR unknown subcommand or wrong number of arguments for '${given}'. Try PUBSUB HELP.`)
-  }
+  if (args.remaining > 1) throw subcommandSyntax('PUBSUB', args)
   return args.remaining === 1 ? args.text() : undefined
 }
 
@@ -121,18 +116,8 @@ function listCounts({ reply, server }: CommandContext, kind: SubscriptionKind, w
   }
 }
 
-interface Question<O> {
-  readonly name: string
-  readonly arity: number
-  readonly since: string
-  readonly summary: string
-  readonly complexity: string
-  parse(args: Args): O
-  run(ctx: CommandContext, options: O): void
-}
-
-function question<O>(row: Question<O>): CommandSpec<never> {
-  return defineCommand<O>({ ...row, flags: COMMON, categories: [], keys: [], group: 'pubsub' })
+function question<O>(row: SubcommandRow<O, 'name' | 'since' | 'complexity'>): CommandSpec<never> {
+  return defineCommand<O>({ ...row, flags: COMMON, keys: [], group: 'pubsub' })
 }
 
 const questions: readonly CommandSpec<never>[] = [
@@ -181,18 +166,6 @@ const questions: readonly CommandSpec<never>[] = [
     parse: (args: Args) => args.texts(),
     run: (ctx, channels) => listCounts(ctx, 'shard', channels),
   }),
-  helpRow(
-    'pubsub',
-    'pubsub',
-    [],
-    [
-      ['CHANNELS [<pattern>]', 'Channels with a subscriber, all or those that fit the pattern.'],
-      ['NUMPAT', 'How many patterns have a subscriber.'],
-      ['NUMSUB [<channel> ...]', 'How many subscribers the channels have, those by pattern not counted.'],
-      ['SHARDCHANNELS [<pattern>]', 'Shard channels with a subscriber, all or those that fit the pattern.'],
-      ['SHARDNUMSUB [<shardchannel> ...]', 'How many subscribers the shard channels have.'],
-    ],
-  ),
 ]
 
 export const pubsubCommands: readonly CommandSpec<never>[] = [
@@ -244,18 +217,19 @@ export const pubsubCommands: readonly CommandSpec<never>[] = [
     summary: 'Sends a message to the subscribers of a shard channel, and says how many there were.',
     complexity: 'O(N) in the number of its subscribers',
   }),
-  defineCommand({
+  defineContainer({
     name: 'pubsub',
-    arity: -2,
-    flags: 0,
-    categories: [],
-    keys: [],
     group: 'pubsub',
     since: '2.8.0',
     summary: 'Who subscribed to what.',
     complexity: 'Depends on the subcommand',
     subcommands: questions,
-    parse: () => undefined,
-    run: () => undefined,
+    help: [
+      ['CHANNELS [<pattern>]', 'Channels with a subscriber, all or those that fit the pattern.'],
+      ['NUMPAT', 'How many patterns have a subscriber.'],
+      ['NUMSUB [<channel> ...]', 'How many subscribers the channels have, those by pattern not counted.'],
+      ['SHARDCHANNELS [<pattern>]', 'Shard channels with a subscriber, all or those that fit the pattern.'],
+      ['SHARDNUMSUB [<shardchannel> ...]', 'How many subscribers the shard channels have.'],
+    ],
   }),
 ]

@@ -14,7 +14,7 @@ import { fieldExpiryMs, parseAccess, parseFields } from './hash-field-options.js
 import { createHash, hashToWrite, listpackLimits } from './hash-store.js'
 import { requireEntries } from '../../base/working-memory.js'
 
-const COMMON = { categories: ['hash'], group: 'hash', since: '8.0.0', complexity: 'O(log N) for each field' } as const
+const COMMON = { group: 'hash', since: '8.0.0', complexity: 'O(log N) for each field' } as const
 /** An HPEXPIREAT effect, apart from its key and fields. */
 const EXPIRY_EFFECT_BYTES = 128
 

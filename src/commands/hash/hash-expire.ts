@@ -12,6 +12,7 @@ import { hashAt, hashToWrite } from './hash-store.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { tryParse, unwrap } from '../stream/arguments.js'
+import { settleRemoval } from '../shared/fields-store.js'
 
 /** What a field is answered with. */
 const NO_FIELD = -2
@@ -53,13 +54,8 @@ function runExpire(ctx: CommandContext, key: string, hash: HashValue, options: E
   if (set.length > 0 && hash.count > 0) ctx.db.expirer.noteFieldExpiry(ctx.db.peek(key)!, atMs)
   if (set.length > 0) ctx.effect('HPEXPIREAT', key, atMs, 'FIELDS', set.length, set)
   if (removed.length > 0) ctx.effect('HDEL', key, removed)
-  if (set.length + removed.length === 0) return
-  ctx.signalModified(key)
-  if (removed.length > 0) ctx.notify('h', 'hdel', key, ctx.db, removed)
-  else ctx.notify('h', 'hexpire', key, ctx.db, set)
-  if (hash.count > 0) return
-  ctx.keyspace.rows.attempt.changes.exempt('emptied-key', () => ctx.db.remove(key))
-  ctx.notify('g', 'del', key)
+  if (removed.length > 0) settleRemoval(ctx, key, hash, 'h', 'hdel', removed)
+  else if (set.length > 0) settleRemoval(ctx, key, hash, 'h', 'hexpire', set)
 }
 
 function expireField(
@@ -86,7 +82,6 @@ function expireCommand(name: string, unit: 's' | 'ms', absolute: boolean, summar
     arity: -6,
     flags: Flag.Write | Flag.Fast,
     indexCopies: 2,
-    categories: ['hash'],
     keys: keysAt(['RW', 'update'], 1),
     group: 'hash',
     since: '7.4.0',
@@ -113,7 +108,6 @@ function ttlCommand(name: string, summary: string, read: Reading): CommandSpec<n
     name,
     arity: -5,
     flags: Flag.ReadOnly | Flag.Fast,
-    categories: ['hash'],
     keys: keysAt(['RO', 'access'], 1),
     group: 'hash',
     since: '7.4.0',
@@ -142,7 +136,6 @@ const hpersist = defineCommand({
   name: 'hpersist',
   arity: -5,
   flags: Flag.Write | Flag.Fast,
-  categories: ['hash'],
   keys: keysAt(['RW', 'update'], 1),
   group: 'hash',
   since: '7.4.0',

@@ -5,7 +5,7 @@ import type { Reply } from '../../resp/reply.js'
 import type { ReadableHash } from '../../types/hash/unexpired-hash.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { parseHashScan, replyScan } from '../shared/fields-scan.js'
+import { replyScan, parseFieldsScan } from '../shared/fields-scan.js'
 import { hashAt } from './hash-store.js'
 import { LONG_REPLY_BYTES, ReadReply } from '../shared/long-reply.js'
 import { preloadMembers } from '../shared/fields-store.js'
@@ -47,7 +47,6 @@ function ofField(
     name,
     arity: 3,
     flags: Flag.ReadOnly | Flag.Fast,
-    categories: ['hash'],
     keys: keysAt(access, 1),
     group: 'hash',
     since,
@@ -65,7 +64,6 @@ function ofAll(name: string, summary: string, run: (ctx: CommandContext, key: st
     name,
     arity: 2,
     flags: Flag.ReadOnly,
-    categories: ['hash'],
     keys: keysAt(['RO', 'access'], 1),
     group: 'hash',
     since: '2.0.0',
@@ -81,7 +79,6 @@ const hmget = defineCommand({
   name: 'hmget',
   arity: -3,
   flags: Flag.ReadOnly | Flag.Fast,
-  categories: ['hash'],
   keys: keysAt(['RO', 'access'], 1),
   group: 'hash',
   since: '2.0.0',
@@ -103,7 +100,6 @@ const hlen = defineCommand({
   name: 'hlen',
   arity: 2,
   flags: Flag.ReadOnly | Flag.Fast,
-  categories: ['hash'],
   keys: keysAt(['RO'], 1),
   group: 'hash',
   since: '2.0.0',
@@ -117,14 +113,13 @@ const hscan = defineCommand({
   name: 'hscan',
   arity: -3,
   flags: Flag.ReadOnly,
-  categories: ['hash'],
   keys: keysAt(['RO', 'access'], 1),
   group: 'hash',
   since: '2.8.0',
   summary: 'Iterates over the fields of a hash, and with them their values, a few at a time.',
   complexity: 'O(log N) for each call, O(N) for a whole pass',
   tips: ['nondeterministic_output'],
-  parse: parseHashScan,
+  parse: args => parseFieldsScan(args, 'NOVALUES'),
   run(ctx, scan) {
     const hash = hashAt(ctx, scan.key)
     replyScan(ctx, hash, scan, true, () => hash?.encoding !== 'hashtable')

@@ -1,7 +1,8 @@
-// DUMP: a value as the bytes of Redis' RDB format.
+// DUMP: a value as the bytes of Redis' RDB format, or of Millrace's own where Redis' would lose state.
 
 import { dumpFor } from '../../rdb/dump-payload.js'
-import { backLengthsFor } from '../../rdb/rdb-dialect.js'
+import { lossesOf } from '../../rdb/losses.js'
+import { backLengthsFor, LOSSLESS, OWN_DIALECT } from '../../rdb/rdb-dialect.js'
 import type { BackLengths } from '../../rdb/rdb-dialect.js'
 import type { Args } from '../table/args.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
@@ -10,7 +11,6 @@ export const dump = defineCommand({
   name: 'dump',
   arity: 2,
   flags: Flag.ReadOnly,
-  categories: ['keyspace'],
   keys: keysAt(['RO', 'access'], 1),
   group: 'generic',
   since: '2.6.0',
@@ -21,7 +21,10 @@ export const dump = defineCommand({
   run(ctx, key) {
     const entry = ctx.db.findToRead(key)
     if (entry === undefined) return ctx.reply.nullBulk()
-    const reader = (): BackLengths => backLengthsFor(ctx.server.config.values.replRedisVersion)
-    ctx.reply.bulk(dumpFor(entry.value, ctx.settings.protoMaxBulkLen, reader))
+    const values = () => ctx.server.config.values
+    const reader = (): BackLengths => backLengthsFor(values().replRedisVersion)
+    const isPlain = lossesOf(entry.value, LOSSLESS, ctx.nowMs).length === 0
+    const dialect = isPlain || (values().replAllowLoss && values().replRedisVersion !== 'auto') ? LOSSLESS : OWN_DIALECT
+    ctx.reply.bulk(dumpFor(entry.value, ctx.settings.protoMaxBulkLen, reader, dialect))
   },
 })

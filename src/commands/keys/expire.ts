@@ -9,6 +9,7 @@ import { expireAtMsOf, wholeMs } from '../shared/expire-time.js'
 import type { ExpireTime } from '../shared/expire-time.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
+import { removeKey } from './keys.js'
 
 interface ExpireOptions {
   readonly key: string
@@ -47,19 +48,18 @@ function runExpire(ctx: CommandContext, name: string, options: ExpireOptions): v
   const atMs = expireAtMsOf(options.time, ctx.nowMs, name)
   const entry = ctx.db.findToWrite(key)
   if (entry === undefined || !mayExpire(options, entry, atMs)) return ctx.reply.integer(0)
-  // At replay a past time is kept: the removal of the key follows in the journal.
-  if (atMs <= ctx.nowMs && !ctx.replaying) {
-    ctx.db.remove(key)
-    ctx.effect('DEL', key)
-    ctx.signalModified(key)
-    ctx.notify('g', 'del', key)
-  } else {
-    ctx.db.setExpiry(entry, atMs)
-    ctx.effect('PEXPIREAT', key, wholeMs(atMs))
-    ctx.signalModified(key)
-    ctx.notify('g', 'expire', key)
-  }
+  expireKey(ctx, key, entry, atMs)
   ctx.reply.integer(1)
+}
+
+/** Sets the expiry, or removes the key if that time has passed; journals and notifies. */
+export function expireKey(ctx: CommandContext, key: string, entry: KeyEntry, atMs: number): void {
+  // At replay a past time is kept: the removal of the key follows in the journal.
+  if (atMs <= ctx.nowMs && !ctx.replaying) return removeKey(ctx, key)
+  ctx.db.setExpiry(entry, atMs)
+  ctx.effect('PEXPIREAT', key, wholeMs(atMs))
+  ctx.signalModified(key)
+  ctx.notify('g', 'expire', key)
 }
 
 /** A key without expiry counts as one that never expires. */
@@ -82,7 +82,6 @@ function expireCommand(
     name,
     arity: -3,
     flags: Flag.Write | Flag.Fast | Flag.Frees,
-    categories: ['keyspace'],
     keys: keysAt(['RW', 'update'], 1),
     group: 'generic',
     since,
@@ -102,7 +101,6 @@ function ttlCommand(name: string, since: string, summary: string, read: Reading)
     name,
     arity: 2,
     flags: Flag.ReadOnly | Flag.Fast,
-    categories: ['keyspace'],
     keys: keysAt(['RO', 'access'], 1),
     group: 'generic',
     since,
@@ -123,7 +121,6 @@ const persist = defineCommand({
   name: 'persist',
   arity: 2,
   flags: Flag.Write | Flag.Fast,
-  categories: ['keyspace'],
   keys: keysAt(['RW', 'update'], 1),
   group: 'generic',
   since: '2.2.0',

@@ -4,7 +4,8 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { Database, KeyEntry } from '../../keyspace/keyspace.js'
 import { deliveryOf, policyOf } from '../../types/queue/accessors.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
-import { letterTargetOf } from '../../types/queue/prefix/resolve.js'
+import { usesDefaultTarget } from '../../types/queue/delivery/group-policy.js'
+import { letterTargetOf, ownSettings } from '../../types/queue/prefix/resolve.js'
 import { requireKeyAccess } from '../acl/implied-access.js'
 import { noteRenamedQueue } from '../queue/jobs/renamed-queues.js'
 import { queuesOf } from '../queue/queues-of.js'
@@ -22,7 +23,7 @@ const EFFECT_FRAMING_BYTES = 64
 const NOT_AN_INT32 = 'ERR value is out of range, value must between -2147483648 and 2147483647'
 
 /** The next argument as a C int. */
-function parseInt32(args: Args): number {
+export function parseInt32(args: Args): number {
   const value = args.integer()
   if (value !== (value | 0)) throw new ReplyError(NOT_AN_INT32)
   return value
@@ -39,6 +40,7 @@ function parseTwoKeys(args: Args): { from: string; to: string } {
 
 /** Moves the value of `from`; what `to` held is dropped. `from` exists. */
 function rename(ctx: CommandContext, from: string, to: string): void {
+  requireDefaultLetterAccess(ctx, from, to)
   const before = ctx.db.peek(to)?.type
   const taken = ctx.db.detach(from)!
   const entry = ctx.db.put(to, taken.value)
@@ -59,7 +61,6 @@ const renameRow = defineCommand({
   name: 'rename',
   arity: 3,
   flags: Flag.Write,
-  categories: ['keyspace'],
   keys: [...keysAt(['RW', 'access', 'delete'], 1), ...keysAt(['OW', 'update'], 2)],
   group: 'generic',
   since: '1.0.0',
@@ -77,7 +78,6 @@ const renamenx = defineCommand({
   name: 'renamenx',
   arity: 3,
   flags: Flag.Write | Flag.Fast,
-  categories: ['keyspace'],
   keys: [...keysAt(['RW', 'access', 'delete'], 1), ...keysAt(['OW', 'insert'], 2)],
   group: 'generic',
   since: '1.0.0',
@@ -103,7 +103,6 @@ const move = defineCommand({
   name: 'move',
   arity: -3,
   flags: Flag.Write | Flag.Fast,
-  categories: ['keyspace'],
   keys: keysAt(['RW', 'access', 'update'], 1),
   group: 'generic',
   since: '1.0.0',
@@ -150,11 +149,21 @@ function requireDeadLetterAccess(ctx: CommandContext, name: string, stream: Stre
   }
 }
 
+/** A group's default dead-letter stream follows the name of its stream. @throws ReplyError */
+function requireDefaultLetterAccess(ctx: CommandContext, from: string, to: string): void {
+  const entry = ctx.replaying || ctx.session.account.unrestricted ? undefined : ctx.db.peek(from)
+  if (entry?.type !== 'stream' || policyOf(entry.value as StreamValue) === undefined) return
+  for (const group of (entry.value as StreamValue).groups()) {
+    const own = ownSettings(deliveryOf(group)?.policy)
+    if (!usesDefaultTarget(own)) continue
+    requireKeyAccess(ctx, ctx.request.text(0), letterTargetOf(queuesOf(ctx.db), to, own)!, 'W')
+  }
+}
+
 const copy = defineCommand({
   name: 'copy',
   arity: -3,
   flags: Flag.Write | Flag.DenyOom,
-  categories: ['keyspace'],
   keys: [...keysAt(['RO', 'access'], 1), ...keysAt(['OW', 'update'], 2)],
   group: 'generic',
   since: '6.2.0',

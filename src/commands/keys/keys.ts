@@ -42,13 +42,20 @@ function removeKeys(ctx: CommandContext, args: Args): void {
   ctx.reply.integer(removed)
 }
 
+/** Removes a key that exists, journaled as DEL, for a command that is not DEL. */
+export function removeKey(ctx: CommandContext, key: string): void {
+  ctx.db.remove(key)
+  ctx.effect('DEL', key)
+  ctx.signalModified(key)
+  ctx.notify('g', 'del', key)
+}
+
 const SHARDED = ['request_policy:multi_shard', 'response_policy:agg_sum'] as const
 
 const del = defineCommand({
   name: 'del',
   arity: -2,
   flags: Flag.Write | Flag.Frees,
-  categories: ['keyspace'],
   keys: keysAt(['RM', 'delete'], 1, -1),
   group: 'generic',
   since: '1.0.0',
@@ -63,7 +70,6 @@ const unlink = defineCommand({
   name: 'unlink',
   arity: -2,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
-  categories: ['keyspace'],
   keys: keysAt(['RM', 'delete'], 1, -1),
   group: 'generic',
   since: '4.0.0',
@@ -78,7 +84,6 @@ const exists = defineCommand({
   name: 'exists',
   arity: -2,
   flags: Flag.ReadOnly | Flag.Fast,
-  categories: ['keyspace'],
   keys: keysAt(['RO'], 1, -1),
   group: 'generic',
   since: '1.0.0',
@@ -97,7 +102,6 @@ const type = defineCommand({
   name: 'type',
   arity: 2,
   flags: Flag.ReadOnly | Flag.Fast,
-  categories: ['keyspace'],
   keys: keysAt(['RO'], 1),
   group: 'generic',
   since: '1.0.0',
@@ -111,7 +115,6 @@ const touch = defineCommand({
   name: 'touch',
   arity: -2,
   flags: Flag.ReadOnly | Flag.Fast,
-  categories: ['keyspace'],
   keys: keysAt(['RO'], 1, -1),
   group: 'generic',
   since: '3.2.1',
@@ -151,7 +154,6 @@ const randomkey = defineCommand({
   name: 'randomkey',
   arity: 1,
   flags: Flag.ReadOnly,
-  categories: ['keyspace'],
   keys: [],
   group: 'generic',
   since: '1.0.0',

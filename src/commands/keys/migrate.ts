@@ -1,18 +1,17 @@
 // MIGRATE: moves keys to another server, as DUMP here, RESTORE there, DEL here. Atomic because the whole process waits
 // for the other server, as in Redis: nobody sees a key on both sides or on none.
 
-import { ReplyError, replyErrors } from '../../base/errors.js'
+import { quoting, ReplyError, replyErrors } from '../../base/errors.js'
 import { WorkingMemory } from '../../base/working-memory.js'
 import { requestOf } from '../../resp/request.js'
 import type { Request } from '../../resp/request.js'
 import { dumpFor } from '../../rdb/dump-payload.js'
-import { backLengthsFor, backLengthsOfServer } from '../../rdb/rdb-dialect.js'
+import { lossesOf } from '../../rdb/losses.js'
+import { backLengthsFor, backLengthsOfServer, LOSSLESS, OWN_DIALECT } from '../../rdb/rdb-dialect.js'
 import type { BackLengths } from '../../rdb/rdb-dialect.js'
-import { entriesLeftOut } from '../../rdb/stream-rdb.js'
-import type { StreamValue } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { defineCommand, Flag } from '../table/spec.js'
+import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import type { ExchangeResult } from '../table/server.js'
 
@@ -36,6 +35,7 @@ interface MigrateOptions {
   readonly timeoutMs: number
   readonly copy: boolean
   readonly replace: boolean
+  readonly allowsLoss: boolean
   /** Arguments of AUTH: a password, or a user and a password. */
   readonly auth: readonly string[]
   readonly keys: readonly string[]
@@ -79,11 +79,13 @@ function parseMigrate(args: Args): MigrateOptions {
   args.at = OPTIONS_FROM
   let copy = false
   let replace = false
+  let allowsLoss = false
   let auth: string[] = []
   let keys: string[] | undefined
   while (args.remaining > 0 && keys === undefined) {
     if (args.take('COPY')) copy = true
     else if (args.take('REPLACE')) replace = true
+    else if (args.take('ALLOWLOSS')) allowsLoss = true
     else if (args.remaining > 1 && args.take('AUTH')) auth = [args.text()]
     else if (args.remaining > 2 && args.take('AUTH2')) auth = [args.text(), args.text()]
     else if (args.take('KEYS')) {
@@ -97,11 +99,13 @@ function parseMigrate(args: Args): MigrateOptions {
   const database = args.integer()
   args.at = args.request.argc
   const bounded = timeoutMs <= 0 ? TIMEOUT_MS_DEFAULT : Math.min(timeoutMs, TIMEOUT_MS_MAX)
-  return { host, port, database, timeoutMs: bounded, copy, replace, auth, keys: keys ?? [single] }
+  return { host, port, database, timeoutMs: bounded, copy, replace, allowsLoss, auth, keys: keys ?? [single] }
 }
 
 interface Leaving {
   readonly key: string
+  /** Names the state that only Millrace can hold. Empty without any. */
+  readonly hint: string
   readonly command: Buffer
 }
 
@@ -109,32 +113,39 @@ function login({ auth }: MigrateOptions): Buffer[] {
   return auth.length > 0 ? [requestOf(['AUTH', ...auth]).buffer] : []
 }
 
-/** Asks the other server for its version. If it does not tell, it gets what DUMP gives. */
-function backLengthsOfTarget({ server }: CommandContext, options: MigrateOptions): BackLengths {
+/** The other server's INFO server. Undefined if it does not tell. */
+function infoOfTarget({ server }: CommandContext, options: MigrateOptions): string | undefined {
   const request = Buffer.concat([...login(options), requestOf(['INFO', 'server']).buffer, requestOf(['QUIT']).buffer])
   const { reply } = server.exchange(options.host, options.port, options.timeoutMs, request, INFO_LINES_MAX)
-  // Valkey's own version follows the Redis version that it claims, so half a reply would mislead.
-  const stated = reply.includes('\r\n+OK\r\n') ? backLengthsOfServer(reply.toString('latin1')) : undefined
-  return stated ?? backLengthsFor(server.config.values.replRedisVersion)
+  // Valkey's and Millrace's own versions follow the Redis version that they claim, so half a reply would mislead.
+  return reply.includes('\r\n+OK\r\n') && reply.includes('redis_version:') ? reply.toString('latin1') : undefined
 }
 
+/** A target that does not tell what it is gets what DUMP gives, and refuses what it cannot hold. */
 function leavingKeys(ctx: CommandContext, options: MigrateOptions): Leaving[] {
-  const { keys, replace, copy } = options
-  let backLengths: BackLengths | undefined
-  const reader = (): BackLengths => (backLengths ??= backLengthsOfTarget(ctx, options))
+  const { keys, replace, allowsLoss } = options
+  let asked: [info: string | undefined] | undefined
+  const info = (): string | undefined => (asked ??= [infoOfTarget(ctx, options)])[0]
+  const reader = (): BackLengths =>
+    backLengthsOfServer(info() ?? '') ?? backLengthsFor(ctx.server.config.values.replRedisVersion)
   const leaving: Leaving[] = []
   const budget = new WorkingMemory()
   for (const key of keys) {
     const entry = ctx.db.findToRead(key)
     if (entry === undefined) continue
-    const lost = !copy && entry.type === 'stream' ? entriesLeftOut(entry.value as StreamValue).at(0) : undefined
-    if (lost !== undefined) throw new ReplyError(`ERR MIGRATE would lose ${lost}: use COPY, or millrace dump-stream`)
+    const state = allowsLoss ? [] : lossesOf(entry.value, LOSSLESS, ctx.nowMs)
+    const hint = state.length === 0 ? '' : quoting`the key '${key}' has ` + `${state.join(', ')}; ALLOWLOSS drops them`
     const ttlMs = entry.expireAtMs === 0 ? 0 : Math.max(1, entry.expireAtMs - ctx.nowMs)
-    const payload = dumpFor(entry.value, ctx.server.config.values.protoMaxBulkLen, reader)
+    const dialect = hint === '' ? LOSSLESS : OWN_DIALECT
+    const payload = dumpFor(entry.value, ctx.server.config.values.protoMaxBulkLen, reader, dialect)
     // Each payload is held twice: alone, and in the joined request.
     budget.charge(2 * (payload.length + key.length))
     const flags = replace ? ['REPLACE'] : []
-    leaving.push({ key, command: requestOf(['RESTORE', key, ttlMs, payload, ...flags]).buffer })
+    leaving.push({ key, hint, command: requestOf(['RESTORE', key, ttlMs, payload, ...flags]).buffer })
+  }
+  const own = leaving.find(({ hint }) => hint !== '')
+  if (own !== undefined && info()?.includes('millrace_version:') === false) {
+    throw new ReplyError(`ERR The target is no Millrace server, and ${own.hint}`)
   }
   return leaving
 }
@@ -162,8 +173,10 @@ function runMigrate(ctx: CommandContext, options: MigrateOptions): void {
   // What was restored behind a refused SELECT lies in another database than was asked for: it is not gone from here.
   const moved = heads.some(line => line.startsWith('-')) ? [] : leaving.filter((_, i) => answers[i]?.startsWith('+'))
   if (!options.copy) leave(ctx, moved)
+  const hint = /DUMP payload version|Bad data format/.test(refusal ?? '') && leaving[answers.indexOf(refusal!)]?.hint
   // Written, not thrown: the keys that did move are gone from here.
-  if (refusal !== undefined) ctx.reply.error(`ERR Target instance replied with error: ${refusal.slice(1)}`)
+  if (refusal !== undefined)
+    ctx.reply.error(`ERR Target instance replied with error: ${refusal.slice(1)}${hint ? ` (${hint})` : ''}`)
   else if (failed !== undefined) ctx.reply.error(FAILURES[failed])
   else ctx.reply.ok()
 }
@@ -187,12 +200,7 @@ const migrate = defineCommand({
   flags: Flag.Write | Flag.MovableKeys | Flag.Frees,
   categories: ['keyspace', 'dangerous'],
   keys: [
-    {
-      flags: ['RW', 'access', 'delete'],
-      begin: { index: KEY_AT },
-      find: { lastKey: 0, step: 1, limit: 0 },
-      locate: singleKey,
-    },
+    { ...keysAt(['RW', 'access', 'delete'], KEY_AT)[0], locate: singleKey },
     {
       flags: ['RW', 'access', 'delete', 'incomplete'],
       begin: { keyword: 'KEYS', startFrom: -2 },

@@ -3,6 +3,8 @@
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { buffersMayGrow } from '../../base/working-memory.js'
 import type { Reply } from '../../resp/reply.js'
+import { NO_COST } from '../../base/read-cost.js'
+import type { ReadCost } from '../../base/read-cost.js'
 import { LONG_REPLY_BYTES } from '../shared/long-reply.js'
 import type { LongReply } from '../shared/long-reply.js'
 import type { CommandContext } from '../table/context.js'
@@ -13,7 +15,6 @@ const CHUNKS_PER_CHECK = 64
 const FRAME_BYTES_MAX = 16
 
 export class NameList implements LongReply {
-  readonly pinnedBytes = 0
   #count = 0
   readonly #chunks: Buffer[] = []
   #chunkedBytes = 0
@@ -34,6 +35,10 @@ export class NameList implements LongReply {
     ctx.reply.array(this.#count)
     if (this.#chunkedBytes > LONG_REPLY_BYTES && ctx.mayStream) ctx.stream(this)
     else while (this.write(ctx.reply));
+  }
+
+  get cost(): ReadCost {
+    return { ...NO_COST, ownBytes: this.#chunks.length * CHUNK_BYTES }
   }
 
   fetch(): undefined {

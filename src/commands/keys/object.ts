@@ -7,6 +7,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
+import { defineContainer } from '../shared/container.js'
 
 /** What Redis says of the small integers it keeps one shared object of. */
 const SHARED_REFCOUNT = 2147483647
@@ -47,7 +48,6 @@ function about(
     name: `object|${name}`,
     arity: 3,
     flags: Flag.ReadOnly,
-    categories: ['keyspace'],
     keys: keysAt(['RO'], 2),
     group: 'generic',
     since,
@@ -77,7 +77,6 @@ const help = defineCommand({
   name: 'object|help',
   arity: 2,
   flags: Flag.Loading | Flag.Stale,
-  categories: ['keyspace'],
   keys: [],
   group: 'generic',
   since: '6.2.0',
@@ -90,12 +89,8 @@ const help = defineCommand({
   },
 })
 
-export const objectCommand = defineCommand({
+export const objectCommand = defineContainer({
   name: 'object',
-  arity: -2,
-  flags: 0,
-  categories: [],
-  keys: [],
   group: 'generic',
   since: '2.2.3',
   summary: 'Tells how the value of a key is kept.',
@@ -118,6 +113,4 @@ export const objectCommand = defineCommand({
       ctx.reply.integer(refcountOf(ctx, entry)),
     ),
   ],
-  parse: () => undefined,
-  run: () => undefined,
 })

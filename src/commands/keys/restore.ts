@@ -1,4 +1,4 @@
-// RESTORE: a key from the bytes of Redis' RDB format.
+// RESTORE: a key from the bytes of Redis' RDB format, or of Millrace's own.
 // RESTORE is journaled with its payload, in a version that every release reads, and an absolute expiry. A payload is
 // looked at in full before the keyspace changes, so that a bad one leaves no trace.
 
@@ -6,7 +6,10 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import { isIntact, isLaterVersion, valueOf, versionOf } from '../../rdb/dump-payload.js'
 import { journaledPayload } from '../../rdb/journaled-payload.js'
 import { PayloadError, UnsupportedTypeError } from '../../rdb/payload-error.js'
+import { filledOrDropped } from '../../types/key-value.js'
 import type { KeyValue } from '../../types/key-value.js'
+import type { StreamValue } from '../../types/stream/stream-api.js'
+import { admitPolicies } from '../queue/policy/restored.js'
 import type { Args } from '../table/args.js'
 import { notifyOverwrite } from '../shared/overwrite-events.js'
 import { reserveValue } from '../shared/room.js'
@@ -16,6 +19,7 @@ import { listpackLimits } from '../hash/hash-store.js'
 import { integersMax } from '../set/set-store.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { zsetLimits } from '../zset/zset-store.js'
+import { tryParse } from '../stream/arguments.js'
 
 const BUSY_KEY = 'BUSYKEY Target key name already exists.'
 const INVALID_TTL = 'ERR Invalid TTL value, must be >= 0'
@@ -42,7 +46,7 @@ interface RestoreOptions {
 
 function parseRestore(args: Args): RestoreOptions {
   const key = args.key()
-  const ttl = parseTtl(args)
+  const ttl = tryParse(args, parseTtl)
   args.at = PAYLOAD_AT + 1
   let replace = false
   let absolute = false
@@ -62,14 +66,10 @@ function parseRestore(args: Args): RestoreOptions {
   return { key, ttl, replace, absolute, idleS: idleS ?? 0, frequency }
 }
 
-function parseTtl(args: Args): number | bigint | ReplyError {
-  try {
-    const ttl = args.int64()
-    return ttl < 0 ? new ReplyError(INVALID_TTL) : ttl
-  } catch (error) {
-    if (error instanceof ReplyError) return error
-    throw error
-  }
+function parseTtl(args: Args): number | bigint {
+  const ttl = args.int64()
+  if (ttl < 0) throw new ReplyError(INVALID_TTL)
+  return ttl
 }
 
 /** The expiry in Unix ms, 0 for none; relative ones wrap at 64 bits, as in Redis. */
@@ -96,6 +96,33 @@ function restored(ctx: CommandContext, key: string, given: Buffer): { value: Key
   }
 }
 
+const hasPolicies = (value: KeyValue): value is StreamValue =>
+  value.type === 'stream' && (value as StreamValue).isExtended
+
+/** As restored(), for a value that may take the key. One that has expired is dropped. */
+function admitted(ctx: CommandContext, key: string, given: Buffer, hasExpired: boolean): ReturnType<typeof restored> {
+  const { changes } = ctx.keyspace.rows.attempt
+  const { hasUnjournaled } = changes
+  try {
+    const result = restored(ctx, key, given)
+    const { value } = result
+    if (hasExpired) value.drop()
+    else {
+      reserveValue(ctx, value)
+      if (hasPolicies(value))
+        filledOrDropped(
+          ctx.keyspace.rows,
+          () => value,
+          () => admitPolicies(ctx, key, value),
+        )
+    }
+    return result
+  } finally {
+    // Only the timer index has changed so far, and a value that is dropped takes its timers along.
+    changes.hasUnjournaled = hasUnjournaled
+  }
+}
+
 export const restore = defineCommand({
   name: 'restore',
   arity: -4,
@@ -111,16 +138,14 @@ export const restore = defineCommand({
     if (!replace && ctx.db.findToWrite(key) !== undefined) throw new ReplyError(BUSY_KEY)
     if (ttl instanceof ReplyError) throw ttl
     const given = ctx.request.bytes(PAYLOAD_AT)
-    const { value, payload } = restored(ctx, key, given)
     const expireAtMs = expireAtMsOf(ttl, absolute, ctx.nowMs)
     // At replay a past time is kept: the removal of the key follows in the journal.
     const hasExpired = expireAtMs !== 0 && expireAtMs <= ctx.nowMs && !ctx.replaying
-    if (!hasExpired) reserveValue(ctx, value)
+    const { value, payload } = admitted(ctx, key, given, hasExpired)
     const before = ctx.db.findEvenExpired(key)?.type
     const removed = ctx.db.remove(key)
     ctx.reply.ok()
     if (hasExpired) {
-      value.drop()
       if (!removed) return
       ctx.effect('DEL', key)
       ctx.signalModified(key)
@@ -137,5 +162,7 @@ export const restore = defineCommand({
     ctx.signalModified(key)
     ctx.notify('g', 'restore', key)
     notifyOverwrite(ctx, key, before, entry.type)
+    // It is packed later, if it is small.
+    if (hasPolicies(value)) ctx.keyspace.drained.note(ctx.db.index, key, ctx.nowMs)
   },
 })

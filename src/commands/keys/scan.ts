@@ -66,7 +66,6 @@ const scan = defineCommand({
   name: 'scan',
   arity: -2,
   flags: Flag.ReadOnly,
-  categories: ['keyspace'],
   keys: [],
   group: 'generic',
   since: '2.8.0',

@@ -21,6 +21,7 @@ import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec, KeySpec } from '../table/spec.js'
 import { stringOf } from '../string/string-store.js'
 import { checkSortPattern } from '../cluster/restrictions.js'
+import { removeKey } from './keys.js'
 
 const NO_SCORE = "ERR One or more scores can't be converted into double"
 /** Elements of one RPUSH in the journal. */
@@ -209,11 +210,7 @@ function store(ctx: CommandContext, key: string, values: readonly string[]): voi
   const before = ctx.db.findToWrite(key)?.type
   const existed = before !== undefined
   if (values.length === 0) {
-    if (!existed) return
-    ctx.db.remove(key)
-    ctx.effect('DEL', key)
-    ctx.signalModified(key)
-    ctx.notify('g', 'del', key)
+    if (existed) removeKey(ctx, key)
     return
   }
   const headerBytes = Math.ceil(values.length / EFFECT_ELEMENTS_MAX + 1) * (key.length + 64)

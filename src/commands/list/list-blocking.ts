@@ -2,47 +2,26 @@
 // element. What is journaled are the commands that do not wait: whatever was taken is at that end at replay too.
 
 import { replyErrors } from '../../base/errors.js'
-import type { Reply } from '../../resp/reply.js'
 import type { ListValue } from '../../types/list/list-value.js'
 import { waitsForPop } from '../../types/pop-requests.js'
 import type { Args } from '../table/args.js'
 import { takeTimeout } from '../shared/blocking-timeout.js'
+import { CollectionWait } from '../shared/collection-wait.js'
+import type { Take } from '../shared/collection-wait.js'
+import { parseManyPop } from '../shared/pop-arguments.js'
 import type { CommandContext, Wait } from '../table/context.js'
 import { moveOne, MOVE_KEYS, takeMove, takeTailToHead, tryMove, waitsForMove } from './list-move.js'
 import type { Move } from './list-move.js'
-import { popFirstOf, popMany, popOne, takeManyPop } from './list-pop.js'
-import type { ManyPopOptions } from './list-pop.js'
-import { listIfAny, listToWrite } from './list-store.js'
+import { popFirstOf, popMany, popOne } from './list-pop.js'
+import { listToWrite, takeEnd } from './list-store.js'
 import type { End } from './list-store.js'
-import { defineCommand, Flag } from '../table/spec.js'
-import type { CommandSpec, KeySpec } from '../table/spec.js'
+import { defineCommand, Flag, countedKeys, keysAt } from '../table/spec.js'
+import type { CommandSpec } from '../table/spec.js'
 import { tryParse, unwrap } from '../stream/arguments.js'
 
-abstract class ListWait implements Wait {
-  readonly kind = 'list'
-  readonly exclusive = true
-  readonly keys: readonly string[]
-
-  constructor(
-    keys: readonly string[],
-    readonly timeoutMs: number,
-  ) {
-    this.keys = [...new Set(keys)]
-  }
-
-  serve(ctx: CommandContext, key: string): boolean {
-    const list = listIfAny(ctx, key)
-    if (list === undefined) return false
-    this.take(ctx, key, list)
-    return true
-  }
-
-  onTimeout(reply: Reply): void {
-    reply.nullArray()
-  }
-
-  /** Takes from a list that has an element, answers and journals. */
-  protected abstract take(ctx: CommandContext, key: string, list: ListValue): void
+/** Any element serves it, so those behind it need not be asked when it finds none. */
+function listWait(keys: readonly string[], timeoutMs: number, take: Take<ListValue>): Wait {
+  return new CollectionWait('list', keys, timeoutMs, take, true)
 }
 
 function popWithKey(ctx: CommandContext, key: string, list: ListValue, end: End): void {
@@ -50,20 +29,6 @@ function popWithKey(ctx: CommandContext, key: string, list: ListValue, end: End)
   ctx.reply.latin1(key)
   popOne(ctx, key, list, end)
   ctx.effect(end === 'left' ? 'LPOP' : 'RPOP', key)
-}
-
-class PopWait extends ListWait {
-  constructor(
-    keys: readonly string[],
-    timeoutMs: number,
-    readonly end: End,
-  ) {
-    super(keys, timeoutMs)
-  }
-
-  protected take(ctx: CommandContext, key: string, list: ListValue): void {
-    popWithKey(ctx, key, list, this.end)
-  }
 }
 
 interface WaitingPop {
@@ -84,22 +49,16 @@ function runWaitingPop(ctx: CommandContext, { keys, timeoutMs }: WaitingPop, end
     if (!waitsForPop(list, 1, end === 'right')) popWithKey(ctx, key, list, end)
     return
   }
-  if (ctx.mayBlock) ctx.block(new PopWait(keys, timeoutMs, end))
+  if (ctx.mayBlock) ctx.block(listWait(keys, timeoutMs, (woken, key, list) => popWithKey(woken, key, list, end)))
   else ctx.reply.nullArray()
 }
-
-/** All arguments but the last. */
-const POP_KEYS: readonly KeySpec[] = [
-  { flags: ['RW', 'access', 'delete'], begin: { index: 1 }, find: { lastKey: -2, step: 1, limit: 0 } },
-]
 
 function waitingPopCommand(name: string, summary: string, end: End): CommandSpec<never> {
   return defineCommand({
     name,
     arity: -3,
     flags: Flag.Write | Flag.Blocking | Flag.Frees,
-    categories: ['list'],
-    keys: POP_KEYS,
+    keys: keysAt(['RW', 'access', 'delete'], 1, -2),
     group: 'list',
     since: '2.0.0',
     summary,
@@ -109,31 +68,11 @@ function waitingPopCommand(name: string, summary: string, end: End): CommandSpec
   })
 }
 
-class ManyPopWait extends ListWait {
-  constructor(
-    readonly options: ManyPopOptions,
-    timeoutMs: number,
-  ) {
-    super(options.keys, timeoutMs)
-  }
-
-  protected take(ctx: CommandContext, key: string, list: ListValue): void {
-    popMany(ctx, key, list, this.options)
-  }
-}
-
 const blmpop = defineCommand({
   name: 'blmpop',
   arity: -5,
   flags: Flag.Write | Flag.Blocking | Flag.MovableKeys | Flag.Frees,
-  categories: ['list'],
-  keys: [
-    {
-      flags: ['RW', 'access', 'delete'],
-      begin: { index: 2 },
-      find: { keyNumIndex: 0, firstKey: 1, step: 1 },
-    },
-  ],
+  keys: countedKeys(['RW', 'access', 'delete'], 2),
   group: 'list',
   since: '7.0.0',
   summary: 'Pops elements from the first of several lists that has any, or waits for one.',
@@ -142,13 +81,13 @@ const blmpop = defineCommand({
     // Redis complains about the time last.
     const timeoutMs = tryParse(args, takeTimeout)
     args.at = 2
-    const options = takeManyPop(args)
+    const options = parseManyPop(args, takeEnd)
     return { options, timeoutMs: unwrap(timeoutMs) }
   },
   run(ctx, { options, timeoutMs }) {
     if (popFirstOf(ctx, options)) return
-    if (ctx.mayBlock) ctx.block(new ManyPopWait(options, timeoutMs))
-    else ctx.reply.nullArray()
+    if (!ctx.mayBlock) return ctx.reply.nullArray()
+    ctx.block(listWait(options.keys, timeoutMs, (woken, key, list) => popMany(woken, key, list, options)))
   },
 })
 
@@ -156,23 +95,11 @@ function journalMove(ctx: CommandContext, { from, to, fromEnd, toEnd }: Move): v
   ctx.effect('LMOVE', from, to, fromEnd, toEnd)
 }
 
-class MoveWait extends ListWait {
-  constructor(
-    readonly move: Move,
-    timeoutMs: number,
-  ) {
-    super([move.from], timeoutMs)
-  }
-
-  protected take(ctx: CommandContext, _key: string, list: ListValue): void {
-    const target = ctx.db.peek(this.move.to)
-    if (target !== undefined && target.type !== 'list') {
-      ctx.reply.error(replyErrors.wrongType)
-      return
-    }
-    moveOne(ctx, this.move, list, target?.value as ListValue | undefined)
-    journalMove(ctx, this.move)
-  }
+function serveMove(ctx: CommandContext, move: Move, list: ListValue): void {
+  const target = ctx.db.peek(move.to)
+  if (target !== undefined && target.type !== 'list') return ctx.reply.error(replyErrors.wrongType)
+  moveOne(ctx, move, list, target?.value as ListValue | undefined)
+  journalMove(ctx, move)
 }
 
 interface WaitingMove {
@@ -183,7 +110,8 @@ interface WaitingMove {
 function runWaitingMove(ctx: CommandContext, { move, timeoutMs }: WaitingMove): void {
   if (waitsForMove(ctx, move)) return
   if (tryMove(ctx, move)) journalMove(ctx, move)
-  else if (ctx.mayBlock) ctx.block(new MoveWait(move, timeoutMs))
+  else if (ctx.mayBlock)
+    ctx.block(listWait([move.from], timeoutMs, (woken, _key, list) => serveMove(woken, move, list)))
   else ctx.reply.nullBulk()
 }
 
@@ -191,7 +119,6 @@ const blmove = defineCommand<WaitingMove>({
   name: 'blmove',
   arity: 6,
   flags: Flag.Write | Flag.DenyOom | Flag.Blocking | Flag.UsesReserve,
-  categories: ['list'],
   keys: MOVE_KEYS,
   group: 'list',
   since: '6.2.0',
@@ -205,7 +132,6 @@ const brpoplpush = defineCommand<WaitingMove>({
   name: 'brpoplpush',
   arity: 4,
   flags: Flag.Write | Flag.DenyOom | Flag.Blocking | Flag.UsesReserve,
-  categories: ['list'],
   keys: MOVE_KEYS,
   group: 'list',
   since: '2.2.0',

@@ -5,19 +5,19 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import { WorkingMemory } from '../../base/working-memory.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import { replyBeforeChange } from '../../resp/reply.js'
-import type { Reply } from '../../resp/reply.js'
 import type { ListValue } from '../../types/list/list-value.js'
 import { takeTimeout } from '../shared/blocking-timeout.js'
 import { inBatches, reserveMove } from '../shared/move-effects.js'
 import type { Effects } from '../shared/move-effects.js'
+import { CollectionWait } from '../shared/collection-wait.js'
+import { takePositive } from '../shared/pop-arguments.js'
 import type { Args } from '../table/args.js'
-import type { CommandContext, Wait } from '../table/context.js'
+import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { MOVE_KEYS, takeMove } from './list-move.js'
 import type { Move } from './list-move.js'
-import { COUNT_NOT_POSITIVE } from './list-pop.js'
-import { createList, listIfAny, popEvent, push, removeElements, settleRemoval } from './list-store.js'
+import { createList, popEvent, push, removeElements, settleRemoval } from './list-store.js'
 import type { End } from './list-store.js'
 
 /** What an element takes on the heap beside its bytes, about. */
@@ -37,8 +37,7 @@ function takeAmount(args: Args, move: Move): ManyMove {
   if (args.remaining !== 3) throw new ReplyError(replyErrors.syntax)
   const isExact = args.take('EXACTLY')
   if (!isExact && !args.take('COUNT')) throw new ReplyError(replyErrors.syntax)
-  const count = args.integer(COUNT_NOT_POSITIVE)
-  if (count < 1) throw new ReplyError(COUNT_NOT_POSITIVE)
+  const count = takePositive(args, 'count')
   const oneByOne = args.take('OBO')
   if (!oneByOne && !args.take('BULK')) throw new ReplyError(replyErrors.syntax)
   return { ...move, countMin: isExact ? count : 1, countMax: count, oneByOne }
@@ -130,34 +129,10 @@ function tryMove(ctx: CommandContext, move: ManyMove): boolean {
   return true
 }
 
-class ManyMoveWait implements Wait {
-  readonly kind = 'list'
-  readonly keys: readonly string[]
-  /** A list that is too short for this client may do for those behind it. */
-  readonly exclusive: boolean
-
-  constructor(
-    readonly move: ManyMove,
-    readonly timeoutMs: number,
-  ) {
-    this.keys = [move.from]
-    this.exclusive = move.countMin === 1
-  }
-
-  serve(ctx: CommandContext, key: string): boolean {
-    return listIfAny(ctx, key) !== undefined && tryMove(ctx, this.move)
-  }
-
-  onTimeout(reply: Reply): void {
-    reply.nullArray()
-  }
-}
-
 const lmovem = defineCommand({
   name: 'lmovem',
   arity: -5,
   flags: Flag.Write | Flag.DenyOom | Flag.UsesReserve,
-  categories: ['list'],
   keys: MOVE_KEYS,
   group: 'list',
   since: '8.10.0',
@@ -173,7 +148,6 @@ const blmovem = defineCommand({
   name: 'blmovem',
   arity: -6,
   flags: Flag.Write | Flag.DenyOom | Flag.Blocking | Flag.UsesReserve,
-  categories: ['list'],
   keys: MOVE_KEYS,
   group: 'list',
   since: '8.10.0',
@@ -185,8 +159,10 @@ const blmovem = defineCommand({
   },
   run(ctx, { move, timeoutMs }) {
     if (tryMove(ctx, move)) return
-    if (ctx.mayBlock) ctx.block(new ManyMoveWait(move, timeoutMs))
-    else ctx.reply.nullArray()
+    if (!ctx.mayBlock) return ctx.reply.nullArray()
+    // A list that is too short for this client may do for those behind it.
+    const exclusive = move.countMin === 1
+    ctx.block(new CollectionWait('list', [move.from], timeoutMs, woken => tryMove(woken, move), exclusive))
   },
 })
 

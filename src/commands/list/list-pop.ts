@@ -1,20 +1,18 @@
 // LPOP, RPOP, LMPOP, and what they share with those that wait.
 
-import { ReplyError, replyErrors } from '../../base/errors.js'
+import { replyErrors } from '../../base/errors.js'
 import { replyBeforeChange } from '../../resp/reply.js'
 import type { Reply } from '../../resp/reply.js'
 import type { ListValue } from '../../types/list/list-value.js'
 import { waitsForPop } from '../../types/pop-requests.js'
+import { parsePop, parseManyPop } from '../shared/pop-arguments.js'
+import type { PopOptions, ManyPop } from '../shared/pop-arguments.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { listToWrite, popEvent, removeElements, takeEnd } from './list-store.js'
 import type { End } from './list-store.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineCommand, Flag, keysAt, countedKeys } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
-
-const MUST_BE_POSITIVE = 'ERR value is out of range, must be positive'
-const KEYS_NOT_POSITIVE = 'ERR numkeys should be greater than 0'
-export const COUNT_NOT_POSITIVE = 'ERR count should be greater than 0'
 
 /** Takes the element at one end of a list that has one, and answers it. The caller journals. */
 export function popOne(ctx: CommandContext, key: string, list: ListValue, end: End): void {
@@ -43,20 +41,6 @@ export function writeRange(reply: Reply, list: ListValue, from: number, to: numb
   })
 }
 
-interface PopOptions {
-  readonly key: string
-  readonly count: number | undefined
-}
-
-function parsePop(args: Args, name: string): PopOptions {
-  const key = args.key()
-  if (args.remaining === 0) return { key, count: undefined }
-  if (args.remaining > 1) throw new ReplyError(replyErrors.wrongArity(name))
-  const count = args.integer(MUST_BE_POSITIVE)
-  if (count < 0) throw new ReplyError(MUST_BE_POSITIVE)
-  return { key, count }
-}
-
 function runPop(ctx: CommandContext, { key, count }: PopOptions, end: End): void {
   const list = listToWrite(ctx, key)
   if (list === undefined) return count === undefined ? ctx.reply.nullBulk() : ctx.reply.nullArray()
@@ -72,52 +56,30 @@ function runPop(ctx: CommandContext, { key, count }: PopOptions, end: End): void
 }
 
 function popCommand(name: string, summary: string, end: End): CommandSpec<never> {
+  const surplus = replyErrors.wrongArity(name)
   return defineCommand({
     name,
     arity: -2,
     flags: Flag.Write | Flag.Fast | Flag.Frees,
-    categories: ['list'],
     keys: keysAt(['RW', 'access', 'delete'], 1),
     group: 'list',
     since: '1.0.0',
     summary,
     complexity: 'O(1) for each element taken',
-    parse: (args: Args) => parsePop(args, name),
+    parse: (args: Args) => parsePop(args, surplus),
     run: (ctx, options: PopOptions) => runPop(ctx, options, end),
   })
 }
 
-export interface ManyPopOptions {
-  readonly keys: readonly string[]
-  readonly end: End
-  readonly count: number
-}
-
-/** `numkeys key … LEFT | RIGHT [COUNT n]`, to the end. @throws ReplyError */
-export function takeManyPop(args: Args): ManyPopOptions {
-  const numKeys = args.integer(KEYS_NOT_POSITIVE)
-  if (numKeys < 1) throw new ReplyError(KEYS_NOT_POSITIVE)
-  if (numKeys >= args.remaining) throw new ReplyError(replyErrors.syntax)
-  const keys: string[] = []
-  for (let i = 0; i < numKeys; i++) keys.push(args.key())
-  const end = takeEnd(args)
-  if (args.remaining === 0) return { keys, end, count: 1 }
-  if (args.remaining === 1 || !args.take('COUNT')) throw new ReplyError(replyErrors.syntax)
-  const count = args.integer(COUNT_NOT_POSITIVE)
-  if (count < 1) throw new ReplyError(COUNT_NOT_POSITIVE)
-  args.end()
-  return { keys, end, count }
-}
-
 /** Answers with the key and its elements; journals. */
-export function popMany(ctx: CommandContext, key: string, list: ListValue, { end, count }: ManyPopOptions): void {
+export function popMany(ctx: CommandContext, key: string, list: ListValue, { end, count }: ManyPop<End>): void {
   ctx.reply.array(2)
   ctx.reply.latin1(key)
   ctx.effect(end === 'left' ? 'LPOP' : 'RPOP', key, popSome(ctx, key, list, end, count))
 }
 
 /** Pops from the first list there is; false, and nothing written, when there is none. @throws ReplyError WRONGTYPE */
-export function popFirstOf(ctx: CommandContext, options: ManyPopOptions): boolean {
+export function popFirstOf(ctx: CommandContext, options: ManyPop<End>): boolean {
   for (const key of options.keys) {
     const list = listToWrite(ctx, key)
     if (list === undefined) continue
@@ -127,23 +89,16 @@ export function popFirstOf(ctx: CommandContext, options: ManyPopOptions): boolea
   return false
 }
 
-const lmpop = defineCommand<ManyPopOptions>({
+const lmpop = defineCommand<ManyPop<End>>({
   name: 'lmpop',
   arity: -4,
   flags: Flag.Write | Flag.MovableKeys | Flag.Frees,
-  categories: ['list'],
-  keys: [
-    {
-      flags: ['RW', 'access', 'delete'],
-      begin: { index: 1 },
-      find: { keyNumIndex: 0, firstKey: 1, step: 1 },
-    },
-  ],
+  keys: countedKeys(['RW', 'access', 'delete'], 1),
   group: 'list',
   since: '7.0.0',
   summary: 'Pops elements from the first of several lists that exists.',
   complexity: 'O(K + N) for K keys and N elements taken',
-  parse: takeManyPop,
+  parse: args => parseManyPop(args, takeEnd),
   run(ctx, options) {
     if (!popFirstOf(ctx, options)) ctx.reply.nullArray()
   },

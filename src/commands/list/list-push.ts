@@ -34,7 +34,6 @@ function pushCommand(name: string, since: string, summary: string, end: End, cre
     name,
     arity: -3,
     flags: Flag.Write | Flag.DenyOom | Flag.Fast,
-    categories: ['list'],
     keys: keysAt(['RW', 'insert'], 1),
     group: 'list',
     since,

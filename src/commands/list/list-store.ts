@@ -17,12 +17,6 @@ export function listToWrite(ctx: CommandContext, key: string): ListValue | undef
   return ctx.db.valueToWrite<ListValue>(key, 'list')
 }
 
-/** The list of a key if it is one now: for somebody who waits no other type is an error, and no look-up counts. */
-export function listIfAny(ctx: CommandContext, key: string): ListValue | undefined {
-  const entry = ctx.db.peek(key)
-  return entry?.type === 'list' ? (entry.value as ListValue) : undefined
-}
-
 /** A new, empty list behind the key; the caller adds to it at once. */
 export function createList(ctx: CommandContext, key: string): ListValue {
   const list = ListValue.create(ctx.keyspace.rows)

@@ -1,6 +1,7 @@
 // The dispatch ids that a shard knows (docs/format/mailbox.md). MBMATERIALIZE adds ids to the hash of the current
 // period, and the library's scripts delete a period as a whole, so no index by offset is needed. The two sorted sets
-// have the ids that scripts have claimed, and the ids of earlier logs. lua/mailbox/_periods.lua has the same rules.
+// have the ids that scripts have claimed, and the ids of earlier logs. client/lua/mailbox/_periods.lua has the same
+// rules.
 
 import type { HashValue } from '../../types/hash/hash-value.js'
 import type { ZsetValue } from '../../types/zset/zset-value.js'

@@ -1,5 +1,5 @@
 // The watermarks of a shard, in `packed-v1` or `packed-v2` (docs/format/mailbox.md). The mailbox library's scripts keep
-// the same hash, and this module refuses what lua/mailbox/_watermark.lua refuses.
+// the same hash, and this module refuses what client/lua/mailbox/_watermark.lua refuses.
 
 import { assert } from '../../base/assert.js'
 import { ReplyError } from '../../base/errors.js'

@@ -11,7 +11,16 @@ import { defineCommand, Flag } from '../table/spec.js'
 import type { CommandSpec, KeySpec } from '../table/spec.js'
 import { addEntries, dayOfGroup, isStored, promoteInSteps, replaceGroup } from './group-entries.js'
 import type { EventEntry } from './group-entries.js'
-import { COMMON, DAY_S, eventId, OFFSET_MAX, takeAhead, takeBetween, takeEpoch } from './mailbox-arguments.js'
+import {
+  checkAhead,
+  COMMON,
+  DAY_S,
+  eventId,
+  OFFSET_MAX,
+  takeAhead,
+  takeBetween,
+  takeEpoch,
+} from './mailbox-arguments.js'
 import type { Place } from './mailbox-arguments.js'
 import { corrupt, SPAN_DAYS_MAX } from './mailbox-state.js'
 import { Mailbox } from './mailbox.js'
@@ -110,6 +119,8 @@ export function parseGroup(a: Args, stateKey: string, streamKey: string, epoch: 
 /** @throws ReplyError before any change, when the mailbox refuses the group */
 function appendGroup(ctx: CommandContext, { retentionS, aheadS }: Groups, group: Group): Outcome {
   const { offset, day: number, entries } = group
+  // A day expires as a whole, so a shorter retention would drop new events. Old journals may have one.
+  if (retentionS < DAY_S && !ctx.replaying) throw new ReplyError(`ERR retention must be at least ${DAY_S}`)
   const mailbox = Mailbox.toWrite(ctx, group, aheadS)
   const { state, nowS } = mailbox
   if (number > Math.floor(nowS / DAY_S) + FUTURE_DAYS_MAX) {
@@ -204,6 +215,7 @@ export function writeOutcomes(reply: Reply, outcomes: readonly (string | ReplyEr
 }
 
 function runAppend(ctx: CommandContext, append: Append): void {
+  checkAhead(ctx, append.aheadS)
   // The keys that a script declares are in memory before it runs.
   if (!ctx.session.isScript) preloadGroups(ctx.db, append)
   promoteInSteps(ctx, append.groups)

@@ -3,9 +3,11 @@
 import { ReplyError } from '../../base/errors.js'
 import { previousId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
+import { isLocal } from '../shared/local-client.js'
 import type { Args } from '../table/args.js'
+import type { CommandContext } from '../table/context.js'
 
-export const COMMON = { categories: ['stream'], group: 'stream', since: '8.8.0' } as const
+export const COMMON = { group: 'stream', since: '8.8.0' } as const
 /** In place of a log offset: before the first. */
 export const NO_OFFSET = -1
 export const OFFSET_MAX = 2 ** 48 - 1
@@ -45,6 +47,14 @@ export function takePlace(a: Args): Place {
 /** The optional last clause of a command: by how many seconds its clock is ahead of the server's. */
 export function takeAhead(a: Args): number {
   return a.take('AHEAD') ? takeBetween(a, 'AHEAD', -AHEAD_S_MAX, AHEAD_S_MAX) : 0
+}
+
+/** A moved clock deletes events, so it is only for those who may use DEBUG. @throws ReplyError */
+export function checkAhead({ server, session, replaying }: CommandContext, aheadS: number): void {
+  if (aheadS === 0 || replaying) return
+  const rule = server.config.values.enableDebugCommand
+  if (rule === 'yes' || (rule === 'local' && isLocal(session))) return
+  throw new ReplyError('ERR AHEAD is for tests, and needs enable-debug-command unless it is 0')
 }
 
 /** The first half of the ID is the `mailbox_seq`: 16 bits of epoch and 48 of offset. */

@@ -3,8 +3,8 @@
 //
 // Invariant: the watermark moves past a record only after all its groups and its dispatch id are written.
 
+import { hashTag } from 'millrace-client/shared/hash-slot'
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import { hashTag } from '../../base/hash-slot.js'
 import { equalIds, ID_MAX, idOf } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { KEY_BYTES_MAX } from '../../keyspace/key-directory.js'
@@ -22,7 +22,7 @@ import { decodeRecord } from './log-record.js'
 import type { LogRecord, Mailboxes } from './log-record.js'
 import { EFFECT_FRAMING_BYTES, GROUPS_MAX, preloadGroups, takeRetention, writeGroup } from './mailbox-append.js'
 import type { Group, Groups } from './mailbox-append.js'
-import { COMMON, OFFSET_MAX, takeAhead, takeBetween, takeEpoch, takeOffset } from './mailbox-arguments.js'
+import { checkAhead, COMMON, OFFSET_MAX, takeAhead, takeBetween, takeEpoch, takeOffset } from './mailbox-arguments.js'
 import { fencedWatermarks, ownerKeysOf, SHARD_KEYS } from './mailbox-materialize.js'
 import type { Owner } from './mailbox-materialize.js'
 import { setShardFields } from './shard-fields.js'
@@ -199,6 +199,7 @@ export const mbdrain = defineCommand<Drain>({
     'previous:integer retention:integer [COUNT count] [MOVED numlanes lane:integer [lane:integer ...]] [AHEAD seconds]',
   parse,
   run(ctx, drain) {
+    checkAhead(ctx, drain.aheadS)
     requireMailboxAccess(ctx, drain)
     const counts = { records: 0, groups: 0, duplicates: 0, expired: 0, replayed: 0 }
     const stop = drainInto(counts, ctx, drain)

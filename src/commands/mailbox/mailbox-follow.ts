@@ -22,7 +22,17 @@ import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag } from '../table/spec.js'
 import { LANES, Watermarks } from './lane-watermark.js'
 import { COUNTED_KEYS, takeKeys } from './mailbox-append.js'
-import { COMMON, eventId, lastIdOf, takeAhead, takeBetween, takeEpoch, takeOffset } from './mailbox-arguments.js'
+import {
+  checkAhead,
+  COMMON,
+  eventId,
+  lastIdOf,
+  NO_OFFSET,
+  takeAhead,
+  takeBetween,
+  takeEpoch,
+  takeOffset,
+} from './mailbox-arguments.js'
 import type { Place } from './mailbox-arguments.js'
 import { pageOf } from './mailbox-read.js'
 import { Mailbox, preloadMailbox } from './mailbox.js'
@@ -54,6 +64,8 @@ class ShardFollow extends Source {
   aheadS = 0
   /** Those that a turn has read, until the key changes. */
   #marks: Watermarks | undefined = undefined
+  /** Other data may have another epoch of the same number. */
+  #isReplaced = false
 
   constructor(
     set: FollowSet,
@@ -65,12 +77,18 @@ class ShardFollow extends Source {
 
   /** @throws ReplyError, PageMiss */
   marks(ctx: CommandContext): Watermarks {
+    if (this.#isReplaced) throw new ReplyError('MBXNOTOPEN the data of the shard has been replaced')
     if (this.#marks === undefined || (this.state & State.Behind) !== 0) {
       this.#marks = undefined
       this.#marks = watermarksOf(ctx, this.key, this.epoch)
       this.state &= ~State.Behind
     }
     return this.#marks
+  }
+
+  /** The lane's watermark as a turn has last read it. */
+  lastSeen(lane: number): number {
+    return this.#marks?.offsetOf(lane) ?? NO_OFFSET
   }
 
   override turn(ctx: CommandContext, db: Database): undefined {
@@ -88,16 +106,19 @@ class ShardFollow extends Source {
   }
 
   override onRemoving(): void {
-    this.#marks = undefined
+    this.#isReplaced = true
   }
 
   override onResynced(): void {
-    this.#marks = undefined
+    this.#isReplaced = true
   }
 }
 
 /** Its key is the mailbox's stream, which every write to the mailbox signals. */
 class MailboxFollow extends Source implements Place {
+  /** Its last turn has left no event above `after`, and the mailbox has not changed since. */
+  isAtEnd = false
+
   constructor(
     set: FollowSet,
     streamKey: string,
@@ -122,18 +143,34 @@ class MailboxFollow extends Source implements Place {
     return this.shard.epoch
   }
 
+  /** An idle follow has no turns, so it makes up here for the records that were for other users. */
+  override onReady(): void {
+    if (this.isAtEnd) this.after = Math.max(this.after, this.shard.lastSeen(this.lane))
+    this.isAtEnd = false
+  }
+
   override turn(ctx: CommandContext, db: Database): Turn | undefined {
-    const { shard, after } = this
+    const { shard } = this
     requireSelected(ctx, db)
     requireKeyAccess(ctx, 'XREADFOLLOWED', this.stateKey, 'R')
     if (ctx.server.followers.find(this.set, shard.key) !== shard) {
       throw new ReplyError('MBXNOTOPEN the watermarks of the mailbox are no longer followed')
     }
     const watermark = shard.marks(ctx).offsetOf(this.lane)
+    try {
+      return this.#turnUpTo(ctx, watermark)
+    } catch (error) {
+      throw error instanceof ReplyError ? new ReplyError(`${error.message}; read up to ${this.after}`) : error
+    }
+  }
+
+  #turnUpTo(ctx: CommandContext, watermark: number): Turn | undefined {
+    const { shard, after } = this
     const mailbox = Mailbox.toRead(ctx, this, shard.aheadS)
     const { covered, events } = pageOf(mailbox, { place: this, after, count: Infinity }, watermark)
     if (covered < watermark) throw new ReplyError('MBXREBUILDING the mailbox is being rebuilt')
     if (mailbox.state.highest > covered) shard.held.add(this.key)
+    else if (events === 0) this.isAtEnd = true
     return events === 0 ? undefined : new MailboxTurn(this, mailbox, watermark, events)
   }
 
@@ -183,6 +220,7 @@ class MailboxTurn implements Turn {
 
   commit(): boolean {
     this.follow.after = this.#covered
+    this.follow.isAtEnd = this.#covered === this.watermark && this.mailbox.state.highest <= this.#covered
     return this.#covered < this.watermark
   }
 }
@@ -200,6 +238,7 @@ function parse(a: Args): Request {
 }
 
 function run(ctx: CommandContext, { watermarksKey, epoch, clientId, aheadS, positions }: Request): void {
+  checkAhead(ctx, aheadS)
   const { followers } = ctx.server
   const set = setToExtend(ctx, ownerOf(ctx, clientId))
   watermarksOf(ctx, watermarksKey, epoch)

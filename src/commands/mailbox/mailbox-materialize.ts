@@ -23,7 +23,7 @@ import {
   writeOutcomes,
 } from './mailbox-append.js'
 import type { Group, Groups } from './mailbox-append.js'
-import { COMMON, NO_OFFSET, takeAhead, takeEpoch, takeOffset } from './mailbox-arguments.js'
+import { checkAhead, COMMON, NO_OFFSET, takeAhead, takeEpoch, takeOffset } from './mailbox-arguments.js'
 import { setShardFields } from './shard-fields.js'
 
 export const SHARD_KEYS = 6
@@ -81,6 +81,7 @@ export function fencedWatermarks(ctx: CommandContext, { watermarksKey, epoch }: 
 
 function run(ctx: CommandContext, batch: Batch): void {
   const { groups, dispatchIds } = batch
+  checkAhead(ctx, batch.aheadS)
   preloadGroups(ctx.db, batch)
   promoteInSteps(ctx, groups)
   const marks = fencedWatermarks(ctx, batch)

@@ -15,6 +15,7 @@ import type { Gauges, Threshold } from '../table/session.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { LANES, Watermarks } from './lane-watermark.js'
 import {
+  checkAhead,
   COMMON,
   eventId,
   lastIdOf,
@@ -26,6 +27,7 @@ import {
   takePlace,
 } from './mailbox-arguments.js'
 import type { Place } from './mailbox-arguments.js'
+import { textOf } from './mailbox-state.js'
 import { Mailbox, preloadMailbox } from './mailbox.js'
 
 const COUNT_DEFAULT = 100
@@ -36,12 +38,15 @@ interface Scan {
   readonly after: number
   readonly count: number
   readonly aheadS: number
+  /** The reader knows that events up to this offset may be gone. */
+  readonly knownGap?: number
 }
 
 interface Read extends Scan {
   readonly watermarksKey: string
   readonly registryKey: string
   readonly lane: number
+  readonly epochId: string | undefined
   readonly blockMs: number
 }
 
@@ -58,12 +63,12 @@ function takeCount(a: Args): number {
 /** The first `count` events up to `upTo`, but whole groups and at least one. @throws ReplyError MBXEXPIRED */
 export function pageOf(
   { state, stream, nowS }: Mailbox,
-  { place, after, count }: Omit<Scan, 'aheadS'>,
+  { place, after, count, knownGap = after }: Omit<Scan, 'aheadS'>,
   upTo: number,
 ): Page {
   if (upTo <= after) return { covered: after, events: 0 }
   const lost = Math.max(state.gapAt(nowS), state.trim)
-  if (after < lost) throw new ReplyError(`MBXEXPIRED ${lost} events up to this offset may be gone`)
+  if (Math.max(after, knownGap) < lost) throw new ReplyError(`MBXEXPIRED ${lost} events up to this offset may be gone`)
   if (state.isRebuilding) return { covered: after, events: 0 }
   if (stream === undefined || state.highest <= after) return { covered: upTo, events: 0 }
   const { epoch } = place
@@ -96,15 +101,17 @@ export const mbrange = defineCommand<Scan & { readonly upTo: number }>({
   keys: keysAt(['RO', 'access'], 1, 2),
   summary: 'The events of a mailbox between two offsets, in whole groups.',
   complexity: 'O(log N) to find the start, then a copy of the bytes of the events',
-  syntax: 'state:0 stream:0 epoch:integer after:integer up-to:integer [COUNT count] [AHEAD seconds]',
+  syntax: 'state:0 stream:0 epoch:integer after:integer up-to:integer [COUNT count] [GAP offset] [AHEAD seconds]',
   parse(a) {
     const place = takePlace(a)
     const scan = { place, after: takeOffset(a, 'after'), upTo: takeOffset(a, 'up-to'), count: takeCount(a) }
+    const knownGap = a.take('GAP') ? takeOffset(a, 'GAP') : scan.after
     const aheadS = takeAhead(a)
     a.end()
-    return { ...scan, aheadS }
+    return { ...scan, knownGap, aheadS }
   },
   run(ctx, scan) {
+    checkAhead(ctx, scan.aheadS)
     preloadMailbox(ctx.db, scan.place)
     const mailbox = Mailbox.toRead(ctx, scan.place, scan.aheadS)
     const page = pageOf(mailbox, scan, scan.upTo)
@@ -146,6 +153,14 @@ class LaneThreshold implements Threshold {
   }
 }
 
+/** @throws ReplyError if the epoch's number belongs to another epoch than the reader's, as after a restore */
+function requireEpochId(ctx: CommandContext, { registryKey, place, epochId }: Read): void {
+  if (epochId === undefined) return
+  const registry = hashAt(ctx, registryKey)
+  if (epochId === ((registry && textOf(registry, `id:${place.epoch}`)) ?? '')) return
+  throw new ReplyError(`MBXNOTOPEN epoch ${place.epoch} has another id`)
+}
+
 /** One MBREAD, from its first try until it is answered. */
 class LaneRead implements Wait {
   readonly kind = 'stream'
@@ -165,6 +180,7 @@ class LaneRead implements Wait {
     const { place, after } = read
     const marks = new Watermarks(hashAt(ctx, read.watermarksKey))
     const watermark = marks.offsetOf(read.lane)
+    if (marks.epoch === place.epoch) requireEpochId(ctx, read)
     if (marks.epoch !== place.epoch || (watermark <= after && !mayWait)) {
       return this.#write(ctx, marks, undefined, { covered: after, events: 0 })
     }
@@ -203,19 +219,21 @@ export const mbread = defineCommand<Read>({
   complexity: 'O(log N) to find the start, then a copy of the bytes of the events',
   syntax:
     'state:0 stream:0 watermarks:0 registry:0 epoch:integer lane:integer after:integer [COUNT count] ' +
-    '[BLOCK milliseconds] [AHEAD seconds]',
+    '[ID epoch-id] [BLOCK milliseconds] [AHEAD seconds]',
   parse(a) {
     const [stateKey, streamKey, watermarksKey, registryKey] = [a.key(), a.key(), a.key(), a.key()]
     const place = { stateKey, streamKey, epoch: takeEpoch(a) }
     const lane = takeBetween(a, 'lane', 0, LANES - 1)
     const after = takeOffset(a, 'after')
     const count = takeCount(a)
+    const epochId = a.take('ID') ? a.text() : undefined
     const blockMs = a.take('BLOCK') ? takeTimeoutMs(a) : BLOCK_NOT
     const aheadS = takeAhead(a)
     a.end()
-    return { place, watermarksKey, registryKey, lane, after, count, blockMs, aheadS }
+    return { place, watermarksKey, registryKey, lane, after, count, epochId, blockMs, aheadS }
   },
   run(ctx, options) {
+    checkAhead(ctx, options.aheadS)
     const read = new LaneRead(options)
     if (!read.answer(ctx, options.blockMs !== BLOCK_NOT && ctx.mayBlock)) ctx.block(read)
   },

@@ -2,7 +2,7 @@
 
 import type { Args } from '../table/args.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
-import { COMMON, OFFSET_MAX, takeAhead, takeBetween, takePlace } from './mailbox-arguments.js'
+import { checkAhead, COMMON, OFFSET_MAX, takeAhead, takeBetween, takePlace } from './mailbox-arguments.js'
 import type { Place } from './mailbox-arguments.js'
 import { Mailbox, preloadMailbox } from './mailbox.js'
 
@@ -43,6 +43,7 @@ export const mbtrim = defineCommand<Options>({
   syntax: 'state:0 stream:0 epoch:integer [BEFORE offset] [AHEAD seconds]',
   parse: a => parse(a, true),
   run(ctx, { place, before, aheadS }) {
+    checkAhead(ctx, aheadS)
     preloadMailbox(ctx.db, place)
     const mailbox = Mailbox.toWrite(ctx, place, aheadS)
     const { state } = mailbox
@@ -69,6 +70,7 @@ export const mbinfo = defineCommand<Options>({
   syntax: 'state:0 stream:0 epoch:integer [AHEAD seconds]',
   parse: a => parse(a, false),
   run(ctx, { place, aheadS }) {
+    checkAhead(ctx, aheadS)
     preloadMailbox(ctx.db, place)
     writeRetention(Mailbox.toRead(ctx, place, aheadS))
   },

@@ -3,11 +3,11 @@
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { KeptName } from '../../keyspace/key-lookup.js'
 import type { Args } from '../table/args.js'
-import { Flag } from '../table/spec.js'
+import { Flag, countedKeys } from '../table/spec.js'
 
 export const COMMON = {
   flags: Flag.Write | Flag.DenyOom | Flag.MovableKeys,
-  keys: [{ flags: ['RW', 'access', 'update'], begin: { index: 1 }, find: { keyNumIndex: 0, firstKey: 1, step: 1 } }],
+  keys: countedKeys(['RW', 'access', 'update'], 1),
   categories: ['hash', 'sortedset'],
   group: 'hash',
   since: '8.8.0',

@@ -1,5 +1,6 @@
-// MQFETCH: confirms deliveries and then fetches, as lua/queue/settle.lua does. The reply is that of
-// lua/queue/fetch.lua, and means that every confirm is done. A refused confirm or an expired lease needs the script.
+// MQFETCH: confirms deliveries and then fetches, as client/lua/queue/settle.lua does. The reply is that of
+// client/lua/queue/fetch.lua, and means that every confirm is done. A refused confirm or an expired lease needs the
+// script.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { replyBeforeChange } from '../../resp/reply.js'

@@ -1,8 +1,8 @@
 // How MQSTORE and MQFETCH read a storage and its clock, and their writes, which are journaled as the commands that the
-// scripts in lua/queue call. docs/format/queue.md describes the keys.
+// scripts in client/lua/queue call. docs/format/queue.md describes the keys.
 //
 // Both commands serve the common case of their script. Otherwise they reply with null or an error before any change,
-// and the library runs the script.
+// and the library runs the script, unless a page is corrupt.
 
 import { requestOf } from '../../resp/request.js'
 import type { HashValue } from '../../types/hash/hash-value.js'
@@ -61,7 +61,7 @@ export class StorageAccess {
     return account.check(this.ctx.server.table.byName(command)!, requestOf([command, key, '0'])) === undefined
   }
 
-  /** As timeAfter() in lua/queue/_clock.lua. Undefined if the storage is gone or its clock is damaged. */
+  /** As timeAfter() in client/lua/queue/_clock.lua. Undefined if the storage is gone or its clock is damaged. */
   readClock(meta: Key): StorageTime | undefined {
     const lastUs = wholeNumber(this.field(meta, 'clock'))
     const behind = this.field(meta, 'behind')

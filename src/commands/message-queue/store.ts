@@ -1,4 +1,4 @@
-// MQSTORE: lua/queue/store.lua as a command, with the same keys, arguments and reply.
+// MQSTORE: client/lua/queue/store.lua as a command, with the same keys, arguments and reply.
 //
 // Invariant: the producer's sequence is recorded before any queue is written. So if corruption interrupts the command
 // in a queue, the producer's next attempt stores nothing twice.
@@ -144,13 +144,14 @@ function planRouting(access: StorageAccess, store: Store, { uids, timesUs }: Add
 
 function add(access: StorageAccess, { log, uids, timesUs, records }: Addition): void {
   const { ctx } = access
+  access.setScores(log.times, uids, timesUs)
+  access.setFields(log.msgs, uids, records)
+  // Readers go by the counter, so they find no message of an addition that corruption has interrupted.
   const counter = ctx.db.expect(log.counter)
   storeContent(ctx, counter, ctx.db.findToWrite(counter), uids[uids.length - 1], true)
   ctx.effect('INCRBY', counter, uids.length)
   ctx.signalModified(counter)
   ctx.notify('$', 'incrby', counter)
-  access.setFields(log.msgs, uids, records)
-  access.setScores(log.times, uids, timesUs)
 }
 
 /** Listeners also poll, so a user without the channel only delays them. */

@@ -7,9 +7,9 @@ import type { CommandSpec } from '../table/spec.js'
 export const READS_KEY = keysAt(['RO', 'access'], 1)
 export const UPDATES_KEY = keysAt(['RW', 'update'], 1)
 
-type Defaulted = 'categories' | 'group' | 'since'
+type Defaulted = 'group' | 'since'
 type QueueSpec<O> = Omit<CommandSpec<O>, Defaulted> & Partial<Pick<CommandSpec, Defaulted>>
 
 export function defineQueueCommand<O>(spec: QueueSpec<O>): CommandSpec<never> {
-  return defineCommand<O>({ categories: ['stream'], group: 'stream', since: '8.8.0', ...spec })
+  return defineCommand<O>({ group: 'stream', since: '8.8.0', ...spec })
 }

@@ -1,13 +1,19 @@
 // What policies, prefixes and job records add to the stream commands.
 
+import { ReplyError } from '../../base/errors.js'
+import { compareIds } from '../../base/stream-id.js'
 import { deliveryOf, isMember, jobsOf } from '../../types/queue/accessors.js'
+import { limitAgeMarks } from '../../types/queue/policy/arrival.js'
 import type { CommandExtension } from '../stream/extension.js'
 import { PolicyClaim } from './delivery/claim-rules.js'
 import { HeldEntries } from './delivery/deleted-entries.js'
 import { wakeLimitedReaders } from './delivery/failures.js'
 import { startReindexing } from './delivery/group-timer.js'
+import { takeBack } from './delivery/idle-consumers.js'
+import { requireOrdinaryStream } from './delivery/namesakes.js'
 import { FailureOptions, runNack } from './delivery/nack.js'
 import { policyReads } from './delivery/policy-read.js'
+import { PURGE_RUNS } from './delivery/purging.js'
 import { prepareGroupDestroy } from './jobs/group-destroy.js'
 import { arrivalOf, countDuplicates } from './jobs/job-arrival.js'
 import { applyJobEvent, DONE } from './jobs/job-events.js'
@@ -25,6 +31,7 @@ export const queueExtension: CommandExtension = {
   // A write does not wait for the background to adopt its stream.
   update: adoptStream,
   beforeAdd(ctx, key, stream, fieldsAt) {
+    requireOrdinaryStream(ctx, key, stream, fieldsAt)
     const arrival = arrivalOf(ctx, key, stream, fieldsAt)
     if (arrival === undefined && !governsAdditions(stream)) return undefined
     if (arrival?.known !== undefined) countDuplicates(ctx, arrival.target)
@@ -40,6 +47,7 @@ export const queueExtension: CommandExtension = {
     if (count > 0) wakeLimitedReaders(ctx, key, group)
     afterAcknowledgement(ctx, key, stream, group, count)
   },
+  takeBack,
   afterDrop(ctx, { key, stream, group }, ids) {
     const jobs = ids.length === 0 ? undefined : jobsToChange(ctx, key, stream, group)
     if (jobs !== undefined) {
@@ -48,12 +56,15 @@ export const queueExtension: CommandExtension = {
     }
     wakeLimitedReaders(ctx, key, group)
   },
-  moveGroup(ctx, { key, stream, group }, setId) {
+  moveGroup(ctx, { key, stream, group }, id, setId) {
+    const purgedTo = ctx.replaying ? undefined : deliveryOf(group)?.scheduler.purges.to
+    if (purgedTo !== undefined && compareIds(id, purgedTo) < 0) throw new ReplyError(PURGE_RUNS)
     endRemoved(ctx, key, stream, group.name)
     setId()
     if (deliveryOf(group)?.reindexFrom !== undefined)
       startReindexing(ctx, { key, ...policyGroup(ctx, key, group.name) })
   },
+  afterLowering: limitAgeMarks,
   beforeDestroy: prepareGroupDestroy,
   claimRules(ctx, target, consumer, justId) {
     const delivery = deliveryOf(target.group)

@@ -4,6 +4,7 @@
 import { unlessCorrupt } from '../../base/errors.js'
 import type { Database } from '../../keyspace/database.js'
 import type { KeyEntry } from '../../keyspace/key-entry.js'
+import type { Keyspace } from '../../keyspace/keyspace.js'
 import type { DatabaseExtension } from '../../keyspace/stream-keys.js'
 import {
   hasOwnPolicy,
@@ -28,7 +29,7 @@ import type { StreamValue } from '../../types/stream/stream-api.js'
 export class QueueDatabase implements DatabaseExtension, StreamDatabase {
   constructor(
     private readonly db: Database,
-    private readonly clock: { readonly nowMs: number },
+    private readonly keyspace: Pick<Keyspace, 'nowMs' | 'scope'>,
     readonly timers: TimerIndex,
     readonly prefixRegistry: PrefixRegistry,
   ) {}
@@ -42,6 +43,10 @@ export class QueueDatabase implements DatabaseExtension, StreamDatabase {
   /** Whether any of its packed streams may have a policy of its own. */
   get hasOwnPolicies(): boolean {
     return this.prefixRegistry.ownPolicies.isUsedIn(this.generationNumber)
+  }
+
+  get isCluster(): boolean {
+    return this.keyspace.scope !== undefined
   }
 
   get generationNumber(): number {
@@ -107,14 +112,14 @@ export class QueueDatabase implements DatabaseExtension, StreamDatabase {
     const wasMember = membership !== undefined && !(isAlone && membership.profile === NO_PROFILE)
     const hasInherited = wasMember || policyOf(stream)?.settings[INHERITED] !== undefined
     if (hasInherited || this.prefixes?.covers(entry.name) === true)
-      this.prefixRegistry.spaceOf(this.db.index).addUnadopted(entry.name)
+      this.prefixRegistry.spaceOf(this.db.index).adoption.addUnadopted(entry.name)
   }
 
   /** A stream that cannot be read stays in the totals. */
   onRemoving(entry: KeyEntry): void {
     if (!this.isTracked(entry)) return
     this.db.generation.rows.misses.blocking(() => {
-      this.prefixes?.removeUnadopted(entry.name)
+      this.prefixes?.adoption.removeUnadopted(entry.name)
       unlessCorrupt(() => {
         const stream = entry.value as StreamValue
         this.#noteKeyChange(entry)
@@ -144,7 +149,7 @@ export class QueueDatabase implements DatabaseExtension, StreamDatabase {
       enterAlone(stream)
     }
     // No reader needs waking: the stream has nothing new for it.
-    recount(this, key, stream, { nowMs: this.clock.nowMs, wake: () => undefined })
+    recount(this, key, stream, { nowMs: this.keyspace.nowMs, wake: () => undefined })
   }
 
   onFlushed(generation: number, count: number): void {
@@ -162,7 +167,7 @@ export class QueueDatabase implements DatabaseExtension, StreamDatabase {
   #noteKeyChange(entry: KeyEntry): void {
     if (!entry.isPacked) return
     const own = this.hasOwnPolicies ? unlessCorrupt(() => limitsOf(entry.value as StreamValue), undefined) : undefined
-    if ((own?.fsync ?? this.prefixes?.profileOf(entry.name)?.settings.fsync) !== undefined)
+    if ((own?.fsync ?? this.prefixes?.profiles.of(entry.name)?.settings.fsync) !== undefined)
       this.prefixRegistry.needsSync = true
   }
 }

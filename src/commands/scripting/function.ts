@@ -7,29 +7,25 @@ import { inWrittenVersion } from '../../rdb/journaled-payload.js'
 import { decodeLibraries, encodeLibraries } from '../../rdb/libraries-payload.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { helpRow } from '../shared/help.js'
+import { defineContainer } from '../shared/container.js'
+import { writeMap } from '../shared/reply-fields.js'
 import { parseKeyCount, runFlags, scriptKeys } from './script.js'
 import { SCRIPT_FLAG_NAMES } from '../table/scripts.js'
 import type { Library, LibraryFunction } from '../table/scripts.js'
 import { defineCommand, Flag } from '../table/spec.js'
-import type { CommandSpec } from '../table/spec.js'
+import type { CommandSpec, SubcommandRow } from '../table/spec.js'
+import { subcommandSyntax, tryParse } from '../stream/arguments.js'
 
 const FLUSH_MODES = 'ERR FUNCTION FLUSH only supports SYNC|ASYNC option'
 const BAD_KEY_COUNT = 'ERR Bad number of keys provided'
 const BAD_PAYLOAD = 'ERR DUMP payload version or checksum are wrong'
 const BAD_POLICY = 'ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.'
 
-/** Quotes the subcommand as the client wrote it. */
-function tooMany({ request }: Args): string {
-  return `ERR unknown subcommand or wrong number of arguments for '${request.text(1)}'. Try FUNCTION HELP.`
-}
-
 function callRow(name: string, readOnly: boolean, summary: string): CommandSpec<never> {
   return defineCommand({
     name,
     arity: -3,
     flags: runFlags(readOnly),
-    categories: ['scripting'],
     keys: scriptKeys(readOnly),
     group: 'scripting',
     since: '7.0.0',
@@ -37,34 +33,17 @@ function callRow(name: string, readOnly: boolean, summary: string): CommandSpec<
     complexity: 'Depends on the function that is executed.',
     parse(args: Args): number | ReplyError {
       args.at++
-      try {
-        return parseKeyCount(args, BAD_KEY_COUNT)
-      } catch (error) {
-        // An unknown function is reported first.
-        if (error instanceof ReplyError) return error
-        throw error
-      }
+      // An unknown function is reported first.
+      return tryParse(args, a => parseKeyCount(a, BAD_KEY_COUNT))
     },
     run: (ctx, keys: number | ReplyError) => ctx.server.scripts.call(ctx, keys, readOnly),
   })
 }
 
-interface SubRow<O> {
-  readonly name: string
-  readonly arity: number
-  readonly flags?: number
-  readonly summary: string
-  readonly complexity: string
-  readonly tips?: readonly string[]
-  parse(args: Args): O
-  run(ctx: CommandContext, options: O): void
-}
-
-function subRow<O>(row: SubRow<O>): CommandSpec<never> {
+function subRow<O>(row: SubcommandRow<O, 'name' | 'complexity'>): CommandSpec<never> {
   return defineCommand<O>({
     ...row,
     flags: Flag.NoScript | (row.flags ?? 0),
-    categories: ['scripting'],
     keys: [],
     group: 'scripting',
     since: '7.0.0',
@@ -92,11 +71,7 @@ function parseList(args: Args): ListOptions {
 }
 
 function writeLibrary(reply: Reply, library: Library, withCode: boolean): void {
-  reply.map(withCode ? 4 : 3)
-  reply.latin1('library_name')
-  reply.latin1(library.name)
-  reply.latin1('engine')
-  reply.latin1('LUA')
+  writeMap(reply, { library_name: library.name, engine: 'LUA' }, withCode ? 2 : 1)
   reply.latin1('functions')
   reply.array(library.functions.length)
   for (const one of library.functions) writeFunction(reply, one)
@@ -140,11 +115,8 @@ function runStats(ctx: CommandContext): void {
   reply.latin1('engines')
   reply.map(1)
   reply.latin1('LUA')
-  reply.map(2)
-  reply.latin1('libraries_count')
-  reply.integer(libraries.length)
-  reply.latin1('functions_count')
-  reply.integer(libraries.reduce((sum, { functions }) => sum + functions.length, 0))
+  const functionCount = libraries.reduce((sum, { functions }) => sum + functions.length, 0)
+  writeMap(reply, { libraries_count: libraries.length, functions_count: functionCount })
 }
 
 type Policy = 'flush' | 'append' | 'replace'
@@ -152,7 +124,7 @@ type Policy = 'flush' | 'append' | 'replace'
 function parseRestore(args: Args): { codes: readonly Buffer[]; policy: Policy } {
   const payload = args.bytes()
   let policy: Policy = 'append'
-  if (args.remaining > 1) throw new ReplyError(tooMany(args))
+  if (args.remaining > 1) throw subcommandSyntax('FUNCTION', args)
   if (args.remaining === 1) {
     if (args.take('FLUSH')) policy = 'flush'
     else if (args.take('REPLACE')) policy = 'replace'
@@ -198,7 +170,7 @@ const subcommands: readonly CommandSpec<never>[] = [
     tips: ALL_NODES,
     parse(args) {
       if (args.remaining === 0) return
-      if (args.remaining > 1) throw new ReplyError(tooMany(args))
+      if (args.remaining > 1) throw subcommandSyntax('FUNCTION', args)
       if (!args.take('SYNC') && !args.take('ASYNC')) throw new ReplyError(FLUSH_MODES)
     },
     run(ctx) {
@@ -282,11 +254,19 @@ const subcommands: readonly CommandSpec<never>[] = [
     parse: () => undefined,
     run: runStats,
   }),
-  helpRow(
-    'function',
-    'scripting',
-    ['scripting'],
-    [
+]
+
+export const functionCommands: readonly CommandSpec<never>[] = [
+  callRow('fcall', false, 'Calls a function of a library.'),
+  callRow('fcall_ro', true, 'Calls a function that may not write.'),
+  defineContainer({
+    name: 'function',
+    group: 'scripting',
+    since: '7.0.0',
+    summary: 'Holds the commands about function libraries.',
+    complexity: 'Depends on the subcommand.',
+    subcommands,
+    help: [
       ['DELETE <LIBRARY NAME>', 'Removes the library.'],
       ['DUMP', 'Returns all libraries for FUNCTION RESTORE.'],
       ['FLUSH [ASYNC|SYNC]', 'Removes all libraries. Both modes do the same.'],
@@ -299,24 +279,5 @@ const subcommands: readonly CommandSpec<never>[] = [
       ['RESTORE <PAYLOAD> [FLUSH|APPEND|REPLACE]', 'Brings back the libraries of a dump, beside or instead of others.'],
       ['STATS', 'Describes the running function and counts libraries and functions.'],
     ],
-  ),
-]
-
-export const functionCommands: readonly CommandSpec<never>[] = [
-  callRow('fcall', false, 'Calls a function of a library.'),
-  callRow('fcall_ro', true, 'Calls a function that may not write.'),
-  defineCommand({
-    name: 'function',
-    arity: -2,
-    flags: 0,
-    categories: [],
-    keys: [],
-    group: 'scripting',
-    since: '7.0.0',
-    summary: 'Holds the commands about function libraries.',
-    complexity: 'Depends on the subcommand.',
-    subcommands,
-    parse: () => undefined,
-    run: () => undefined,
   }),
 ]

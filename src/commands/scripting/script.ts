@@ -2,10 +2,9 @@
 
 import { ReplyError } from '../../base/errors.js'
 import type { Args } from '../table/args.js'
-import type { CommandContext } from '../table/context.js'
-import { helpRow } from '../shared/help.js'
-import { defineCommand, Flag } from '../table/spec.js'
-import type { CommandSpec, KeySpec } from '../table/spec.js'
+import { defineContainer } from '../shared/container.js'
+import { defineCommand, Flag, countedKeys } from '../table/spec.js'
+import type { CommandSpec, KeySpec, SubcommandRow } from '../table/spec.js'
 
 const TOO_MANY_KEYS = "ERR Number of keys can't be greater than number of args"
 const NEGATIVE_KEYS = "ERR Number of keys can't be negative"
@@ -22,8 +21,7 @@ export function runFlags(readOnly: boolean): number {
 
 /** `<what> numkeys key … arg …`: the keys of scripts and functions. */
 export function scriptKeys(readOnly: boolean): KeySpec[] {
-  const flags = readOnly ? ['RO', 'access'] : ['RW', 'access', 'update']
-  return [{ flags, begin: { index: 2 }, find: { keyNumIndex: 0, firstKey: 1, step: 1 } }]
+  return countedKeys(readOnly ? ['RO', 'access'] : ['RW', 'access', 'update'], 2)
 }
 
 /** The number of keys, the next argument; what follows it must hold so many. */
@@ -35,23 +33,19 @@ export function parseKeyCount(args: Args, notANumber?: string): number {
   return keys
 }
 
-type Run = (ctx: CommandContext, keys: number, readOnly: boolean) => void
-
 interface RunRow {
   readonly name: string
   readonly since: string
   readonly summary: string
   readonly readOnly: boolean
   readonly byDigest: boolean
-  readonly run: Run
 }
 
-function runRow({ name, since, summary, readOnly, byDigest, run }: RunRow): CommandSpec<never> {
+function runRow({ name, since, summary, readOnly, byDigest }: RunRow): CommandSpec<never> {
   return defineCommand({
     name,
     arity: -3,
     flags: runFlags(readOnly),
-    categories: ['scripting'],
     keys: scriptKeys(readOnly),
     group: 'scripting',
     since,
@@ -62,30 +56,18 @@ function runRow({ name, since, summary, readOnly, byDigest, run }: RunRow): Comm
       if (byDigest && args.request.lengths[script] !== SHA1_HEX_LENGTH) throw new ReplyError(NO_SCRIPT)
       return parseKeyCount(args)
     },
-    run: (ctx, keys: number) => run(ctx, keys, readOnly),
+    run(ctx, keys: number) {
+      if (byDigest) ctx.server.scripts.evaluateSha(ctx, keys, readOnly)
+      else ctx.server.scripts.evaluate(ctx, keys, readOnly)
+    },
   })
 }
 
-const evaluate: Run = (ctx, keys, readOnly) => ctx.server.scripts.evaluate(ctx, keys, readOnly)
-const evaluateSha: Run = (ctx, keys, readOnly) => ctx.server.scripts.evaluateSha(ctx, keys, readOnly)
-
-interface SubRow<O> {
-  readonly name: string
-  readonly arity: number
-  readonly flags?: number
-  readonly summary: string
-  readonly complexity: string
-  readonly tips?: readonly string[]
-  parse(args: Args): O
-  run(ctx: CommandContext, options: O): void
-}
-
-function subRow<O>(row: SubRow<O>): CommandSpec<never> {
+function subRow<O>(row: SubcommandRow<O, 'name' | 'complexity'>): CommandSpec<never> {
   return defineCommand<O>({
     since: row.name === 'script|debug' ? '3.2.0' : '2.6.0',
     ...row,
     flags: Flag.NoScript | (row.flags ?? 0),
-    categories: ['scripting'],
     keys: [],
     group: 'scripting',
   })
@@ -156,18 +138,6 @@ const subcommands: readonly CommandSpec<never>[] = [
     parse: args => args.bytes(),
     run: (ctx, source) => ctx.reply.latin1(ctx.server.scripts.load(source)),
   }),
-  helpRow(
-    'script',
-    'scripting',
-    ['scripting'],
-    [
-      ['DEBUG (YES|SYNC|NO)', 'Accepted; there is no debugger.'],
-      ['EXISTS <sha1> [<sha1> ...]', 'Tells which of these scripts are kept.'],
-      ['FLUSH [ASYNC|SYNC]', 'Forgets all scripts that are kept. Both modes do the same.'],
-      ['KILL', 'Ends the running script, unless it has written something.'],
-      ['LOAD <script>', 'Keeps a script without running it.'],
-    ],
-  ),
 ]
 
 export const scriptCommands: readonly CommandSpec<never>[] = [
@@ -177,7 +147,6 @@ export const scriptCommands: readonly CommandSpec<never>[] = [
     summary: 'Runs a Lua script.',
     readOnly: false,
     byDigest: false,
-    run: evaluate,
   }),
   runRow({
     name: 'eval_ro',
@@ -185,7 +154,6 @@ export const scriptCommands: readonly CommandSpec<never>[] = [
     summary: 'Runs a Lua script that may not write.',
     readOnly: true,
     byDigest: false,
-    run: evaluate,
   }),
   runRow({
     name: 'evalsha',
@@ -193,7 +161,6 @@ export const scriptCommands: readonly CommandSpec<never>[] = [
     summary: 'Runs a cached Lua script by its digest.',
     readOnly: false,
     byDigest: true,
-    run: evaluateSha,
   }),
   runRow({
     name: 'evalsha_ro',
@@ -201,20 +168,20 @@ export const scriptCommands: readonly CommandSpec<never>[] = [
     summary: 'Runs a cached Lua script by its digest; it may not write.',
     readOnly: true,
     byDigest: true,
-    run: evaluateSha,
   }),
-  defineCommand({
+  defineContainer({
     name: 'script',
-    arity: -2,
-    flags: 0,
-    categories: [],
-    keys: [],
     group: 'scripting',
     since: '2.6.0',
     summary: 'Holds the commands about kept scripts.',
     complexity: 'Depends on the subcommand.',
     subcommands,
-    parse: () => undefined,
-    run: () => undefined,
+    help: [
+      ['DEBUG (YES|SYNC|NO)', 'Accepted; there is no debugger.'],
+      ['EXISTS <sha1> [<sha1> ...]', 'Tells which of these scripts are kept.'],
+      ['FLUSH [ASYNC|SYNC]', 'Forgets all scripts that are kept. Both modes do the same.'],
+      ['KILL', 'Ends the running script, unless it has written something.'],
+      ['LOAD <script>', 'Keeps a script without running it.'],
+    ],
   }),
 ]

@@ -15,7 +15,7 @@ import { slowlogCommand } from './slowlog.js'
 import { defineCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
-const COMMON = { categories: [], keys: [], group: 'server' } as const
+const COMMON = { keys: [], group: 'server' } as const
 const nothing = (): undefined => undefined
 
 interface Shutdown {

@@ -17,7 +17,7 @@ import type { CommandTable } from '../table/table.js'
 const FLAGS = Flag.Loading | Flag.Stale
 const TIPS = ['nondeterministic_output_order']
 
-const COMMON = { flags: FLAGS, categories: ['connection'], keys: [], group: 'connection' } as const
+const COMMON = { flags: FLAGS, keys: [], group: 'connection' } as const
 
 /** Every row that clients may see, subcommands behind their container. */
 function visible(table: CommandTable): CommandSpec<never>[] {
@@ -156,20 +156,15 @@ const subcommands: readonly CommandSpec<never>[] = [
       }
     },
   }),
-  helpRow(
-    'command',
-    'connection',
-    ['connection'],
-    [
-      ['(no subcommand)', 'As COMMAND INFO without names.'],
-      ['COUNT', 'How many commands there are.'],
-      ['LIST [FILTERBY (ACLCAT <category>|PATTERN <pattern>|MODULE <name>)]', 'Names of commands and subcommands.'],
-      ['INFO [<command-name> ...]', 'Details about the named commands, or all.'],
-      ['DOCS [<command-name> ...]', 'Documentation of the named commands, or all.'],
-      ['GETKEYS <full-command>', 'The keys of a whole command.'],
-      ['GETKEYSANDFLAGS <full-command>', 'The keys of a whole command with what it does to each.'],
-    ],
-  ),
+  helpRow('command', 'connection', [
+    ['(no subcommand)', 'As COMMAND INFO without names.'],
+    ['COUNT', 'How many commands there are.'],
+    ['LIST [FILTERBY (ACLCAT <category>|PATTERN <pattern>|MODULE <name>)]', 'Names of commands and subcommands.'],
+    ['INFO [<command-name> ...]', 'Details about the named commands, or all.'],
+    ['DOCS [<command-name> ...]', 'Documentation of the named commands, or all.'],
+    ['GETKEYS <full-command>', 'The keys of a whole command.'],
+    ['GETKEYSANDFLAGS <full-command>', 'The keys of a whole command with what it does to each.'],
+  ]),
 ]
 
 function writeInfos({ reply, server }: CommandContext, asked: readonly string[]): void {
@@ -183,12 +178,9 @@ function writeInfos({ reply, server }: CommandContext, asked: readonly string[])
 }
 
 export const commandCommand = defineCommand({
+  ...COMMON,
   name: 'command',
   arity: -1,
-  flags: FLAGS,
-  categories: ['connection'],
-  keys: [],
-  group: 'connection',
   since: '2.8.13',
   summary: 'Details about all commands.',
   complexity: 'O(N) in the number of commands',

@@ -3,34 +3,23 @@
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { ConfigChange } from '../../config/config.js'
+import { CREDENTIALS } from '../../config/credentials.js'
 import type { Request } from '../../resp/request.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { helpRow } from '../shared/help.js'
 import { isLocal } from '../shared/local-client.js'
+import { defineContainer } from '../shared/container.js'
 import { defineCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
 const FLAGS = Flag.Admin | Flag.NoScript | Flag.Loading | Flag.Stale
-const COMMON = { flags: FLAGS, categories: [], keys: [], group: 'server' } as const
+const COMMON = { flags: FLAGS, keys: [], group: 'server' } as const
 
 /** Directives whose change opens sockets, with the words of a failure. */
 const LISTENING = new Map([
   ['port', 'Unable to listen on this port. Check server logs.'],
   ['tls-port', 'Unable to listen on this port. Check server logs.'],
   ['bind', 'Failed to bind to specified addresses.'],
-])
-
-/** Directives whose values neither MONITOR nor SLOWLOG shows. */
-const SECRET = new Set([
-  'requirepass',
-  'masterauth',
-  'cluster-etcd-password',
-  'masteruser',
-  'primaryauth',
-  'primaryuser',
-  'tls-key-file-pass',
-  'tls-client-key-file-pass',
 ])
 
 type Pairs = readonly (readonly [string, string])[]
@@ -44,7 +33,7 @@ function parsePairs(args: Args): Pairs {
 
 function secretValues(request: Request): number[] {
   const values: number[] = []
-  for (let i = 2; i + 1 < request.argc; i += 2) if (SECRET.has(request.text(i).toLowerCase())) values.push(i + 1)
+  for (let i = 2; i + 1 < request.argc; i += 2) if (CREDENTIALS.has(request.text(i).toLowerCase())) values.push(i + 1)
   return values
 }
 
@@ -160,30 +149,19 @@ const subcommands: readonly CommandSpec<never>[] = [
       reply.ok()
     },
   }),
-  helpRow(
-    'config',
-    'server',
-    [],
-    [
-      ['GET <pattern>', 'Directives that fit the glob-like pattern, with their values.'],
-      ['SET <directive> <value>', 'Gives a directive another value.'],
-      ['RESETSTAT', 'Clears the counters of INFO.'],
-      ['REWRITE', 'Writes the present values into the configuration file.'],
-    ],
-  ),
 ]
 
-export const configCommand = defineCommand({
+export const configCommand = defineContainer({
   name: 'config',
-  arity: -2,
-  flags: 0,
-  categories: [],
-  keys: [],
   group: 'server',
   since: '2.0.0',
   summary: 'Reads and changes the configuration.',
   complexity: 'Depends on the subcommand',
   subcommands,
-  parse: () => undefined,
-  run: () => undefined,
+  help: [
+    ['GET <pattern>', 'Directives that fit the glob-like pattern, with their values.'],
+    ['SET <directive> <value>', 'Gives a directive another value.'],
+    ['RESETSTAT', 'Clears the counters of INFO.'],
+    ['REWRITE', 'Writes the present values into the configuration file.'],
+  ],
 })

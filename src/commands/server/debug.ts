@@ -2,11 +2,12 @@
 // Redis that reach into structures we do not have are unknown; those that switch off what never happens answer OK.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import { parseMemory } from '../../config/config-types.js'
+import { parseMemory } from '../../base/sizes.js'
 import { createString } from '../../types/string/string-value.js'
 import type { CommandContext } from '../table/context.js'
 import { digestOfAll, digestOfKey } from './debug-digest.js'
 import { writeSample } from './debug-protocol.js'
+import { answerWhenDone } from './durability.js'
 import { writeHelp } from '../shared/help.js'
 import type { HelpEntries } from '../shared/help.js'
 import { isLocal } from '../shared/local-client.js'
@@ -139,14 +140,7 @@ function reload(ctx: CommandContext, words: readonly string[]): void {
 
 function reloadFrom(ctx: CommandContext, checkpoint: boolean): void {
   if (!ctx.mayBlock) throw new ReplyError('ERR data cannot be reloaded inside a transaction or script')
-  let fault: string | undefined
-  const work = ctx.server.reload({ checkpoint }).catch((error: unknown) => {
-    fault = error instanceof Error ? error.message : String(error)
-  })
-  ctx.server.later(ctx.session, work, reply => {
-    if (fault === undefined) reply.ok()
-    else reply.error(`ERR Error trying to load the data: ${fault}`)
-  })
+  answerWhenDone(ctx, ctx.server.reload({ checkpoint }), 'ERR Error trying to load the data:')
 }
 
 function describeObject({ reply, db, nowMs }: CommandContext, [key]: readonly string[]): void {
@@ -191,7 +185,6 @@ export const debugCommand = defineCommand({
   name: 'debug',
   arity: -2,
   flags: Flag.Admin | Flag.NoScript | Flag.Loading | Flag.Stale,
-  categories: [],
   keys: [],
   group: 'server',
   since: '1.0.0',

@@ -10,24 +10,24 @@ import { defineCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
 const ADMIN = Flag.Admin | Flag.NoScript | Flag.NoAsyncLoading
-const COMMON = { categories: [], keys: [], group: 'server' } as const
+const COMMON = { keys: [], group: 'server' } as const
 const nothing = (): undefined => undefined
 
 /** A checkpoint that holds everything executed until now: a running one may have been cut earlier. */
 async function checkpointOfNow({ durability }: Server): Promise<void> {
-  if (durability.checkpointRunning) await durability.checkpoint()
+  if (durability.checkpoints.running) await durability.checkpoint()
   await durability.checkpoint()
 }
 
-/** Runs `work` while the client waits; a failure is answered as an error. */
-function answerWhenDone(ctx: CommandContext, work: Promise<void>): void {
+/** Runs `work` while the client waits; a failure is answered as an error that begins with `prefix`. */
+export function answerWhenDone(ctx: CommandContext, work: Promise<void>, prefix = 'ERR'): void {
   let fault: string | undefined
   const settled = work.catch((error: unknown) => {
     fault = error instanceof Error ? error.message : String(error)
   })
   ctx.server.later(ctx.session, settled, reply => {
     if (fault === undefined) reply.ok()
-    else reply.error(`ERR ${fault}`)
+    else reply.error(`${prefix} ${fault}`)
   })
 }
 
@@ -79,7 +79,7 @@ export const durabilityCommands: readonly CommandSpec<never>[] = [
       return { schedule: true }
     },
     run({ reply, server }, { schedule }) {
-      const running = server.durability.checkpointRunning
+      const running = server.durability.checkpoints.running
       if (running && !schedule) throw new ReplyError('ERR Background save already in progress')
       startCheckpoint(server)
       reply.status(running ? 'Background saving scheduled' : 'Background saving started')
@@ -124,7 +124,7 @@ export const durabilityCommands: readonly CommandSpec<never>[] = [
     complexity: 'O(1)',
     tips: ['nondeterministic_output'],
     parse: nothing,
-    run: ({ reply, server }) => reply.integer(Math.floor(server.durability.lastCheckpointMs / 1000)),
+    run: ({ reply, server }) => reply.integer(Math.floor(server.durability.checkpoints.lastMs / 1000)),
   }),
   defineCommand({
     ...COMMON,

@@ -6,6 +6,7 @@ import { arch, release, totalmem, type as systemName } from 'node:os'
 import { MILLRACE_VERSION } from '../../base/version.js'
 import { clientCounts } from './info-clients.js'
 import { humanBytes, memoryFigures, sampleMemory } from './memory-figures.js'
+import { plainPort } from '../../config/plain-port.js'
 import { systemdSocket } from '../../config/supervision.js'
 import type { Readings } from './info-readings.js'
 import type { Fields } from './info-text.js'
@@ -37,6 +38,8 @@ export function serverFields(server: Server): Fields {
     redis_build_id: '0',
     redis_mode: server.cluster === undefined ? 'standalone' : 'cluster',
     millrace_version: MILLRACE_VERSION,
+    // Raise it when a library comes to need a command or option that earlier servers lack.
+    millrace_api_level: 1,
     node_version: process.version,
     tzdata_version: process.versions.tz ?? 'none',
     os: machine().system,
@@ -64,10 +67,11 @@ export function serverFields(server: Server): Fields {
 
 /** Numbered by transport, as in Redis. */
 function listenerFields({ config, tcpPort }: Server): Fields {
-  const { bind, port, tlsPort, unixsocket } = config.values
+  const { bind, tlsPort, unixsocket } = config.values
+  const hasPlainPort = bind.length > 0 && plainPort(config.values) !== undefined
   const addresses = bind.map(address => `,bind=${address}`).join('')
   return {
-    ...(bind.length > 0 && (port !== 0 || tlsPort === 0) && { listener0: `name=tcp${addresses},port=${tcpPort}` }),
+    ...(hasPlainPort && { listener0: `name=tcp${addresses},port=${tcpPort}` }),
     ...(unixsocket !== '' && { listener1: `name=unix,bind=${unixsocket}` }),
     ...(bind.length > 0 && tlsPort !== 0 && { listener2: `name=tls${addresses},port=${tlsPort}` }),
   }
@@ -93,6 +97,8 @@ export function clientsFields(server: Server): Fields {
     long_replies_running: server.longReplies.count,
     long_replies_started: server.longReplies.started,
     long_replies_pinned_bytes: server.longReplies.pinnedBytes,
+    reply_kept_bytes: Math.round(server.replyBudget.bytes),
+    reply_kept_bytes_max: server.replyBudget.bytesMax,
   }
 }
 
@@ -177,8 +183,8 @@ function overheadFields(server: Server, stats: Readonly<Record<string, number>>)
 
 export function persistenceFields(server: Server, readings: Readings): Fields {
   const { durability, loading } = server
-  const seconds = durability.lastCheckpointSeconds
-  const { fileBytes, journalBytes } = readings.store
+  const seconds = durability.checkpoints.lastSeconds
+  const { fileBytes, journalBytes, changesSinceCheckpoint } = readings.store
   return {
     loading: loading ? 1 : 0,
     async_loading: 0,
@@ -188,10 +194,10 @@ export function persistenceFields(server: Server, readings: Readings): Fields {
     current_fork_perc: '0.00',
     current_save_keys_processed: 0,
     current_save_keys_total: 0,
-    rdb_changes_since_last_save: durability.changesSinceCheckpoint,
-    rdb_bgsave_in_progress: durability.checkpointRunning ? 1 : 0,
-    rdb_last_save_time: Math.floor(durability.lastCheckpointMs / 1000),
-    rdb_last_bgsave_status: durability.lastCheckpointOk ? 'ok' : 'err',
+    rdb_changes_since_last_save: changesSinceCheckpoint,
+    rdb_bgsave_in_progress: durability.checkpoints.running ? 1 : 0,
+    rdb_last_save_time: Math.floor(durability.checkpoints.lastMs / 1000),
+    rdb_last_bgsave_status: durability.checkpoints.lastOk ? 'ok' : 'err',
     rdb_last_bgsave_time_sec: Math.round(seconds),
     rdb_current_bgsave_time_sec: -1,
     rdb_saves: 0,
@@ -204,7 +210,7 @@ export function persistenceFields(server: Server, readings: Readings): Fields {
     aof_rewrite_scheduled: 0,
     aof_last_rewrite_time_sec: Math.round(seconds),
     aof_current_rewrite_time_sec: -1,
-    aof_last_bgrewrite_status: durability.lastCheckpointOk ? 'ok' : 'err',
+    aof_last_bgrewrite_status: durability.checkpoints.lastOk ? 'ok' : 'err',
     aof_rewrites: 0,
     aof_rewrites_consecutive_failures: 0,
     aof_last_write_status: durability.writeFault === undefined ? 'ok' : 'err',
@@ -224,7 +230,7 @@ export function persistenceFields(server: Server, readings: Readings): Fields {
 /** Ours: what the store says about journal, pages and LMDB. */
 export function storageFields({ durability, keyspace }: Server, { store }: Readings): Fields[] {
   const fields: Fields = {
-    write_fault: durability.writeFault ?? durability.growthRefusal?.(0) ?? '',
+    write_fault: durability.writeFault ?? durability.disk?.growthRefusal(0) ?? '',
     data_corrupt: 0,
     data_corruption: '',
     scrub_enabled: 0,
@@ -333,6 +339,7 @@ export function statsFields(server: Server, readings: Readings): Fields[] {
     io_threaded_total_prefetch_entries: 0,
     client_query_buffer_limit_disconnections: stats.queryLimitDisconnections,
     client_output_buffer_limit_disconnections: stats.outputLimitDisconnections,
+    slow_reader_disconnections: stats.slowReaderDisconnections,
     reply_buffer_shrinks: 0,
     reply_buffer_expands: 0,
   }
@@ -389,10 +396,6 @@ function loopFields({ loopDelay }: Server): Fields {
       event_loop_busy_max_usec: busy[3],
     }),
   }
-}
-
-export function replicationFields(server: Server): Fields {
-  return server.replication.info()
 }
 
 export function cpuFields(): Fields {

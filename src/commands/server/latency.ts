@@ -3,7 +3,7 @@
 import { ReplyError, quoting } from '../../base/errors.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { helpRow } from '../shared/help.js'
+import { defineContainer } from '../shared/container.js'
 import { latencyGraph } from './latency-graph.js'
 import type { LatencyMonitor, Server } from '../table/server.js'
 import { defineCommand, Flag } from '../table/spec.js'
@@ -11,7 +11,6 @@ import type { CommandSpec } from '../table/spec.js'
 
 const COMMON = {
   flags: Flag.Admin | Flag.NoScript | Flag.Loading | Flag.Stale,
-  categories: [],
   keys: [],
   group: 'server',
   tips: ['nondeterministic_output', 'request_policy:all_nodes', 'response_policy:special'],
@@ -154,32 +153,21 @@ const subcommands: readonly CommandSpec<never>[] = [
     parse: (args: Args) => args.texts(),
     run: histogram,
   }),
-  helpRow(
-    'latency',
-    'server',
-    [],
-    [
-      ['DOCTOR', 'A readable report of latency events.'],
-      ['GRAPH <event>', 'The samples of an event as a drawing in text.'],
-      ['HISTORY <event>', 'The samples of an event.'],
-      ['LATEST', 'The last and the worst sample of each event.'],
-      ['RESET [<event> ...]', 'Forgets the samples of these events (default: of all).'],
-      ['HISTOGRAM [COMMAND ...]', 'How long calls of these commands took (default: of all).'],
-    ],
-  ),
 ]
 
-export const latencyCommand = defineCommand({
+export const latencyCommand = defineContainer({
   name: 'latency',
-  arity: -2,
-  flags: 0,
-  categories: [],
-  keys: [],
   group: 'server',
   since: '2.8.13',
   summary: 'Spikes, and how long commands take.',
   complexity: 'Depends on the subcommand',
   subcommands,
-  parse: nothing,
-  run: nothing,
+  help: [
+    ['DOCTOR', 'A readable report of latency events.'],
+    ['GRAPH <event>', 'The samples of an event as a drawing in text.'],
+    ['HISTORY <event>', 'The samples of an event.'],
+    ['LATEST', 'The last and the worst sample of each event.'],
+    ['RESET [<event> ...]', 'Forgets the samples of these events (default: of all).'],
+    ['HISTOGRAM [COMMAND ...]', 'How long calls of these commands took (default: of all).'],
+  ],
 })

@@ -4,14 +4,15 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import { diagnosis } from './memory-doctor.js'
 import type { DoctorFigures } from './memory-doctor.js'
 import { memoryFigures, ownStats } from './memory-figures.js'
-import { helpRow } from '../shared/help.js'
+import { defineContainer } from '../shared/container.js'
+import { writeMap } from '../shared/reply-fields.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import type { Server } from '../table/server.js'
 
-const COMMON = { flags: 0, categories: [], keys: [], group: 'server', since: '4.0.0' } as const
+const COMMON = { flags: 0, keys: [], group: 'server', since: '4.0.0' } as const
 const TIPS = ['nondeterministic_output', 'request_policy:all_shards', 'response_policy:special']
 const nothing = (): undefined => undefined
 
@@ -47,11 +48,7 @@ function stats({ reply, server }: CommandContext): void {
   }
   for (const db of databases) {
     reply.latin1(`db.${db.index}`)
-    reply.map(2)
-    reply.latin1('overhead.hashtable.main')
-    reply.integer(db.size * KEY_BYTES)
-    reply.latin1('overhead.hashtable.expires')
-    reply.integer(0)
+    writeMap(reply, { 'overhead.hashtable.main': db.size * KEY_BYTES, 'overhead.hashtable.expires': 0 })
   }
 }
 
@@ -77,8 +74,8 @@ function doctorFigures(server: Server): DoctorFigures {
     pinnedBytes: server.longReplies.pinnedBytes,
     dirtyBytes: store.dirtyBytes,
     dirtyBytesDue: values.checkpointDirtyBytes,
-    checkpointOk: server.durability.lastCheckpointOk,
-    writeFault: server.durability.writeFault ?? server.durability.growthRefusal?.(0),
+    checkpointOk: server.durability.checkpoints.lastOk,
+    writeFault: server.durability.writeFault ?? server.durability.disk?.growthRefusal(0),
     journalBytes: store.journalBytes,
     journalBytesDue: values.journalMaxBytes,
     retiredObjects: store.retiredObjects,
@@ -147,31 +144,20 @@ const subcommands: readonly CommandSpec<never>[] = [
       reply.verbatim('txt', lines.join(''))
     },
   }),
-  helpRow(
-    'memory',
-    'server',
-    [],
-    [
-      ['DOCTOR', 'What stands out about memory and disk, and what would help.'],
-      ['MALLOC-STATS', "The JavaScript engine's own figures."],
-      ['PURGE', 'Collects garbage and returns free memory to the system within a second or so.'],
-      ['STATS', 'Where the memory of the server goes.'],
-      ['USAGE <key> [SAMPLES <count>]', 'Bytes of a key and its value; nothing is sampled, descriptors know the sum.'],
-    ],
-  ),
 ]
 
-export const memoryCommand = defineCommand({
+export const memoryCommand = defineContainer({
   name: 'memory',
-  arity: -2,
-  flags: 0,
-  categories: [],
-  keys: [],
   group: 'server',
   since: '4.0.0',
   summary: 'Memory of keys and of the server.',
   complexity: 'Depends on the subcommand',
   subcommands,
-  parse: nothing,
-  run: nothing,
+  help: [
+    ['DOCTOR', 'What stands out about memory and disk, and what would help.'],
+    ['MALLOC-STATS', "The JavaScript engine's own figures."],
+    ['PURGE', 'Collects garbage and returns free memory to the system within a second or so.'],
+    ['STATS', 'Where the memory of the server goes.'],
+    ['USAGE <key> [SAMPLES <count>]', 'Bytes of a key and its value; nothing is sampled, descriptors know the sum.'],
+  ],
 })

@@ -1,7 +1,7 @@
 // MODULE LIST: clients and their tools ask which modules are loaded, and are told that none is. None can be loaded, so
 // the other subcommands of Redis are unknown.
 
-import { helpRow } from '../shared/help.js'
+import { defineContainer } from '../shared/container.js'
 import { defineCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
@@ -12,7 +12,6 @@ const subcommands: readonly CommandSpec<never>[] = [
     name: 'module|list',
     arity: 2,
     flags: Flag.Admin | Flag.NoScript,
-    categories: [],
     keys: [],
     group: 'server',
     since: '4.0.0',
@@ -22,20 +21,14 @@ const subcommands: readonly CommandSpec<never>[] = [
     parse: nothing,
     run: ctx => ctx.reply.array(0),
   }),
-  helpRow('module', 'server', [], [['LIST', 'The loaded modules: none.']]),
 ]
 
-export const moduleCommand = defineCommand({
+export const moduleCommand = defineContainer({
   name: 'module',
-  arity: -2,
-  flags: 0,
-  categories: [],
-  keys: [],
   group: 'server',
   since: '4.0.0',
   summary: 'Tells that no modules are loaded.',
   complexity: 'Depends on the subcommand',
   subcommands,
-  parse: nothing,
-  run: nothing,
+  help: [['LIST', 'The loaded modules: none.']],
 })

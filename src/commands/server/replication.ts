@@ -6,7 +6,7 @@ import type { Address, FailoverRequest } from '../table/replication.js'
 import { defineCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
-const COMMON = { categories: [], keys: [], group: 'server', complexity: 'O(1)' } as const
+const COMMON = { keys: [], group: 'server', complexity: 'O(1)' } as const
 const PORT_MAX = 65535
 
 /** Hosts appear in INFO, logs and the configuration file, so they may not contain separators. */

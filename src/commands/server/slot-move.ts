@@ -42,7 +42,6 @@ export const slotmove = defineCommand<Step | 'status'>({
   name: 'slotmove',
   arity: -2,
   flags: Flag.Admin | Flag.NoScript | Flag.NoMulti | Flag.Stale | Flag.SkipSlowlog,
-  categories: [],
   keys: [],
   group: 'cluster',
   since: '8.8.0',

@@ -1,11 +1,11 @@
 // SLOWLOG: the commands that took longest lately. The list is kept by exec/slowlog, newest first.
 
 import { ReplyError } from '../../base/errors.js'
-import { helpRow } from '../shared/help.js'
+import { defineContainer } from '../shared/container.js'
 import { defineCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
-const COMMON = { flags: Flag.Admin | Flag.Loading | Flag.Stale, categories: [], keys: [], group: 'server' } as const
+const COMMON = { flags: Flag.Admin | Flag.Loading | Flag.Stale, keys: [], group: 'server' } as const
 const COUNT_DEFAULT = 10
 
 const subcommands: readonly CommandSpec<never>[] = [
@@ -65,33 +65,22 @@ const subcommands: readonly CommandSpec<never>[] = [
       reply.ok()
     },
   }),
-  helpRow(
-    'slowlog',
-    'server',
-    [],
-    [
-      [
-        'GET [<count>]',
-        'The newest <count> entries (default: 10, -1 means all), each:',
-        'number, Unix time, microseconds, arguments, address and name of the client.',
-      ],
-      ['LEN', 'The number of entries.'],
-      ['RESET', 'Clears all entries.'],
-    ],
-  ),
 ]
 
-export const slowlogCommand = defineCommand({
+export const slowlogCommand = defineContainer({
   name: 'slowlog',
-  arity: -2,
-  flags: 0,
-  categories: [],
-  keys: [],
   group: 'server',
   since: '2.2.12',
   summary: 'The log of slow commands.',
   complexity: 'Depends on the subcommand',
   subcommands,
-  parse: () => undefined,
-  run: () => undefined,
+  help: [
+    [
+      'GET [<count>]',
+      'The newest <count> entries (default: 10, -1 means all), each:',
+      'number, Unix time, microseconds, arguments, address and name of the client.',
+    ],
+    ['LEN', 'The number of entries.'],
+    ['RESET', 'Clears all entries.'],
+  ],
 })

@@ -15,7 +15,6 @@ function internalRow(name: string, summary: string): CommandSpec<never> {
     name: name.toLowerCase(),
     arity: -4,
     flags: Flag.Write | Flag.Internal,
-    categories: [],
     keys: [],
     group: 'string',
     since: '7.0.0',

@@ -9,7 +9,7 @@ import { defineCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { isHost } from './replication.js'
 
-const COMMON = { categories: [], keys: [], group: 'server' } as const
+const COMMON = { keys: [], group: 'server' } as const
 const SYNC_FLAGS = Flag.Admin | Flag.NoScript | Flag.NoAsyncLoading | Flag.NoMulti
 const CAPABILITIES_MAX = 16
 const WORD_BYTES_MAX = 64
@@ -47,6 +47,10 @@ function readOption(args: Args, handshake: Handshake): void {
   else if (args.take('CAPA')) {
     const name = args.text().slice(0, WORD_BYTES_MAX).toLowerCase()
     if (handshake.capabilities.size < CAPABILITIES_MAX) handshake.capabilities.add(name)
+  } else if (args.take('REQUIRES')) {
+    const [, id, sequence] = /^([\w:@]{1,64})\/(\d{1,15})$/.exec(args.text()) ?? []
+    if (id === undefined) throw new ReplyError('ERR REPLCONF requires is not a journal position')
+    handshake.required = { id, sequence: Number(sequence) }
   } else if (args.take('IP-ADDRESS')) {
     const host = args.text()
     if (!isHost(host)) throw new ReplyError('ERR REPLCONF ip-address is not a host name or address')

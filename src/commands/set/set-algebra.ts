@@ -8,10 +8,11 @@ import { SetValue } from '../../types/set/set-value.js'
 import type { Args } from '../table/args.js'
 import { notifyOverwrite } from '../shared/overwrite-events.js'
 import { reserveValue } from '../shared/room.js'
+import { takePositive } from '../shared/pop-arguments.js'
 import type { CommandContext } from '../table/context.js'
 import { parseKeys } from '../keys/keys.js'
 import { integersMax, setAt } from './set-store.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineCommand, Flag, keysAt, countedKeys } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
 type Sets = readonly (SetValue | undefined)[]
@@ -127,7 +128,6 @@ function reading(name: string, summary: string, operation: Operation): CommandSp
     name,
     arity: -2,
     flags: Flag.ReadOnly,
-    categories: ['set'],
     keys: keysAt(['RO', 'access'], 1, -1),
     group: 'set',
     since: '1.0.0',
@@ -144,7 +144,6 @@ function storing(name: string, summary: string, operation: Operation): CommandSp
     name,
     arity: -3,
     flags: Flag.Write | Flag.DenyOom,
-    categories: ['set'],
     keys: [...keysAt(['OW', 'update'], 1), ...keysAt(['RO', 'access'], 2, -1)],
     group: 'set',
     since: '1.0.0',
@@ -156,12 +155,15 @@ function storing(name: string, summary: string, operation: Operation): CommandSp
 }
 
 function parseCard(args: Args): { keys: string[]; limit: number } {
-  const tooFew = 'ERR numkeys should be greater than 0'
-  const count = args.integer(tooFew)
-  if (count < 1) throw new ReplyError(tooFew)
+  const count = takePositive(args, 'numkeys')
   if (count > args.remaining) throw new ReplyError("ERR Number of keys can't be greater than number of args")
   const keys: string[] = []
   while (keys.length < count) keys.push(args.key())
+  return { keys, limit: parseLimit(args) }
+}
+
+/** `[LIMIT limit]`, to the end; 0 for none. */
+export function parseLimit(args: Args): number {
   let limit = 0
   const negative = "ERR LIMIT can't be negative"
   while (args.remaining > 0) {
@@ -169,15 +171,14 @@ function parseCard(args: Args): { keys: string[]; limit: number } {
     limit = args.integer(negative)
     if (limit < 0) throw new ReplyError(negative)
   }
-  return { keys, limit }
+  return limit
 }
 
 const sintercard = defineCommand({
   name: 'sintercard',
   arity: -3,
   flags: Flag.ReadOnly | Flag.MovableKeys,
-  categories: ['set'],
-  keys: [{ flags: ['RO', 'access'], begin: { index: 1 }, find: { keyNumIndex: 0, firstKey: 1, step: 1 } }],
+  keys: countedKeys(['RO', 'access'], 1),
   group: 'set',
   since: '7.0.0',
   summary: 'Counts the members that all of several sets have, up to a limit.',

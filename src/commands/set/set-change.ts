@@ -5,6 +5,7 @@ import { randomBelow, randomRanks } from '../../base/random.js'
 import { WorkingMemory, NUMBER_BYTES, STRING_BYTES } from '../../base/working-memory.js'
 import { replyBeforeChange } from '../../resp/reply.js'
 import type { SetValue } from '../../types/set/set-value.js'
+import { parsePop } from '../shared/pop-arguments.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { preloadMembers, readMembersFirst, settleRemoval } from '../shared/fields-store.js'
@@ -12,7 +13,6 @@ import { createSet, integersMax, setToWrite } from './set-store.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
-const MUST_BE_POSITIVE = 'ERR value is out of range, must be positive'
 /** Members in one journaled SREM, so that no effect becomes too long to build. */
 const MEMBERS_PER_EFFECT = 1024
 
@@ -30,7 +30,6 @@ const sadd = defineCommand({
   name: 'sadd',
   arity: -3,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
-  categories: ['set'],
   keys: keysAt(['RW', 'insert'], 1),
   group: 'set',
   since: '1.0.0',
@@ -56,7 +55,6 @@ const srem = defineCommand({
   name: 'srem',
   arity: -3,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
-  categories: ['set'],
   keys: keysAt(['RW', 'delete'], 1),
   group: 'set',
   since: '1.0.0',
@@ -81,7 +79,6 @@ const smove = defineCommand({
   name: 'smove',
   arity: 4,
   flags: Flag.Write | Flag.Fast,
-  categories: ['set'],
   keys: [...keysAt(['RW', 'access', 'delete'], 1), ...keysAt(['RW', 'insert'], 2)],
   group: 'set',
   since: '1.0.0',
@@ -160,21 +157,13 @@ const spop = defineCommand({
   name: 'spop',
   arity: -2,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
-  categories: ['set'],
   keys: keysAt(['RW', 'access', 'delete'], 1),
   group: 'set',
   since: '1.0.0',
   summary: 'Takes random members out of a set and returns them.',
   complexity: 'O(log N) for each member taken',
   tips: ['nondeterministic_output'],
-  parse(args: Args) {
-    const key = args.key()
-    if (args.remaining === 0) return { key, count: undefined }
-    if (args.remaining > 1) throw new ReplyError(replyErrors.syntax)
-    const count = args.integer(MUST_BE_POSITIVE)
-    if (count < 0) throw new ReplyError(MUST_BE_POSITIVE)
-    return { key, count }
-  },
+  parse: parsePop,
   run(ctx, { key, count }) {
     if (count === undefined) popOne(ctx, key)
     else popSome(ctx, key, count)

@@ -12,16 +12,12 @@ import { setAt } from './set-store.js'
 import { preloadMembers } from '../shared/fields-store.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
-import { sampleRanks } from '../shared/random-sample.js'
-
-const INT64_MIN = -(2n ** 63n)
-const COUNT_OUT_OF_RANGE = 'ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807'
+import { sampleRanks, parseRandomCount } from '../shared/random-sample.js'
 
 const scard = defineCommand({
   name: 'scard',
   arity: 2,
   flags: Flag.ReadOnly | Flag.Fast,
-  categories: ['set'],
   keys: keysAt(['RO'], 1),
   group: 'set',
   since: '1.0.0',
@@ -35,7 +31,6 @@ const sismember = defineCommand({
   name: 'sismember',
   arity: 3,
   flags: Flag.ReadOnly | Flag.Fast,
-  categories: ['set'],
   keys: keysAt(['RO'], 1),
   group: 'set',
   since: '1.0.0',
@@ -50,7 +45,6 @@ const smismember = defineCommand({
   name: 'smismember',
   arity: -3,
   flags: Flag.ReadOnly | Flag.Fast,
-  categories: ['set'],
   keys: keysAt(['RO', 'access'], 1),
   group: 'set',
   since: '6.2.0',
@@ -68,7 +62,6 @@ const smembers = defineCommand({
   name: 'smembers',
   arity: 2,
   flags: Flag.ReadOnly,
-  categories: ['set'],
   keys: keysAt(['RO', 'access'], 1),
   group: 'set',
   since: '1.0.0',
@@ -85,13 +78,6 @@ const smembers = defineCommand({
   },
 })
 
-/** A count of random members or fields: negative ones allow repeats. @throws ReplyError */
-export function parseRandomCount(args: Args): number {
-  const count = args.int64()
-  if (count === INT64_MIN) throw new ReplyError(COUNT_OUT_OF_RANGE)
-  return Number(count)
-}
-
 function replyRandomMembers(ctx: CommandContext, set: SetValue, count: number): void {
   const { reply } = ctx
   const size = set.count
@@ -106,7 +92,6 @@ const srandmember = defineCommand({
   name: 'srandmember',
   arity: -2,
   flags: Flag.ReadOnly,
-  categories: ['set'],
   keys: keysAt(['RO', 'access'], 1),
   group: 'set',
   since: '1.0.0',
@@ -136,7 +121,6 @@ const sscan = defineCommand({
   name: 'sscan',
   arity: -3,
   flags: Flag.ReadOnly,
-  categories: ['set'],
   keys: keysAt(['RO', 'access'], 1),
   group: 'set',
   since: '2.8.0',

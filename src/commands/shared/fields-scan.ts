@@ -1,7 +1,6 @@
-// What SSCAN and HSCAN share. Their cursors are places in the order of hashes: no state is kept between the calls.
+// What SSCAN, HSCAN and ZSCAN share. Their cursors are places in the order of hashes: no state is kept between calls.
 
 import { globMatch } from '../../base/glob.js'
-import type { FieldsValue } from '../../types/hashed/fields-value.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import type { ReplyError } from '../../base/errors.js'
@@ -10,6 +9,7 @@ import { parseCursor, parseScanOptions } from '../keys/scan.js'
 import type { ScanOptions } from '../keys/scan.js'
 import { tryParse, unwrap } from '../stream/arguments.js'
 import { scanStep } from './scan-step.js'
+import type { Scanned } from './scan-step.js'
 import { replyContent } from '../string/string-store.js'
 
 export interface FieldsScan {
@@ -19,27 +19,20 @@ export interface FieldsScan {
   readonly options: ScanOptions | ReplyError
 }
 
-export function parseFieldsScan(args: Args): FieldsScan {
+export function parseFieldsScan(args: Args, own?: 'NOVALUES'): FieldsScan {
   const key = args.key()
   const cursor = Number(parseCursor(args.text()))
-  return { key, cursor, options: tryParse(args, a => parseScanOptions(a)) }
-}
-
-/** As parseFieldsScan(), with NOVALUES. */
-export function parseHashScan(args: Args): FieldsScan {
-  const key = args.key()
-  const cursor = Number(parseCursor(args.text()))
-  return { key, cursor, options: tryParse(args, a => parseScanOptions(a, 'NOVALUES')) }
+  return { key, cursor, options: tryParse(args, a => parseScanOptions(a, own)) }
 }
 
 /**
  * @param value undefined when there is no such key
- * @param hasValues true for a hash
+ * @param hasValues false for a set
  * @param isCompact see scanStep()
  */
 export function replyScan(
   ctx: CommandContext,
-  value: Pick<FieldsValue, 'scan'> | undefined,
+  value: Scanned<string | Buffer> | undefined,
   scan: FieldsScan,
   hasValues: boolean,
   isCompact: (names: readonly string[]) => boolean,

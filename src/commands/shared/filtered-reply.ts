@@ -2,6 +2,7 @@
 // moment: once to count them, and once to send them. Neither pass holds more than a page.
 
 import type { Reply } from '../../resp/reply.js'
+import type { ReadCost } from '../../base/read-cost.js'
 import type { LongRead } from '../../types/long-read.js'
 import type { LongReply } from './long-reply.js'
 
@@ -24,8 +25,8 @@ export class FilteredReply<T> implements LongReply {
     this.#sending = open()
   }
 
-  get pinnedBytes(): number {
-    return this.#sending.pinnedBytes
+  get cost(): ReadCost {
+    return this.#sending.cost
   }
 
   fetch(): Promise<void> | undefined {

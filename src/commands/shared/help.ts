@@ -16,17 +16,11 @@ export function writeHelp(reply: Reply, container: string, entries: HelpEntries)
   for (const line of lines) reply.status(line)
 }
 
-export function helpRow(
-  container: string,
-  group: CommandGroup,
-  categories: readonly string[],
-  entries: HelpEntries,
-): CommandSpec<never> {
+export function helpRow(container: string, group: CommandGroup, entries: HelpEntries): CommandSpec<never> {
   return defineCommand({
     name: `${container}|help`,
     arity: 2,
     flags: Flag.Loading | Flag.Stale,
-    categories,
     keys: [],
     group,
     since: '5.0.0',

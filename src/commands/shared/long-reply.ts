@@ -3,11 +3,15 @@
 // leaves first. Run by: exec/reply-streams.
 
 import type { Reply } from '../../resp/reply.js'
+import { addCosts, NO_COST } from '../../base/read-cost.js'
+import type { ReadCost } from '../../base/read-cost.js'
 import type { LongRead } from '../../types/long-read.js'
 
 /** Shorter replies are written at once: that costs less, and holds no more than this. */
 export const LONG_REPLY_BYTES = 1024 * 1024
 const ITEMS_AT_ONCE = 256
+/** What an item of a list takes in memory, about. */
+const ITEM_BYTES = 64
 /** Of parts, each of which may read a page or two. */
 const PARTS_AT_ONCE = 64
 
@@ -17,8 +21,11 @@ export interface LongReply {
   fetch(): Promise<void> | undefined
   /** Writes some more; false when it was the last. @throws CorruptionError */
   write(reply: Reply): boolean
-  /** Bytes of pages that it holds although they have changed, or may. */
-  readonly pinnedBytes: number
+  readonly cost: ReadCost
+  /** See LongRead.renew(). */
+  renew?(): void
+  /** Reader threads do nearly all of its work, so `scan-share-percent` does not apply. */
+  readonly usesWindows?: boolean
   /** Lets go of everything it holds; it is not used afterwards. */
   close(): void
 }
@@ -29,13 +36,21 @@ export class ReadReply<V> implements LongReply {
   readonly #visitorFor: (reply: Reply) => V
 
   /** @param visitorFor gives what writes an item */
-  constructor(read: LongRead<V>, visitorFor: (reply: Reply) => V) {
+  constructor(
+    read: LongRead<V>,
+    visitorFor: (reply: Reply) => V,
+    readonly usesWindows = false,
+  ) {
     this.#read = read
     this.#visitorFor = visitorFor
   }
 
-  get pinnedBytes(): number {
-    return this.#read.pinnedBytes
+  get cost(): ReadCost {
+    return this.#read.cost
+  }
+
+  renew(): void {
+    this.#read.renew?.()
   }
 
   fetch(): Promise<void> | undefined {
@@ -59,7 +74,6 @@ interface Listed<T> {
 
 /** The items of a list that is in memory. */
 export class ListedReply<T> implements LongReply {
-  readonly pinnedBytes = 0
   readonly #items: Listed<T>
   readonly #writeItem: (reply: Reply, item: T) => void
   #at = 0
@@ -67,6 +81,10 @@ export class ListedReply<T> implements LongReply {
   constructor(items: Listed<T>, writeItem: (reply: Reply, item: T) => void) {
     this.#items = items
     this.#writeItem = writeItem
+  }
+
+  get cost(): ReadCost {
+    return { ...NO_COST, ownBytes: this.#items.length * ITEM_BYTES }
   }
 
   fetch(): undefined {
@@ -97,8 +115,8 @@ export class SteppedReply implements LongReply {
     this.#parts = parts[Symbol.iterator]()
   }
 
-  get pinnedBytes(): number {
-    return this.#rest?.pinnedBytes ?? 0
+  get cost(): ReadCost {
+    return this.#rest?.cost ?? NO_COST
   }
 
   fetch(): Promise<void> | undefined {
@@ -137,8 +155,16 @@ export class JoinedReply implements LongReply {
     this.#parts = [...parts]
   }
 
-  get pinnedBytes(): number {
-    return this.#parts.reduce((sum, part) => sum + part.pinnedBytes, 0)
+  get cost(): ReadCost {
+    return this.#parts.reduce((sum, part) => addCosts(sum, part.cost), NO_COST)
+  }
+
+  get usesWindows(): boolean {
+    return this.#parts[0]?.usesWindows === true
+  }
+
+  renew(): void {
+    for (const part of this.#parts) part.renew?.()
   }
 
   fetch(): Promise<void> | undefined {
@@ -161,9 +187,15 @@ export class JoinedReply implements LongReply {
 
 /** Something short in a row of replies: the head of an array, a name. */
 export class ShortReply implements LongReply {
-  readonly pinnedBytes = 0
+  readonly cost: ReadCost
 
-  constructor(private readonly writeAll: (reply: Reply) => void) {}
+  /** @param ownBytes what it keeps in memory until it is written */
+  constructor(
+    private readonly writeAll: (reply: Reply) => void,
+    ownBytes = 0,
+  ) {
+    this.cost = { ...NO_COST, ownBytes }
+  }
 
   fetch(): undefined {
     return undefined

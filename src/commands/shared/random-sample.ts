@@ -1,10 +1,11 @@
-// Draws the ranks for SRANDMEMBER, HRANDFIELD and ZRANDMEMBER. A negative count allows repeats, so the size of the
-// collection does not bound the reply.
+// Reads the count of SRANDMEMBER, HRANDFIELD and ZRANDMEMBER, and draws their ranks. A negative count allows repeats,
+// so the size of the collection does not bound the reply.
 
-import { ReplyError } from '../../base/errors.js'
+import { ReplyError, replyErrors } from '../../base/errors.js'
 import { WorkingMemory, NUMBER_BYTES } from '../../base/working-memory.js'
 import { randomBelow, randomRanks } from '../../base/random.js'
 import type { CommandContext } from '../table/context.js'
+import type { Args } from '../table/args.js'
 
 const REPLY_BYTES_MAX = 1024 * 1024 * 1024
 const TOO_LARGE = 'ERR value is out of range, the reply would exceed 1 GiB'
@@ -14,6 +15,35 @@ const BATCH_BYTES = 1024 * 1024
 /** From here on the average so far predicts the size of the reply. */
 const SAMPLE_BYTES = 16 * 1024 * 1024
 const SAMPLE_RANKS = 4096
+const INT64_MIN = -(2n ** 63n)
+/** Pairs are twice as many elements; Redis bounds the count so that their number fits 64 bits. */
+const PAIRS_MAX = 2n ** 62n
+
+/** @throws ReplyError */
+export function parseRandomCount(args: Args): number {
+  const count = args.int64()
+  if (count === INT64_MIN) throw new ReplyError(replyErrors.notNegatable)
+  return Number(count)
+}
+
+interface RandomOptions {
+  readonly key: string
+  /** Undefined for one item alone. */
+  readonly count: number | undefined
+  /** Each item comes with its value or score. */
+  readonly inPairs: boolean
+}
+
+/** `key [count [<pairsWord>]]` */
+export function parseRandom(args: Args, pairsWord: 'WITHVALUES' | 'WITHSCORES'): RandomOptions {
+  const key = args.key()
+  if (args.remaining === 0) return { key, count: undefined, inPairs: false }
+  const count = parseRandomCount(args)
+  const inPairs = args.take(pairsWord)
+  args.end()
+  if (inPairs && Math.abs(count) >= PAIRS_MAX) throw new ReplyError('ERR value is out of range')
+  return { key, count, inPairs }
+}
 
 /**
  * Calls `write` with batches of ranks below `size`: `count` distinct ones, or `-count` independent ones.

@@ -3,12 +3,12 @@
 
 import type { StreamIdList } from '../../base/stream-id-list.js'
 import type { StreamId } from '../../base/stream-id.js'
-import type { GroupConsumer, PelMatches, Pending, StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
+import type { PelMatches, Pending, StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
+import type { DeliveryPlan } from './groups/delivery-plan.js'
 import type { Nack, NackOptions } from './groups/nack-request.js'
 import type { ReadBudget } from './read/budget.js'
 import type { ReadOptions } from './read/options.js'
-import type { StreamReply } from './read/replies.js'
 import type { FoundGroup, KeyedGroup, ReadTarget } from './target.js'
 
 export interface CommandExtension {
@@ -24,12 +24,19 @@ export interface CommandExtension {
   acknowledge(ctx: CommandContext, target: KeyedGroup, ids: StreamIdList): number
   /** As a command's last change. @param count the finished entries that are still in the stream, or 0 if unknown */
   afterAcknowledgement(ctx: CommandContext, target: KeyedGroup, count: number): void
+  /**
+   * Takes entries from a consumer that is about to be deleted, to deliver them again, and returns how many. If it
+   * leaves some, the command needs another step. Returns 0 for a group whose entries go with their consumer.
+   */
+  takeBack(ctx: CommandContext, target: KeyedGroup, consumer: string): number
   /** Pending entries have gone with their consumer, and that is journaled. `ids` may be only the first of them. */
   afterDrop(ctx: CommandContext, target: KeyedGroup, ids: readonly StreamId[]): void
-  /** @param setId sets the group's last delivered ID, and journals that */
-  moveGroup(ctx: CommandContext, target: KeyedGroup, setId: () => void): void
+  /** @param setId makes `id` the group's last delivered ID, and journals that @throws ReplyError */
+  moveGroup(ctx: CommandContext, target: KeyedGroup, id: StreamId, setId: () => void): void
+  /** XSETID has lowered the last ID. Replay calls this too, so it journals nothing. */
+  afterLowering(stream: StreamValue): void
   beforeDestroy(ctx: CommandContext, key: string, stream: StreamValue, group: string): void
-  claimRules(ctx: CommandContext, target: KeyedGroup, consumer: GroupConsumer, justId: boolean): ClaimRules | undefined
+  claimRules(ctx: CommandContext, target: KeyedGroup, consumer: string, justId: boolean): ClaimRules | undefined
   /** For the options of XNACK that Redis lacks, which work on plain streams too. */
   nackOptions(): NackOptions
   /** Runs XNACK, and replies. */
@@ -55,7 +62,7 @@ export interface RemovalObserver {
   onTrimmed(): void
 }
 
-/** What an extension changes about one XCLAIM or XAUTOCLAIM. */
+/** What an extension changes about one plan of XCLAIM or XAUTOCLAIM. Only after() changes data. */
 export interface ClaimRules {
   /**
    * Whether an entry that is idle long enough is claimed.
@@ -70,7 +77,7 @@ export interface ClaimRules {
   /** The part of a search that is claimed. @param hasEarlier earlier steps have claimed entries for the same reply */
   filter(matches: PelMatches, minIdleMs: number, hasEarlier: boolean): PelMatches
   /** After the claim is journaled. */
-  finish(): void
+  after(): void
 }
 
 /** What an extension changes about XREADGROUP. */
@@ -83,16 +90,10 @@ export interface ReadRules {
   prepare(ctx: CommandContext, options: ReadOptions, targets: readonly ReadTarget[]): readonly ReadTarget[] | undefined
   /** Whether the extension chooses the entries for `>`. The next two apply only then. */
   chooses(ctx: CommandContext, target: ReadTarget, options: ReadOptions): boolean
-  /** Whether read() would deliver something, or get closer to it. */
+  /** Whether plan() would deliver something, or get closer to it. */
   canProgress(ctx: CommandContext, group: StreamGroup, options: ReadOptions): boolean
-  /** Undefined when there is nothing to deliver. */
-  read(
-    ctx: CommandContext,
-    options: ReadOptions,
-    target: ReadTarget,
-    consumer: GroupConsumer,
-    budget: ReadBudget | undefined,
-  ): StreamReply | undefined
+  /** Changes nothing. @throws PageMiss, CorruptionError */
+  plan(ctx: CommandContext, options: ReadOptions, target: ReadTarget, budget: ReadBudget | undefined): DeliveryPlan
   /** Milliseconds until a blocked reader checks again unasked. @param claimMs that time for CLAIM alone */
   nextPollMs(ctx: CommandContext, group: StreamGroup, options: ReadOptions, claimMs: number): number
   /** Ends pending entries that GroupExtension.isSpent() names. */
@@ -114,4 +115,9 @@ export function commandExtension(): CommandExtension | undefined {
 
 export function extensionOf(stream: StreamValue | undefined): CommandExtension | undefined {
   return stream?.isExtended === true ? registered : undefined
+}
+
+/** As extensionOf(), for XADD. A plain stream with such a name may be reserved for dead letters. */
+export function extensionToAdd(key: string, stream: StreamValue | undefined): CommandExtension | undefined {
+  return stream !== undefined && (stream.isExtended || key.includes(':dead')) ? registered : undefined
 }

@@ -42,6 +42,11 @@ export function requireItemsFit(ctx: CommandContext, count: number, bytesEach: n
   if (!ctx.replaying && !fitsInHeap(count * bytesEach)) throw new ReplyError(replyErrors.noMemory)
 }
 
+/** For a long command that cannot finish. The code of `reason` would say that nothing has changed. */
+export function cutOffText(reason: string): string {
+  return `UNCONFIRMED The command has made only part of its changes: ${reason}`
+}
+
 /** Tells a paged group from one that has replaced it between two steps. A packed group is too small for steps. */
 export function identityOf(group: StreamGroup): number | undefined {
   return group instanceof ConsumerGroup ? group.number : undefined

@@ -164,7 +164,6 @@ function flagsFor(request: Request): readonly string[] {
 
 const COMMON = {
   arity: -2,
-  categories: ['bitmap'],
   group: 'bitmap',
   complexity: 'O(1) for each operation',
   run: runBitfield,

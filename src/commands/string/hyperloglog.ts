@@ -16,7 +16,7 @@ import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { storeContent, stringOf } from './string-store.js'
 
-const COMMON = { categories: ['hyperloglog'], group: 'hyperloglog', since: '2.8.9' } as const
+const COMMON = { group: 'hyperloglog', since: '2.8.9' } as const
 
 function sketchOf(entry: KeyEntry | undefined): HyperLogLog {
   if (entry === undefined) return HyperLogLog.empty()

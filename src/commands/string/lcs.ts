@@ -6,6 +6,7 @@ import type { CommonRange } from '../../types/string/common-subsequence.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { tryParse, unwrap } from '../stream/arguments.js'
 import { stringOf } from './string-store.js'
 
 interface LcsOptions {
@@ -59,26 +60,17 @@ export const lcs = defineCommand({
   name: 'lcs',
   arity: -3,
   flags: Flag.ReadOnly,
-  categories: ['string'],
   keys: keysAt(['RO', 'access'], 1, 2),
   group: 'string',
   since: '7.0.0',
   summary: 'Longest common subsequence of the string values of two keys.',
   complexity: 'O(N*M) in the lengths of the two strings',
-  parse(args: Args) {
-    const a = args.key()
-    const b = args.key()
-    // The types of the keys are judged before the options.
-    try {
-      return { a, b, options: parseOptions(args), fault: undefined }
-    } catch (fault) {
-      return { a, b, options: undefined, fault }
-    }
-  },
-  run(ctx, { a, b, options, fault }) {
+  // The types of the keys are judged before the options.
+  parse: (args: Args) => ({ a: args.key(), b: args.key(), rest: tryParse(args, parseOptions) }),
+  run(ctx, { a, b, rest }) {
     const aBytes = bytesOf(ctx, a)
     const bBytes = bytesOf(ctx, b)
-    if (options === undefined) throw fault
+    const options = unwrap(rest)
     if (commonSubsequenceBytes(aBytes.length, bBytes.length) > ctx.server.config.values.protoMaxBulkLen) {
       throw new ReplyError('ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len')
     }

@@ -4,11 +4,11 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { Args } from '../table/args.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
+import { removeKey } from '../keys/keys.js'
 import { COMPARISONS, digestOf, satisfies } from './string-condition.js'
-import { removeKey } from './string-get.js'
 import { givenContent, stringOf } from './string-store.js'
 
-const COMMON = { categories: ['string'], group: 'string', complexity: 'O(N) in the length of the value' } as const
+const COMMON = { group: 'string', complexity: 'O(N) in the length of the value' } as const
 
 const delex = defineCommand({
   ...COMMON,

@@ -1,6 +1,6 @@
 // Comparisons of a string with an expected value or digest: IFEQ, IFNE, IFDEQ and IFDNE.
 
-import { createRequire } from 'node:module'
+import { xxh3 } from '../../base/xxh3.js'
 import { ReplyError } from '../../base/errors.js'
 import { LargeArgument } from '../../resp/large-argument.js'
 import { ChunkedString } from '../../types/string/chunked-string.js'
@@ -14,15 +14,11 @@ export interface StringCondition {
   readonly operand: GivenContent
 }
 
-/** Loaded on first use, which keeps a second addon out of the startup time. */
-let xxhash: typeof import('@node-rs/xxhash') | undefined
-
 /** The 64-bit XXH3 hash in hexadecimal. */
 export function digestOf(value: AnyString): string {
-  xxhash ??= createRequire(import.meta.url)('@node-rs/xxhash') as NonNullable<typeof xxhash>
   const format = (hash: bigint): string => hash.toString(16).padStart(DIGEST_CHARS, '0')
-  if (!(value instanceof ChunkedString)) return format(xxhash.xxh3.xxh64(value.bytes()))
-  const hasher = xxhash.xxh3.Xxh3.withSeed()
+  if (!(value instanceof ChunkedString)) return format(xxh3().xxh64(value.bytes()))
+  const hasher = xxh3().Xxh3.withSeed()
   value.visit(0, value.length, part => {
     hasher.update(part)
     return false

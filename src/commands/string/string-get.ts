@@ -2,8 +2,9 @@
 
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { positiveExpireAtMsOf, wholeMs } from '../shared/expire-time.js'
-import { parseKeys } from '../keys/keys.js'
+import { positiveExpireAtMsOf } from '../shared/expire-time.js'
+import { parseKeys, removeKey } from '../keys/keys.js'
+import { expireKey } from '../keys/expire.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { parseStringOptions } from './string-options.js'
@@ -13,7 +14,6 @@ const get = defineCommand({
   name: 'get',
   arity: 2,
   flags: Flag.ReadOnly | Flag.Fast,
-  categories: ['string'],
   keys: keysAt(['RO', 'access'], 1),
   group: 'string',
   since: '1.0.0',
@@ -31,7 +31,6 @@ const mget = defineCommand({
   name: 'mget',
   arity: -2,
   flags: Flag.ReadOnly | Flag.Fast,
-  categories: ['string'],
   keys: keysAt(['RO', 'access'], 1, -1),
   group: 'string',
   since: '1.0.0',
@@ -53,7 +52,6 @@ const getex = defineCommand({
   name: 'getex',
   arity: -2,
   flags: Flag.Write | Flag.Fast,
-  categories: ['string'],
   keys: keysAt(['RW', 'access', 'update'], 1),
   group: 'string',
   since: '6.2.0',
@@ -69,14 +67,7 @@ const getex = defineCommand({
     const atMs = time === undefined ? 0 : positiveExpireAtMsOf(time, ctx.nowMs, 'getex')
     replyString(ctx, value)
     if (time !== undefined) {
-      if (time.absolute && atMs <= ctx.nowMs && !ctx.replaying) {
-        removeKey(ctx, key)
-      } else {
-        ctx.db.setExpiry(entry, atMs)
-        ctx.effect('PEXPIREAT', key, wholeMs(atMs))
-        ctx.signalModified(key)
-        ctx.notify('g', 'expire', key)
-      }
+      expireKey(ctx, key, entry, atMs)
     } else if (options.persist && entry.expireAtMs !== 0) {
       ctx.db.setExpiry(entry, 0)
       ctx.effect('PERSIST', key)
@@ -86,18 +77,10 @@ const getex = defineCommand({
   },
 })
 
-export function removeKey(ctx: CommandContext, key: string): void {
-  ctx.db.remove(key)
-  ctx.effect('DEL', key)
-  ctx.signalModified(key)
-  ctx.notify('g', 'del', key)
-}
-
 const getdel = defineCommand({
   name: 'getdel',
   arity: 2,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
-  categories: ['string'],
   keys: keysAt(['RW', 'access', 'delete'], 1),
   group: 'string',
   since: '6.2.0',
@@ -137,7 +120,6 @@ function rangeCommand(name: string, since: string, summary: string): CommandSpec
     name,
     arity: 4,
     flags: Flag.ReadOnly,
-    categories: ['string'],
     keys: keysAt(['RO', 'access'], 1),
     group: 'string',
     since,
@@ -152,7 +134,6 @@ const strlen = defineCommand({
   name: 'strlen',
   arity: 2,
   flags: Flag.ReadOnly | Flag.Fast,
-  categories: ['string'],
   keys: keysAt(['RO'], 1),
   group: 'string',
   since: '2.2.0',

@@ -9,8 +9,8 @@ import type { ExpireTime } from '../shared/expire-time.js'
 import { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { removeKey } from '../keys/keys.js'
 import { INT64_MAX, INT64_MIN, numberIn } from './string-change.js'
-import { removeKey } from './string-get.js'
 import { EXPIRE_WORDS, readTime } from './string-options.js'
 import { storeContent, stringOf } from './string-store.js'
 import type { AnyString } from './string-store.js'
@@ -178,7 +178,6 @@ export const increx = defineCommand({
   name: 'increx',
   arity: -2,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
-  categories: ['string'],
   keys: keysAt(['RW', 'access', 'update'], 1),
   group: 'string',
   since: '8.8.0',

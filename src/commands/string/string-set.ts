@@ -7,7 +7,7 @@ import { notifyOverwrite } from '../shared/overwrite-events.js'
 import type { CommandContext } from '../table/context.js'
 import { positiveExpireAtMsOf, wholeMs } from '../shared/expire-time.js'
 import type { ExpireTime } from '../shared/expire-time.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineCommand, Flag, keysAt, countedKeys } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { parseStringOptions } from './string-options.js'
 import type { StringOptions } from './string-options.js'
@@ -108,7 +108,6 @@ const set = defineCommand({
   arity: -3,
   flags: Flag.Write | Flag.DenyOom,
   takesLarge: true,
-  categories: ['string'],
   keys: [{ ...keysAt(['RW', 'access', 'update', 'variable_flags'], 1)[0], flagsFor: setKeyFlags }],
   group: 'string',
   since: '1.0.0',
@@ -123,7 +122,6 @@ const setnx = defineCommand({
   arity: 3,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
   takesLarge: true,
-  categories: ['string'],
   keys: keysAt(['OW', 'insert'], 1),
   group: 'string',
   since: '1.0.0',
@@ -146,7 +144,6 @@ function setWithExpiry(name: string, unit: 's' | 'ms', since: string, summary: s
     arity: 4,
     flags: Flag.Write | Flag.DenyOom,
     takesLarge: true,
-    categories: ['string'],
     keys: keysAt(['OW', 'update'], 1),
     group: 'string',
     since,
@@ -174,7 +171,6 @@ const getset = defineCommand({
   arity: 3,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
   takesLarge: true,
-  categories: ['string'],
   keys: keysAt(['RW', 'access', 'update'], 1),
   group: 'string',
   since: '1.0.0',
@@ -225,7 +221,6 @@ const mset = defineCommand({
   arity: -3,
   flags: Flag.Write | Flag.DenyOom,
   takesLarge: true,
-  categories: ['string'],
   keys: keysAt(['OW', 'update'], 1, -1, 2),
   group: 'string',
   since: '1.0.1',
@@ -244,7 +239,6 @@ const msetnx = defineCommand({
   arity: -3,
   flags: Flag.Write | Flag.DenyOom,
   takesLarge: true,
-  categories: ['string'],
   keys: keysAt(['OW', 'insert'], 1, -1, 2),
   group: 'string',
   since: '1.0.1',
@@ -266,8 +260,7 @@ const msetex = defineCommand({
   name: 'msetex',
   arity: -4,
   flags: Flag.Write | Flag.DenyOom | Flag.MovableKeys,
-  categories: ['string'],
-  keys: [{ flags: ['OW', 'update'], begin: { index: 1 }, find: { keyNumIndex: 0, firstKey: 1, step: 2 } }],
+  keys: countedKeys(['OW', 'update'], 1, 2),
   group: 'string',
   since: '8.4.0',
   summary: 'Sets the string values of several keys with one expiry, optionally only if all or none of them exist.',

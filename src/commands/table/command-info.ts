@@ -1,8 +1,10 @@
 // How a row is told to clients: the ten fields of COMMAND INFO, the map of COMMAND DOCS, and the ACL categories.
 
 import type { Reply } from '../../resp/reply.js'
+import { writeMap } from '../shared/reply-fields.js'
+import type { ReplyFields } from '../shared/reply-fields.js'
 import { Flag } from './metadata.js'
-import type { CommandMetadata, KeySpec } from './metadata.js'
+import type { CommandMetadata, KeySpec, CommandGroup } from './metadata.js'
 import { syntaxOf } from './redis-syntax.js'
 import { parseSyntax } from './syntax.js'
 import type { SyntaxArgument } from './syntax.js'
@@ -53,9 +55,26 @@ export const CATEGORIES = [
   'scripting',
 ] as const
 
+/** The groups that are missing here have no category. */
+const GROUP_CATEGORIES: Partial<Record<CommandGroup, readonly (typeof CATEGORIES)[number][]>> = {
+  generic: ['keyspace'],
+  string: ['string'],
+  list: ['list'],
+  set: ['set'],
+  'sorted-set': ['sortedset'],
+  hash: ['hash'],
+  transactions: ['transaction'],
+  connection: ['connection'],
+  scripting: ['scripting'],
+  stream: ['stream'],
+  bitmap: ['bitmap'],
+  geo: ['geo'],
+  hyperloglog: ['hyperloglog'],
+}
+
 /** The categories of a row without '@': its own and those its flags imply, in Redis' order. */
 export function categoriesOf(spec: CommandMetadata): string[] {
-  const { flags, categories } = spec
+  const { flags, categories = GROUP_CATEGORIES[spec.group] } = spec
   const has = new Set<string>(categories)
   if (flags & Flag.Write) has.add('write')
   // Scripts read and write what they like: they belong to neither.
@@ -114,46 +133,22 @@ function writeKeySpec(reply: Reply, { flags, begin, find }: KeySpec): void {
   reply.latin1('flags')
   writeWords(reply, flags)
   reply.latin1('begin_search')
-  if (begin === 'unknown') writeMethod(reply, 'unknown', [])
-  else if ('index' in begin) writeMethod(reply, 'index', [['index', begin.index]])
-  else {
-    writeMethod(reply, 'keyword', [
-      ['keyword', begin.keyword],
-      ['startfrom', begin.startFrom],
-    ])
-  }
+  if (begin === 'unknown') writeMethod(reply, 'unknown', {})
+  else if ('index' in begin) writeMethod(reply, 'index', { index: begin.index })
+  else writeMethod(reply, 'keyword', { keyword: begin.keyword, startfrom: begin.startFrom })
   reply.latin1('find_keys')
-  if (find === 'unknown') writeMethod(reply, 'unknown', [])
+  if (find === 'unknown') writeMethod(reply, 'unknown', {})
   else if ('lastKey' in find) {
-    writeMethod(reply, 'range', [
-      ['lastkey', find.lastKey],
-      ['keystep', find.step],
-      ['limit', find.limit],
-    ])
+    writeMethod(reply, 'range', { lastkey: find.lastKey, keystep: find.step, limit: find.limit })
   } else {
-    writeMethod(reply, 'keynum', [
-      ['keynumidx', find.keyNumIndex],
-      ['firstkey', find.firstKey],
-      ['keystep', find.step],
-    ])
+    writeMethod(reply, 'keynum', { keynumidx: find.keyNumIndex, firstkey: find.firstKey, keystep: find.step })
   }
 }
 
-function writeMethod(reply: Reply, type: string, fields: readonly (readonly [string, string | number])[]): void {
-  reply.map(2)
-  reply.latin1('type')
-  reply.latin1(type)
+function writeMethod(reply: Reply, type: string, fields: ReplyFields): void {
+  writeMap(reply, { type }, 1)
   reply.latin1('spec')
-  reply.map(fields.length)
-  writeFields(reply, fields)
-}
-
-function writeFields(reply: Reply, fields: readonly (readonly [string, string | number])[]): void {
-  for (const [name, value] of fields) {
-    reply.latin1(name)
-    if (typeof value === 'number') reply.integer(value)
-    else reply.latin1(value)
-  }
+  writeMap(reply, fields)
 }
 
 /** Name, then the map of its documentation. */
@@ -161,18 +156,9 @@ export function writeDocs(reply: Reply, spec: CommandMetadata): void {
   const subcommands = spec.subcommands ?? []
   reply.latin1(spec.name)
   const args = parseSyntax(syntaxOf(spec), spec.keys.length)
-  const optional = [spec.complexity !== undefined, args.length > 0, subcommands.length > 0]
-  reply.map(3 + optional.filter(Boolean).length)
-  reply.latin1('summary')
-  reply.latin1(spec.summary)
-  reply.latin1('since')
-  reply.latin1(spec.since)
-  reply.latin1('group')
-  reply.latin1(spec.group)
-  if (spec.complexity !== undefined) {
-    reply.latin1('complexity')
-    reply.latin1(spec.complexity)
-  }
+  const { summary, since, group, complexity } = spec
+  const fields = { summary, since, group, ...(complexity !== undefined && { complexity }) }
+  writeMap(reply, fields, Number(args.length > 0) + Number(subcommands.length > 0))
   if (args.length > 0) writeArguments(reply, args)
   if (subcommands.length === 0) return
   reply.latin1('subcommands')
@@ -184,18 +170,14 @@ function writeArguments(reply: Reply, args: readonly SyntaxArgument[]): void {
   reply.latin1('arguments')
   reply.array(args.length)
   for (const { name, type, token, keySpecIndex, optional, multiple, multipleToken, children } of args) {
-    const fields: [string, string | number][] = [
-      ['name', name],
-      ['type', type],
-    ]
-    if (children === undefined) fields.push(['display_text', name])
-    if (keySpecIndex !== undefined) fields.push(['key_spec_index', keySpecIndex])
-    if (token !== undefined) fields.push(['token', token === '""' ? '' : token])
+    const fields: Record<string, string | number> = { name, type }
+    if (children === undefined) fields.display_text = name
+    if (keySpecIndex !== undefined) fields.key_spec_index = keySpecIndex
+    if (token !== undefined) fields.token = token === '""' ? '' : token
     const flags = [optional && 'optional', multiple && 'multiple', multipleToken && 'multiple_token'].filter(
       flag => typeof flag === 'string',
     )
-    reply.map(fields.length + Number(flags.length > 0) + Number(children !== undefined))
-    writeFields(reply, fields)
+    writeMap(reply, fields, Number(flags.length > 0) + Number(children !== undefined))
     if (flags.length > 0) {
       reply.latin1('flags')
       writeWords(reply, flags)

@@ -26,7 +26,12 @@ export interface CommandContext {
   readonly replaying: boolean
   /** The live configuration; at replay, the values in force when the command first ran. */
   settings: WriteSettings
-  /** False inside MULTI and scripts and at replay: then a command that would wait answers as if its time were up. */
+  /**
+   * The command is a client's own request, and has passed admission by itself. False inside MULTI and scripts, at
+   * replay, in a timer, and while a woken client is served.
+   */
+  readonly isTopLevel: boolean
+  /** If false, a command that would wait answers as if its time were up. */
   readonly mayBlock: boolean
   /** Tick.activity. Undefined inside MULTI and scripts, whose commands that counter does not count one by one. */
   readonly activity?: number | undefined
@@ -104,16 +109,17 @@ export interface CommandContext {
   readonly progress: unknown
   /**
    * Ends one step of a long command, which must return without a reply. The step's effects are journaled, other
-   * commands run, and then the command is admitted and run again. Only when mayContinue.
+   * commands run, and then the command runs again. Only when mayContinue.
    * @param progress must hold no part of a value, and nothing that needs closing: the next step may never run
+   * @param hasChanged whether any step has changed something. From then on the command is not admitted again.
    */
-  continueWith(progress: object): void
+  continueWith(progress: object, hasChanged?: boolean): void
 
   /** False where a reply must be whole when the command ends: inside MULTI and scripts, at replay, for the blocked. */
   readonly mayStream: boolean
   /**
    * Leaves the rest of the reply to `rest`, which writes it as the client takes it; the last thing a command does. Only
-   * when mayStream.
+   * when mayStream. `rest` must not refer to entries that are valid only until the command ends.
    */
   stream(rest: LongReply): void
 }

@@ -84,10 +84,8 @@ export interface CommandMetadata {
   readonly flags: number
   /** Disk space that the command reserves for later writes, beside what its request takes. */
   readonly laterBytes?: number
-  /**
-   * ACL categories without '@' beyond those that the flags imply (read, write, fast, slow, …): 'stream', 'keyspace' …
-   */
-  readonly categories: readonly string[]
+  /** ACL categories without '@' beyond those that the flags imply (read, write, fast …). Defaults to its group's. */
+  readonly categories?: readonly string[]
   readonly keys: readonly KeySpec[]
   /** Its first argument is a prefix, and a user needs this access to every key that begins with it. */
   readonly prefix?: 'R' | 'RW'

@@ -23,7 +23,7 @@ export class CommandRenames {
     for (const { words, where } of directives) {
       // The new name is a secret, and is kept out of messages.
       const invalid = (why: string): UsageError =>
-        new UsageError(`${where}, 'rename-command ${words[0] ?? ''}': ${why}`)
+        new UsageError(`${where}, 'rename-command ${words[0]?.split(' ')[0] ?? ''}': ${why}`)
       if (words.length !== 2) throw invalid('wrong number of arguments; it takes a command and its new name, or ""')
       const [from, to] = words.map(lowerAscii)
       const original = this.originalOf(from)

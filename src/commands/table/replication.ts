@@ -21,6 +21,8 @@ export interface Handshake {
   version?: string
   /** Identifies a replica in a cluster. */
   membership?: string
+  /** A journal position. The replica keeps its data if this server lacks the record before it. */
+  required?: { readonly id: string; readonly sequence: number }
   readonly capabilities: Set<string>
   snapshotOnly: boolean
   functionsOnly: boolean

@@ -66,7 +66,6 @@ export interface Scripts {
   /** Whether a script with that digest (in any case) is kept. */
   knows(sha: string): boolean
   flush(): void
-  readonly scriptCount: number
   /** Bytes that the interpreter holds. */
   readonly memoryBytes: number
 

@@ -1,6 +1,6 @@
 // The server as commands see it. Implemented in exec/ and joined in server.ts.
 
-import type { Clock } from '../../base/clock.js'
+import type { Clock } from 'millrace-client/shared/clock'
 import type { Headroom } from '../../base/disk-headroom.js'
 import type { Config } from '../../config/config.js'
 import type { Keyspace } from '../../keyspace/keyspace.js'
@@ -42,6 +42,7 @@ export interface Stats {
   rejectedConnections: number
   queryLimitDisconnections: number
   outputLimitDisconnections: number
+  slowReaderDisconnections: number
   /** The share of the expire cycle in `expiredKeys` and `expiredFields`, and the time that it took. */
   cycleExpiredKeys: number
   cycleExpiredFields: number
@@ -102,35 +103,43 @@ export interface PolicyTimers {
   count(name: string, delta: number): void
 }
 
-/** The store, as INFO, SAVE and admission see it. */
-export interface Durability {
-  /** Starts a checkpoint, or joins the running one. Resolves when it is durable. */
-  checkpoint(): Promise<void>
-  readonly checkpointRunning: boolean
-  readonly lastCheckpointMs: number
-  readonly lastCheckpointOk: boolean
-  readonly lastCheckpointSeconds: number
-  readonly changesSinceCheckpoint: number
-  /** Why writes are refused at present ('MISCONF …'), or undefined. */
-  readonly writeFault: string | undefined
+/** Which writes the disk has room for. */
+export interface DiskAdmission {
   /** Why a write that adds `bytes` of data is refused although others run ('MISCONF …'), or undefined. */
-  growthRefusal?(bytes: number): string | undefined
+  growthRefusal(bytes: number): string | undefined
   /**
    * As growthRefusal(), for a write that replaces `bytes` of stored data with a copy. It may use the reserve.
    * @param plannedBytes of moves that the command will record before this one
    */
-  moveRefusal?(bytes: number, plannedBytes?: number): string | undefined
+  moveRefusal(bytes: number, plannedBytes?: number): string | undefined
   /** As growthRefusal(), for the next write of a script or transaction that should finish. It may use the reserve. */
-  overdraftRefusal?(bytes: number, outputBytes: number): string | undefined
+  overdraftRefusal(bytes: number, outputBytes: number): string | undefined
   /** Makes producers leave room for such a move later. Returns why not ('MISCONF …'), or undefined. */
-  keepRoomForMove?(bytes: number): string | undefined
+  keepRoomForMove(bytes: number): string | undefined
   /** Whether the disk has room for `bytes` that a consumer's command could do without. */
-  canSpare?(bytes: number): boolean
+  canSpare(bytes: number): boolean
   /** Whether `bytes` more would leave the space that open jobs have claimed. */
-  leavesClaims?(bytes: number): boolean
-  readonly headroom?: Headroom
+  leavesClaims(bytes: number): boolean
+  readonly headroom: Headroom
   /** The part of `headroom.roomBytes` that open jobs need in order to end. */
-  readonly claims?: { readonly bytes: number }
+  readonly claims: { readonly bytes: number }
+}
+
+/** The store, as INFO, SAVE and admission see it. */
+export interface Durability {
+  /** Starts a checkpoint, or joins the running one. Resolves when it is durable. */
+  checkpoint(): Promise<void>
+  readonly checkpoints: {
+    readonly running: boolean
+    /** Unix ms. */
+    readonly lastMs: number
+    readonly lastOk: boolean
+    readonly lastSeconds: number
+  }
+  /** Absent where no write is refused for lack of disk space. */
+  readonly disk?: DiskAdmission
+  /** Why writes are refused at present ('MISCONF …'), or undefined. */
+  readonly writeFault: string | undefined
   /** Writes should wait: the running checkpoint, or a stalled sync, must be over first. */
   readonly congested: boolean
   /** Only while `congested`: reads should wait too. */
@@ -241,6 +250,8 @@ export interface Server {
   readonly followers: Followers
   /** Replies that are sent as their clients take them: running, begun ever, and what they hold. */
   readonly longReplies: { readonly count: number; readonly started: number; readonly pinnedBytes: number }
+  /** What all unread replies keep, and its bound. */
+  readonly replyBudget: { readonly bytes: number; readonly bytesMax: number }
   /** How long the event loop keeps others waiting. */
   readonly loopDelay?: LoopDelay
   readonly memory?: MemoryParts

@@ -50,7 +50,6 @@ export const geoadd = defineCommand({
   arity: -5,
   flags: Flag.Write | Flag.DenyOom,
   indexCopies: 1,
-  categories: ['geo'],
   keys: keysAt(['RW', 'update'], 1),
   group: 'geo',
   since: '3.2.0',

@@ -12,7 +12,6 @@ import { zsetAt } from './zset-store.js'
 
 const COMMON = {
   flags: Flag.ReadOnly,
-  categories: ['geo'],
   keys: keysAt(['RO', 'access'], 1),
   group: 'geo',
   since: '3.2.0',

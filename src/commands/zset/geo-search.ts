@@ -102,7 +102,6 @@ function searchCommand(name: string, arity: number, form: SearchForm, summary: s
     name,
     arity,
     flags: form.stores ? Flag.Write | Flag.DenyOom | (keywords ? 0 : Flag.MovableKeys) : Flag.ReadOnly,
-    categories: ['geo'],
     keys,
     group: 'geo',
     since: keywords ? '6.2.0' : form.stores ? '3.2.0' : '3.2.10',

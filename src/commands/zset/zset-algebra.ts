@@ -6,9 +6,10 @@ import type { SetValue } from '../../types/set/set-value.js'
 import type { ScoredMember, ZsetValue } from '../../types/zset/zset-value.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
-import type { CommandSpec, KeySpec } from '../table/spec.js'
+import { defineCommand, Flag, keysAt, countedKeys } from '../table/spec.js'
+import type { CommandSpec } from '../table/spec.js'
 import { tryParse, unwrap } from '../stream/arguments.js'
+import { parseLimit } from '../set/set-algebra.js'
 import { countIntersection, intersect, Source, subtract, unite } from './zset-operations.js'
 import type { Aggregate } from './zset-operations.js'
 import { replyMember, replyMembersHead } from './zset-range.js'
@@ -93,19 +94,13 @@ function combine(ctx: CommandContext, operation: Operation, { keys, options }: C
   return operation === 'union' ? unite(sources, aggregate, budget) : intersect(sources, aggregate, budget)
 }
 
-function keysFrom(numkeysAt: number): KeySpec {
-  const find = { keyNumIndex: 0, firstKey: 1, step: 1 }
-  return { flags: ['RO', 'access'], begin: { index: numkeysAt }, find }
-}
-
 function reading(operation: Operation, summary: string): CommandSpec<never> {
   const name = `z${operation}`
   return defineCommand({
     name,
     arity: -3,
     flags: Flag.ReadOnly | Flag.MovableKeys,
-    categories: ['sortedset'],
-    keys: [keysFrom(1)],
+    keys: countedKeys(['RO', 'access'], 1),
     group: 'sorted-set',
     since: '6.2.0',
     summary,
@@ -126,8 +121,7 @@ function storing(operation: Operation, since: string, summary: string): CommandS
     name,
     arity: -4,
     flags: Flag.Write | Flag.DenyOom | Flag.MovableKeys,
-    categories: ['sortedset'],
-    keys: [...keysAt(['OW', 'update'], 1), keysFrom(2)],
+    keys: [...keysAt(['OW', 'update'], 1), ...countedKeys(['RO', 'access'], 2)],
     group: 'sorted-set',
     since,
     summary,
@@ -137,23 +131,11 @@ function storing(operation: Operation, since: string, summary: string): CommandS
   })
 }
 
-function parseLimit(args: Args): number {
-  let limit = 0
-  const negative = "ERR LIMIT can't be negative"
-  while (args.remaining > 0) {
-    if (args.remaining < 2 || !args.take('LIMIT')) throw new ReplyError(replyErrors.syntax)
-    limit = args.integer(negative)
-    if (limit < 0) throw new ReplyError(negative)
-  }
-  return limit
-}
-
 const zintercard = defineCommand({
   name: 'zintercard',
   arity: -3,
   flags: Flag.ReadOnly | Flag.MovableKeys,
-  categories: ['sortedset'],
-  keys: [keysFrom(1)],
+  keys: countedKeys(['RO', 'access'], 1),
   group: 'sorted-set',
   since: '7.0.0',
   summary: 'Counts the members that all of several sorted sets have, up to a limit.',

@@ -5,20 +5,21 @@ import { formatDouble } from '../../base/numbers.js'
 import { WorkingMemory } from '../../base/working-memory.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import { replyBeforeChange } from '../../resp/reply.js'
-import type { Reply } from '../../resp/reply.js'
 import type { ZsetValue } from '../../types/zset/zset-value.js'
 import { takeTimeout } from '../shared/blocking-timeout.js'
 import { settleRemoval } from '../shared/fields-store.js'
 import { inBatches, reserveMove } from '../shared/move-effects.js'
 import type { Effects } from '../shared/move-effects.js'
+import { CollectionWait } from '../shared/collection-wait.js'
+import { takePositive } from '../shared/pop-arguments.js'
 import type { Args } from '../table/args.js'
-import type { CommandContext, Wait } from '../table/context.js'
+import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { NX_WITH_XX } from './zset-add.js'
 import { parseScoreRange } from './zset-bounds.js'
 import type { MemberRange, Window } from './zset-bounds.js'
-import { MUST_HAVE_COUNT, takeEnd } from './zset-pop.js'
+import { takeEnd, replyPair } from './zset-pop.js'
 import type { End } from './zset-pop.js'
 import { removeRanks } from './zset-remove.js'
 import { createZset, zsetLimits, zsetToWrite } from './zset-store.js'
@@ -111,9 +112,7 @@ function takeCount(args: Args, command: string): number | undefined {
   if (args.remaining === 0) return undefined
   if (args.remaining !== 2) throw new ReplyError(replyErrors.wrongArity(command))
   if (!args.take('COUNT')) throw new ReplyError(replyErrors.syntax)
-  const count = args.integer(MUST_HAVE_COUNT)
-  if (count < 1) throw new ReplyError(MUST_HAVE_COUNT)
-  return count
+  return takePositive(args, 'count')
 }
 
 export function parseZmove(args: Args): ZsetMove {
@@ -191,12 +190,6 @@ function runMove(ctx: CommandContext, move: ZsetMove): void {
   ctx.notify('z', 'zadd', move.to)
 }
 
-function replyPair(reply: Reply, member: string, score: number): void {
-  reply.array(2)
-  reply.latin1(member)
-  reply.double(score)
-}
-
 /** False when all were there with these scores. */
 function addAll(ctx: CommandContext, target: ZsetValue, { members, scores }: Selection): boolean {
   let changed = false
@@ -209,30 +202,7 @@ function addAll(ctx: CommandContext, target: ZsetValue, { members, scores }: Sel
   return changed
 }
 
-class MoveWait implements Wait {
-  readonly kind = 'zset'
-  readonly keys: readonly string[]
-
-  constructor(
-    readonly move: ZsetMove,
-    readonly timeoutMs: number,
-  ) {
-    this.keys = [move.from]
-  }
-
-  serve(ctx: CommandContext, key: string): boolean {
-    if (ctx.db.peek(key)?.type !== 'zset') return false
-    runMove(ctx, this.move)
-    return true
-  }
-
-  onTimeout(reply: Reply): void {
-    reply.nullArray()
-  }
-}
-
 const SHARED = {
-  categories: ['sortedset'],
   keys: [...keysAt(['RW', 'access', 'delete'], 1), ...keysAt(['RW', 'update'], 2)],
   group: 'sorted-set',
   since: '8.12.0',
@@ -271,7 +241,7 @@ const bzmove = defineCommand({
   },
   run(ctx, { move, timeoutMs }) {
     const waits = zsetToWrite(ctx, move.from) === undefined && move.from !== move.to && ctx.mayBlock
-    if (waits) ctx.block(new MoveWait(move, timeoutMs))
+    if (waits) ctx.block(new CollectionWait('zset', [move.from], timeoutMs, woken => runMove(woken, move)))
     else runMove(ctx, move)
   },
 })

@@ -1,17 +1,15 @@
 // ZCARD, ZSCORE, ZMSCORE, ZRANK, ZREVRANK, ZSCAN.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import { globMatch } from '../../base/glob.js'
 import { formatDouble } from '../../base/numbers.js'
 import type { Reply } from '../../resp/reply.js'
 import type { Args } from '../table/args.js'
-import { parseFieldsScan } from '../shared/fields-scan.js'
-import { scanStep } from '../shared/scan-step.js'
+import { parseFieldsScan, replyScan } from '../shared/fields-scan.js'
+import type { Scanned } from '../shared/scan-step.js'
 import { parseKeyAndMembers } from '../set/set-change.js'
 import { preloadMembers } from '../shared/fields-store.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
-import { unwrap } from '../stream/arguments.js'
 import { zsetAt } from './zset-store.js'
 
 function replyScore(reply: Reply, score: number | undefined): void {
@@ -23,7 +21,6 @@ const zcard = defineCommand({
   name: 'zcard',
   arity: 2,
   flags: Flag.ReadOnly | Flag.Fast,
-  categories: ['sortedset'],
   keys: keysAt(['RO'], 1),
   group: 'sorted-set',
   since: '1.2.0',
@@ -37,7 +34,6 @@ const zscore = defineCommand({
   name: 'zscore',
   arity: 3,
   flags: Flag.ReadOnly | Flag.Fast,
-  categories: ['sortedset'],
   keys: keysAt(['RO', 'access'], 1),
   group: 'sorted-set',
   since: '1.2.0',
@@ -52,7 +48,6 @@ const zmscore = defineCommand({
   name: 'zmscore',
   arity: -3,
   flags: Flag.ReadOnly | Flag.Fast,
-  categories: ['sortedset'],
   keys: keysAt(['RO', 'access'], 1),
   group: 'sorted-set',
   since: '6.2.0',
@@ -71,7 +66,6 @@ function ranking(name: string, since: string, summary: string, isDescending: boo
     name,
     arity: -3,
     flags: Flag.ReadOnly | Flag.Fast,
-    categories: ['sortedset'],
     keys: keysAt(['RO', 'access'], 1),
     group: 'sorted-set',
     since,
@@ -101,7 +95,6 @@ const zscan = defineCommand({
   name: 'zscan',
   arity: -3,
   flags: Flag.ReadOnly,
-  categories: ['sortedset'],
   keys: keysAt(['RO', 'access'], 1),
   group: 'sorted-set',
   since: '2.8.0',
@@ -110,24 +103,11 @@ const zscan = defineCommand({
   tips: ['nondeterministic_output'],
   parse: parseFieldsScan,
   run(ctx, scan) {
-    const { reply } = ctx
     const zset = zsetAt(ctx, scan.key)
-    reply.array(2)
-    if (zset === undefined) {
-      reply.latin1('0')
-      reply.array(0)
-      return
+    const asTexts: Scanned<string> | undefined = zset && {
+      scan: (cursor, count, visit) => zset.scan(cursor, count, (member, score) => visit(member, formatDouble(score))),
     }
-    const { count, pattern } = unwrap(scan.options)
-    const texts: string[] = []
-    const isCompact = (): boolean => zset.encoding === 'listpack'
-    const next = scanStep(zset, scan.cursor, count, isCompact, (member, score) => {
-      if (pattern !== undefined && !globMatch(pattern, member)) return
-      texts.push(member, formatDouble(score))
-    })
-    reply.latin1(String(next))
-    reply.array(texts.length)
-    for (const text of texts) reply.latin1(text)
+    replyScan(ctx, asTexts, scan, true, () => zset?.encoding === 'listpack')
   },
 })
 

@@ -42,7 +42,7 @@ export class BusyClients {
     // Those answered in this tick before the script began must not wait for its end. What it has recorded already
     // cannot be cut from what would be written.
     if (!context.recordIsOpen) tick.flush(client)
-    const { session, reply, request, db, mayBlock } = context
+    const { session, reply, request, db, isTopLevel } = context
     this.#text = text
     try {
       poll()
@@ -52,7 +52,7 @@ export class BusyClients {
       context.reply = reply
       context.request = request
       context.db = db
-      context.mayBlock = mayBlock
+      context.isTopLevel = isTopLevel
     }
   }
 
@@ -86,7 +86,7 @@ export class BusyClients {
     }
     context.session = session
     context.reply = session.reply
-    context.mayBlock = false
+    context.isTopLevel = false
     this.#host.runner.callInside(command, session, request)
   }
 }

@@ -19,10 +19,6 @@ export class Pause {
     this.#onEnd = onEnd
   }
 
-  get untilMs(): number {
-    return this.mode === undefined ? 0 : this.#untilMs
-  }
-
   /** Pauses until `untilMs` at the earliest. A running pause is made longer or stricter, never shorter or milder. */
   begin(untilMs: number, mode: PauseMode, nowMs: number): void {
     if (this.#end === undefined) {

@@ -23,6 +23,8 @@ export type SessionWait<Session> =
   | { readonly kind: 'task' }
   /** A long reply is written as fast as the client reads it (reply-streams.ts). */
   | { readonly kind: 'output'; readonly reply: RunningReply }
+  /** The client has to read its replies before its next command runs. */
+  | { readonly kind: 'reader' }
 
 export type WaitKind = SessionWait<unknown>['kind']
 
@@ -43,4 +45,5 @@ export const WAIT_RULES: Record<WaitKind, WaitRules> = {
   records: { isBlocked: false, mayIdle: true, runsAgain: true, endsAtClose: true },
   task: { isBlocked: false, mayIdle: true, runsAgain: false, endsAtClose: false },
   output: { isBlocked: false, mayIdle: false, runsAgain: false, endsAtClose: false },
+  reader: { isBlocked: false, mayIdle: false, runsAgain: false, endsAtClose: true },
 }

@@ -12,12 +12,14 @@ import type { AclUser } from '../../commands/acl/acl-user.js'
 import type { FollowSet } from '../../commands/stream/follow/follow-set.js'
 import type { Session, TrackingState } from '../../commands/table/session.js'
 import type { LargeRequest } from '../../resp/large-request.js'
+import { Loans } from '../../resp/loans.js'
 import type { Request } from '../../resp/request.js'
-import type { Keyspace } from '../../keyspace/keyspace.js'
 import type { Waiter } from './blocked-clients.js'
 import { ClientReply } from './client-reply.js'
 import type { ColdRead } from '../scheduler/cold-reads.js'
 import type { TransactionQueue } from '../multi.js'
+import type { StallWatch } from './stall-watch.js'
+import type { Keeper } from './reply-budget.js'
 import type { RunningReply } from '../scheduler/reply-streams.js'
 import { DELAYED_INPUT_BYTES_MAX, WAIT_RULES } from './session-wait.js'
 import type { SessionWait, WaitKind } from './session-wait.js'
@@ -54,6 +56,10 @@ export interface SessionHost {
   closed(session: ClientSession): void
   /** What the client holds in memory may have changed. */
   noteMemory(session: ClientSession): void
+  /** The client does not take its output at once. */
+  noteUnsent?(session: ClientSession): void
+  /** The session's next commands may run, at the end of a tick. */
+  resumeLater?(session: ClientSession): void
   /** An error reply was written. */
   countError(text: string): void
   /** Checks client-output-buffer-limit; true when the client must go. */
@@ -61,7 +67,6 @@ export interface SessionHost {
   /** Whether the client will be closed for its output. */
   outputFull(session: ClientSession): boolean
   readonly nowMs: number
-  readonly keyspace: Keyspace
   /** Whether new clients must authenticate first. */
   readonly passwordRequired: boolean
   /** The user that new clients begin as. */
@@ -98,6 +103,8 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   retried: ColdRead | undefined = undefined
   /** See CommandContext.progress. It outlasts the waits of its command. */
   progress: object | undefined = undefined
+  /** Valid while there is progress. */
+  hasStepChanges = false
   /** Above 0 if one of the last few commands has read the store; cold-reads.ts counts it down. */
   readerCommandsLeft = 0
   /** Set from MULTI to EXEC. */
@@ -129,6 +136,13 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   /** What ClientMemory counts for it. */
   notedBytes = 0
   notedEvictableBytes = 0
+  /** Set while its replies count against ReplyBudget. */
+  keeper: Keeper | undefined = undefined
+  /** Set while it waits for the client to read. */
+  stallWatch: StallWatch | undefined = undefined
+  /** Above 0 if one of its last few replies was large, or if it has had few. */
+  largeRepliesLeft = LARGE_REPLY_COMMANDS
+  hadLargeReply = false
   /** In a cluster: its next output answers a command that used data. */
   showsData = false
   /** See Admission. */
@@ -159,6 +173,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   ) {
     this.#host = host
     this.reply = new ClientReply(host, () => host.isReading?.(this) === true)
+    if (transport.releasesChunks === true) this.reply.loans = new Loans()
     this.account = host.defaultUser
     this.createdAtMs = host.nowMs
     this.lastInteractionMs = this.createdAtMs
@@ -220,6 +235,14 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   get outputBytes(): number {
     return this.reply.position + this.#sealedBytes + this.#heldBytes + this.transport.unsentBytes
   }
+  /** The memory that it takes only because its replies are not read yet. */
+  get replyBytes(): number {
+    if (this.#ended || this.transport.isOutputLost) return 0
+    const inputBytes = this.waitsFor('output') || this.waitsFor('reader') ? this.queryBufferBytes : 0
+    return (
+      Math.max(this.outputBytes, this.reply.loans?.bytes ?? 0) + inputBytes + (this.longReply?.reply.cost.ownBytes ?? 0)
+    )
+  }
   get outputChunks(): number {
     return this.#sealed.length + this.transport.unsentChunks
   }
@@ -234,6 +257,10 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   }
   get outputFull(): boolean {
     return this.#host.outputFull(this)
+  }
+  /** Its command has changed something, and has further steps. */
+  get isHalfDone(): boolean {
+    return this.progress !== undefined && this.hasStepChanges
   }
   /** True while no further command may be executed. */
   get halted(): boolean {
@@ -263,6 +290,8 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   endWait(kind: WaitKind): void {
     assert(this.#wait === undefined || this.#wait.kind === kind, 'a wait is ended by its owner')
     this.#wait = undefined
+    this.stallWatch?.stop()
+    this.stallWatch = undefined
   }
 
   onRequest(received: Request): 'go-on' | 'stop' {
@@ -307,22 +336,51 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     this.#ended = true
     this.#sealed = []
     this.#sealedBytes = 0
+    this.reply.loans?.settle(0)
     this.longReply?.end()
     this.link?.close()
     this.#host.closed(this)
   }
 
   onDrain(): void {
+    this.stallWatch?.noteProgress()
     this.longReply?.drained()
     this.link?.drained()
-    this.#host.noteMemory(this)
+    this.#outputLeft()
     if (!this.closing) this.#host.overOutputLimit(this)
   }
 
   onPartialInput(): void {
     if (this.waitsFor('records')) this.#host.lookAhead?.(this)
+    else if (this.waitsFor('reader')) this.#resumeIfRead()
     this.#applyBackPressure()
     this.#host.noteMemory(this)
+  }
+
+  /** A client may write a whole pipeline before it reads. Its input is kept only while that is the smaller part. */
+  hasTooMuchUnsent(bytesMax = UNSENT_BYTES_MAX): boolean {
+    return this.outputBytes > Math.max(bytesMax, this.queryBufferBytes) && this.transport.isInputFull === false
+  }
+
+  #resumeIfRead(): void {
+    if (this.hasTooMuchUnsent(UNSENT_BYTES_MAX / 2)) return
+    this.endWait('reader')
+    this.#host.resumeLater?.(this)
+  }
+
+  #outputLeft(): void {
+    // A closing transport drops new output while it keeps the old.
+    if (this.reply.loans !== undefined && this.reply.loans.bytes > 0 && !this.closing)
+      this.reply.loans.settle(this.outputBytes)
+    if (this.#wait?.kind === 'reader') this.#resumeIfRead()
+    this.#host.noteMemory(this)
+  }
+
+  /** Discards all further output. The connection ends once the commands that the client has already sent have run. */
+  abandonOutput(): void {
+    this.transport.abandonOutput()
+    this.longReply?.finish()
+    if (this.waitsFor('reader')) this.#resumeIfRead()
   }
 
   /**
@@ -341,6 +399,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
       // A replica's link would otherwise go on sending.
       if (this.following) return this.close('now')
       this.longReply?.drained()
+      if (this.waitsFor('reader')) this.#resumeIfRead()
     } else if (this.waitsFor('keys')) this.#host.serveIfWoken?.(this)
     this.#endIfBlocked()
   }
@@ -465,7 +524,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   sendChunk(): void {
     this.sendNow()
     if (this.transport.unsentBytes > 0) this.#host.overOutputLimit(this)
-    this.#host.noteMemory(this)
+    this.#outputLeft()
   }
 
   /** End of a tick that waits for nothing: true when all its output has left, so that nothing is to be sealed. */
@@ -473,7 +532,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     if (this.#sealed.length > 0 || this.closing || this.waitsFor('output')) return false
     if (!this.reply.drainTo(this.transport)) return false
     this.enlisted = false
-    this.#host.noteMemory(this)
+    this.#outputLeft()
     return true
   }
 
@@ -510,7 +569,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     const last = { chunks, released: false, last: true, starts: undefined }
     this.#sealed.splice(at, Infinity, last)
     this.#sealedBytes = this.#sealed.flatMap(output => output.chunks).reduce((sum, { length }) => sum + length, 0)
-    this.reply.take()
+    this.reply.truncate(0)
     this.close('after-reply')
     this.release(last)
     return true
@@ -529,7 +588,8 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     }
     if (last) this.transport.endAfterSend()
     else if (this.transport.unsentBytes > 0) this.#host.overOutputLimit(this)
-    this.#host.noteMemory(this)
+    if (this.transport.unsentBytes > 0) this.#host.noteUnsent?.(this)
+    this.#outputLeft()
     starts?.start()
   }
 }
@@ -540,6 +600,10 @@ function isToBeStaged(request: Request): request is LargeRequest {
   return false
 }
 
+/** A client with more unsent output runs no further command. */
+const UNSENT_BYTES_MAX = 1024 * 1024
+/** A client is expected to get another large reply within this many commands. */
+export const LARGE_REPLY_COMMANDS = 16
 /** An estimate of a client's memory without its buffers. */
 const SESSION_BYTES = 2048
 /** A watched key or a subscription, its name included. */

@@ -87,6 +87,12 @@ export interface Transport {
   /** Output handed over that has not reached the kernel. */
   readonly unsentBytes: number
   readonly unsentChunks: number
+  /** It keeps no chunk beyond those that `unsentBytes` counts, so their memory may be reused. */
+  readonly releasesChunks?: boolean
+  /** Output that the kernel has and the peer has not taken. It shrinks long before the socket is writable again. */
+  kernelOutputBytes?(): number
+  /** `bufferedInputBytes` is above the limit, so nothing more is read until commands run. */
+  readonly isInputFull?: boolean
   /** Bytes received and not yet handed to onRequest. */
   readonly bufferedInputBytes: number
   /** Room in the input buffer beyond those bytes. */

@@ -11,12 +11,10 @@ export interface Watcher {
 export interface WatchedKey {
   readonly database: number
   readonly key: string
-  /** Whether the key existed when it was watched; as long as nothing changed it, it still does. */
-  readonly existed: boolean
 }
 
 export class WatchedKeys {
-  /** With each watcher, `WatchedKey.existed`. */
+  /** With each watcher, whether the key existed when it was watched. */
   readonly #byDatabase = new Map<number, Map<string, Map<Watcher, boolean>>>()
   /** Number of watched keys, each counted once. */
   size = 0
@@ -35,7 +33,7 @@ export class WatchedKeys {
     }
     if (watchers.has(watcher)) return
     watchers.set(watcher, existed)
-    watcher.watchedKeys.push({ database, key, existed })
+    watcher.watchedKeys.push({ database, key })
   }
 
   /** Forgets everything `watcher` watches, and that any of it changed. */

@@ -23,6 +23,10 @@ export class Deadlines {
     this.#nowMs = nowMs
   }
 
+  get nowMs(): number {
+    return this.#nowMs()
+  }
+
   get size(): number {
     return this.#living
   }

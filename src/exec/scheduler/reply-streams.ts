@@ -10,8 +10,9 @@ import { isAllocationFailure } from '../../base/allocation.js'
 import { CorruptionError, ReplyError, StoreError } from '../../base/errors.js'
 import type { LongReply } from '../../commands/shared/long-reply.js'
 import type { Request } from '../../resp/request.js'
-import type { Deadline, Deadlines } from './deadlines.js'
+import type { Deadlines } from './deadlines.js'
 import type { ClientSession } from '../clients/session.js'
+import { StallWatch } from '../clients/stall-watch.js'
 import type { CommandScheduler } from './command-scheduler.js'
 
 /** Bytes handed to a client's socket ahead of what it takes. */
@@ -21,8 +22,6 @@ const TURN_BYTES = 256 * 1024
 /** Chunks are collected up to this size for one send, which takes about a slice when they are cold. */
 const SEND_BYTES = 64 * 1024
 const WRITES_PER_SEND = 64
-/** Each holds a read transaction. Further replies are written at once. */
-export const STREAMS_MAX = 1000
 
 export interface StreamHost {
   readonly deadlines: Deadlines
@@ -57,7 +56,7 @@ export class ReplyStreams {
 
   get pinnedBytes(): number {
     let bytes = 0
-    for (const { reply } of this.#running) bytes += reply.pinnedBytes
+    for (const { reply } of this.#running) bytes += reply.cost.pinnedBytes
     return bytes
   }
 
@@ -67,6 +66,13 @@ export class ReplyStreams {
     this.#running.add(running)
     this.started++
     session.beginWait({ kind: 'output', reply: running })
+  }
+
+  /** After a command with a reply of some size: stops the client's next ones while too much is unsent. */
+  waitForReader(session: ClientSession): void {
+    if (session.halted || !session.hasTooMuchUnsent()) return
+    session.beginWait({ kind: 'reader' })
+    watchForStall(this.#host, session)
   }
 
   /** Ends all, and the connections of their clients: the data they read are about to be closed. */
@@ -82,7 +88,6 @@ export class RunningReply {
   #started = false
   #scheduled = false
   #ended = false
-  #deadline: Deadline | undefined
 
   constructor(
     readonly host: StreamHost,
@@ -96,22 +101,19 @@ export class RunningReply {
   start(): void {
     if (this.#ended) return
     this.#started = true
-    this.#rearm()
+    watchForStall(this.host, this.session)
     this.#schedule()
   }
 
   /** The client has taken something. */
   drained(): void {
-    if (!this.#started || this.#ended) return
-    this.#rearm()
-    this.#schedule()
+    if (this.#started && !this.#ended) this.#schedule()
   }
 
   /** Lets go of everything; for a client that is gone. */
   end(): void {
     if (this.#ended) return
     this.#ended = true
-    if (this.#deadline !== undefined) this.host.deadlines.cancel(this.#deadline)
     this.reply.close()
     this.session.endWait('output')
     this.onEnd()
@@ -125,26 +127,27 @@ export class RunningReply {
 
   #enqueue(): void {
     // A worker that drains a backlog is not a scan.
-    if (this.request.is(0, 'XREADGROUP')) this.host.scheduler.addForeground(this.#work)
+    if (this.reply.usesWindows === true || this.request.is(0, 'XREADGROUP'))
+      this.host.scheduler.addForeground(this.#work)
     else this.host.scheduler.addScan(this.#work, this.session)
   }
 
   readonly #work = (isOver: () => boolean): void => {
     this.#scheduled = false
     if (this.#ended) return
-    this.#rearm()
+    this.session.stallWatch?.noteProgress()
     try {
       this.#writeSome(isOver)
     } catch (error) {
       // The reply's header has announced more than can be sent, so only closing the connection tells the client.
       if (error instanceof CorruptionError) {
         this.host.corrupt(error, this.session.lastCommand, this.request)
-        return this.#abandon()
+        return this.session.abandonOutput()
       }
       // Writing a reply changes no data, so the other clients can go on.
       if (error instanceof ReplyError || error instanceof StoreError || isAllocationFailure(error)) {
         this.host.cutOff(this.session, error as Error)
-        return this.#abandon()
+        return this.session.abandonOutput()
       }
       this.host.panic(error, this.session.lastCommand)
       this.session.close('now')
@@ -155,7 +158,7 @@ export class RunningReply {
   #writeSome(isOver: () => boolean): void {
     const { session, reply } = this
     const { transport } = session
-    if (transport.isOutputLost) return this.#finish()
+    if (transport.isOutputLost) return this.finish()
     for (let bytes = 0, isFirst = true; bytes < TURN_BYTES && (isFirst || !isOver()); isFirst = false) {
       if (transport.unsentBytes >= UNSENT_BYTES_MAX) return
       const fetched = reply.fetch()
@@ -168,7 +171,7 @@ export class RunningReply {
       }
       bytes += session.reply.position
       session.sendChunk()
-      if (!more) return this.#finish()
+      if (!more) return this.finish()
     }
     // Others have their turn, also when this client takes everything at once.
     this.#schedule()
@@ -179,27 +182,19 @@ export class RunningReply {
     void fetched.then(() => this.#enqueue())
   }
 
-  #finish(): void {
+  /** The client goes on, with its whole reply or without output. */
+  finish(): void {
+    if (this.#ended) return
     this.end()
     this.host.streamed(this.session)
   }
+}
 
-  #rearm(): void {
-    const { deadlines } = this.host
-    if (this.#deadline !== undefined) deadlines.cancel(this.#deadline)
-    const ms = this.host.streamTimeoutMs()
-    this.#deadline = ms === 0 ? undefined : deadlines.add(ms, () => this.#stalled())
+/** Until the session's wait ends. */
+function watchForStall(host: StreamHost, session: ClientSession): void {
+  const giveUp = (): void => {
+    host.stalled(session)
+    session.abandonOutput()
   }
-
-  #stalled(): void {
-    this.#deadline = undefined
-    this.host.stalled(this.session)
-    this.#abandon()
-  }
-
-  /** Discards all further output. The connection ends once the commands that the client has already sent have run. */
-  #abandon(): void {
-    this.session.transport.abandonOutput()
-    this.#finish()
-  }
+  session.stallWatch = new StallWatch(host.deadlines, session.transport, () => host.streamTimeoutMs(), giveUp)
 }

@@ -5,13 +5,12 @@
 import { unlessCorrupt } from '../../base/errors.js'
 import { queuesOf } from '../../commands/queue/queues-of.js'
 import type { Database, Keyspace } from '../../keyspace/keyspace.js'
+import { PassPause } from '../../types/queue/policy/pass-pause.js'
 import type { TimerIndex } from '../../types/queue/policy/timer-index.js'
 import { reindexTimer } from '../../types/queue/prefix/counting.js'
 import type { Stream, StreamValue } from '../../types/stream/stream-api.js'
 
 const KEYS_PER_STEP = 16
-/** The pause between two passes doubles within these bounds, because a stream may stay corrupt. */
-const PAUSE_US = { MIN: 1_000_000, MAX: 600_000_000 } as const
 
 export class IndexRebuild {
   readonly #keyspace: Keyspace
@@ -20,8 +19,7 @@ export class IndexRebuild {
   #pass: Generator<void, boolean, undefined> | undefined
   /** The index's count of resets when this rebuild began. */
   #resets = 0
-  #pauseUs: number = PAUSE_US.MIN
-  #resumeUs = -Infinity
+  readonly #pause = new PassPause()
 
   /** @param databaseOf the database that has a generation now */
   constructor(keyspace: Keyspace, databaseOf: (generation: number) => Database | undefined) {
@@ -32,7 +30,7 @@ export class IndexRebuild {
 
   /** @param nowUs a monotonic time */
   hasWork(nowUs: number): boolean {
-    return this.#timers.incomplete && (nowUs >= this.#resumeUs || this.#timers.resets !== this.#resets)
+    return this.#timers.incomplete && (!this.#pause.lasts(nowUs / 1000) || this.#timers.resets !== this.#resets)
   }
 
   /** Runs between commands. */
@@ -41,15 +39,13 @@ export class IndexRebuild {
     if (timers.resets !== this.#resets) {
       this.#resets = timers.resets
       this.#pass = undefined
-      this.#pauseUs = PAUSE_US.MIN
-      this.#resumeUs = -Infinity
+      this.#pause.reset()
     }
     const { done, value: hasReadAll } = (this.#pass ??= this.#visitStreams()).next()
     if (done !== true || timers.resets !== this.#resets) return
     this.#pass = undefined
-    if (hasReadAll) return timers.markComplete()
-    this.#resumeUs = nowUs + this.#pauseUs
-    this.#pauseUs = Math.min(2 * this.#pauseUs, PAUSE_US.MAX)
+    if (hasReadAll) timers.markComplete()
+    else this.#pause.begin(nowUs / 1000)
   }
 
   /** Returns whether every stream was readable. */

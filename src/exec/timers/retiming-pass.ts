@@ -1,7 +1,7 @@
 // Visits every stream with a policy after a step of the clock, to correct the stream's deadlines. No pass runs unless
 // the clock has stepped. See docs/internals/delivery.md#timers.
 
-import { ReplyError, unlessCorrupt } from '../../base/errors.js'
+import { CorruptionError, ReplyError } from '../../base/errors.js'
 import { visitKey, visitPrefixes } from '../../commands/queue/clock/retiming-visits.js'
 import { queuesOf } from '../../commands/queue/queues-of.js'
 import type { CommandContext } from '../../commands/table/context.js'
@@ -12,7 +12,7 @@ import type { ClockSteps } from '../../types/queue/policy/clock-steps.js'
 const KEYS_PER_STEP = 16
 /** The streams of up to this many timers are visited first, since their periods may be shorter than the pass. */
 const URGENT_MAX = 1024
-/** The delay before the pass retries keys that could not be changed. */
+/** The delay before the pass retries keys that could not be read or changed. */
 const RETRY_MS = 1000
 
 export interface PassHost {
@@ -105,7 +105,8 @@ export class RetimingPass {
       const db = this.#host.databaseOf(generation)
       if (db === undefined) return
       const mayBePacked = (name: string): boolean => queuesOf(db).isTracked({ name, isPacked: true })
-      if (queuesOf(this.#keyspace).timers.streamCount === 0 && !queuesOf(db).mayTrack) return
+      const { streamCount, incomplete } = queuesOf(this.#keyspace).timers
+      if (streamCount === 0 && !incomplete && !queuesOf(db).mayTrack) return
       const found = db.scanner.scanAll(cursor, KEYS_PER_STEP)
       const keys = found.entries.filter(
         ({ name, type, isPacked }) => type === 'stream' && (!isPacked || mayBePacked(name)),
@@ -120,14 +121,14 @@ export class RetimingPass {
     for (let isDone = false; !isDone; yield false) {
       const db = this.#host.databaseOf(generation)
       if (db === undefined) return
-      const visit = (ctx: CommandContext): void => void (isDone = unlessCorrupt(() => visitKey(ctx, key), true))
+      const visit = (ctx: CommandContext): void => void (isDone = visitKey(ctx, key))
       if (db.mayChange(key) && this.#attempt(db, visit)) continue
       if (db.info(key) !== undefined) this.#steps.missed.push({ generation, key })
       return
     }
   }
 
-  /** False when the journal has no room. */
+  /** False when the journal has no room, or a read has failed. */
   #attempt(db: Database, work: (ctx: CommandContext) => void): boolean {
     let hasRun = false
     this.#host.run(db, ctx => {
@@ -135,7 +136,7 @@ export class RetimingPass {
         work(ctx)
         hasRun = true
       } catch (error) {
-        if (!(error instanceof ReplyError)) throw error
+        if (!(error instanceof ReplyError || error instanceof CorruptionError)) throw error
       }
     })
     return hasRun

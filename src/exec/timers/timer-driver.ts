@@ -1,14 +1,14 @@
 // Runs the due timers of stream policies between commands, in short slices. Each run is one journal record. A timer
 // that needs cold pages steps aside while they are fetched. See docs/internals/delivery.md#timers.
 
+import type { Clock } from 'millrace-client/shared/clock'
 import { isAllocationFailure } from '../../base/allocation.js'
 import { assert } from '../../base/assert.js'
-import type { Clock } from '../../base/clock.js'
 import { CorruptionError, ReplyError } from '../../base/errors.js'
 import { Task } from '../../base/task.js'
 import type { IsOver, SliceLimits } from '../../base/task.js'
 import { adoptSome, mayAdopt } from '../../commands/queue/prefix/adoption-pass.js'
-import { recheckSome } from '../../commands/queue/prefix/retuning.js'
+import { mayRecheck, recheckSome } from '../../commands/queue/prefix/retuning.js'
 import { queuesOf } from '../../commands/queue/queues-of.js'
 import { runTimer } from '../../commands/queue/timer.js'
 import type { CommandContext } from '../../commands/table/context.js'
@@ -279,9 +279,10 @@ export class TimerDriver implements PolicyTimers {
 
   /** Databases take turns, since the definitions of one may never stop changing. */
   #adopting(keyspace: Keyspace): Database | undefined {
+    const { server } = this.#host.executor
     const indexes: number[] = []
     for (const [index, space] of queuesOf(keyspace).prefixes.spaces) {
-      const hasWork = space.unchecked.length > 0 || mayAdopt(this.#host.executor.server, space)
+      const hasWork = mayRecheck(server, space) || mayAdopt(server, space)
       if (hasWork && keyspace.hasDatabase(index)) indexes.push(index)
     }
     return indexes.length === 0 ? undefined : keyspace.database(indexes[this.#adoptionSteps % indexes.length])
@@ -292,8 +293,9 @@ export class TimerDriver implements PolicyTimers {
     this.#bind(keyspace, db)
     this.#adoptionSteps++
     try {
-      if (mayAdopt(context.server, queuesOf(db).prefixes!)) adoptSome(context, ADOPTED_PER_STEP)
-      recheckSome(context, ADOPTED_PER_STEP)
+      const space = queuesOf(db).prefixes!
+      if (mayAdopt(context.server, space)) adoptSome(context, ADOPTED_PER_STEP)
+      if (mayRecheck(context.server, space)) recheckSome(context, ADOPTED_PER_STEP)
     } catch (error) {
       context.abandonRecord()
       failures.stop(error, 'the adoption of streams')
@@ -381,7 +383,7 @@ export class TimerDriver implements PolicyTimers {
     context.reply = this.#session.reply
     context.request = NO_REQUEST
     context.db = db
-    context.mayBlock = false
+    context.isTopLevel = false
     context.begin()
     keyspace.expiryHeld = false
   }

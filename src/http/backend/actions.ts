@@ -1,6 +1,6 @@
 // The routes that change data. Each runs one ordinary command.
 
-import { GROUP_OPTIONS, STREAM_OPTIONS, TENANT_OPTIONS } from '../../base/policy-options.js'
+import { GROUP_OPTIONS, STREAM_OPTIONS, TENANT_OPTIONS } from 'millrace-client/shared/policy-options'
 import { compareIds, formatId, ID_MIN, idOf, previousId } from '../../base/stream-id.js'
 import type { Action, Name, NewField, PrefixAction } from '../api.js'
 import { openGroup } from '../health/observation.js'

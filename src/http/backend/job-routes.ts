@@ -1,6 +1,5 @@
 // The routes that find a job by its ID, in one stream or in all.
 
-import { CorruptionError } from '../../base/errors.js'
 import { formatId } from '../../base/stream-id.js'
 import { queuesOf } from '../../commands/queue/queues-of.js'
 import { jobsOf, policyOf } from '../../types/queue/accessors.js'
@@ -77,15 +76,10 @@ function* search(ctx: RequestContext, id: string, { cursor, count = PAGE_ITEMS }
     const db = reader.keyspace.databases.find(one => one.generationNumber === next.generation)?.index
     if (db === undefined || reader.find(db, key)?.objectId !== after) continue
     if (!client.may(['XJOBGET', key, id]) || (db !== 0 && !client.may(['SELECT', db]))) continue
-    try {
-      yield* reader.open(db, key, 'unload', function* (stream) {
-        const status = yield* lookUp(ctx, key, stream, id)
-        if (status !== undefined) items.push(summaryOf({ db, key, stream }, status))
-      })
-    } catch (error) {
-      // A corrupt stream must not hide the others. Its own page shows the error.
-      if (!(error instanceof CorruptionError)) throw error
-    }
+    yield* reader.openIfIntact(db, key, function* (stream) {
+      const status = yield* lookUp(ctx, key, stream, id)
+      if (status !== undefined) items.push(summaryOf({ db, key, stream }, status))
+    })
   }
   return { items, next: String(after) }
 }

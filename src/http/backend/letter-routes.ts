@@ -128,7 +128,7 @@ export const letterHandlers = {
       if (!key.startsWith(prefix)) return undefined
       return {
         stream: bytesToName(origin),
-        fairBy: queuesOf(database).prefixes?.profileOf(key)?.groups.get(group)?.fairBy,
+        fairBy: queuesOf(database).prefixes?.profiles.of(key)?.groups.get(group)?.fairBy,
       }
     }
     const sources = await reader.run(tracker.letters[db].sourcesOf(queue, from, SOURCES_MAX + 1))

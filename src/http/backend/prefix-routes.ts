@@ -1,8 +1,8 @@
 // The routes and metrics that show a prefix group as one queue.
 
-import { CorruptionError, unlessCorrupt } from '../../base/errors.js'
+import { GROUP_OPTIONS, STREAM_OPTIONS } from 'millrace-client/shared/policy-options'
+import { unlessCorrupt } from '../../base/errors.js'
 import { globMatch } from '../../base/glob.js'
-import { GROUP_OPTIONS, STREAM_OPTIONS } from '../../base/policy-options.js'
 import { queuesOf } from '../../commands/queue/queues-of.js'
 import type { ReadyQueue } from '../../types/queue/prefix/ready-queue.js'
 import type { GroupHealth, PrefixQueue, PrefixRef } from '../api.js'
@@ -100,14 +100,10 @@ function suspectsOf({ client, reader }: RequestContext, tracker: GroupTracker, q
 function* worstStreams(ctx: RequestContext, tracker: GroupTracker, queue: ReadyQueue): Task<GroupHealth[]> {
   const found: Diagnosis[] = []
   for (const { db, key } of suspectsOf(ctx, tracker, queue)) {
-    try {
-      const diagnosis = yield* ctx.reader.open(db, key, 'unload', stream =>
-        tracker.visitor.update({ db, key, stream }, queue.group),
-      )
-      if (diagnosis !== undefined && diagnosis.level + diagnosis.score > 0) found.push(diagnosis)
-    } catch (error) {
-      if (!(error instanceof CorruptionError)) throw error
-    }
+    const diagnosis = yield* ctx.reader.openIfIntact(db, key, stream =>
+      tracker.visitor.update({ db, key, stream }, queue.group),
+    )
+    if (diagnosis !== undefined && diagnosis.level + diagnosis.score > 0) found.push(diagnosis)
     yield
   }
   return yield* describeWorst(ctx, found, worstFirst)
@@ -166,7 +162,7 @@ export const prefixHandlers = {
       prefix: toName(prefix),
       groups: groups.map(name => toName(name)),
       streams: Number(counters.streams),
-      adopting: space.isAdoptingUnder(prefix),
+      adopting: space.adoption.isAdoptingUnder(prefix),
       scanning: !tracker.complete,
       policy,
     }

@@ -33,7 +33,7 @@ function stateOf(reader: StreamReader): Health {
   const link = replication.isReplica ? replication.info() : {}
   if (link.master_sync_in_progress === 1) return { state: 'syncing', message: 'The replica is copying its primary.' }
   if (!reader.available) return { state: 'recovering', message: 'The server is loading its data.' }
-  const fault = durability.writeFault ?? durability.growthRefusal?.(0)
+  const fault = durability.writeFault ?? durability.disk?.growthRefusal(0)
   if (fault !== undefined) {
     return durability.figures().diskFull === 1 || /ENOSPC|EDQUOT|no space/i.test(fault)
       ? { state: 'disk-full', message: 'The disk or its quota is full, and new data is refused.' }

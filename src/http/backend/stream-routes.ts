@@ -1,8 +1,7 @@
 // The routes that search streams and describe one stream or group.
 
-import { CorruptionError } from '../../base/errors.js'
+import { GROUP_OPTIONS, STREAM_OPTIONS, TENANT_OPTIONS } from 'millrace-client/shared/policy-options'
 import { globMatch } from '../../base/glob.js'
-import { GROUP_OPTIONS, STREAM_OPTIONS, TENANT_OPTIONS } from '../../base/policy-options.js'
 import { formatId, ID_MAX, ID_MIN } from '../../base/stream-id.js'
 import type { GroupConsumer, StreamGroup } from '../../types/stream/stream-api.js'
 import type { ConsumerInfo, GroupHealth, Page, StreamSummary, TenantDetail } from '../api.js'
@@ -71,13 +70,8 @@ function* search(
   )
   const items: StreamSummary[] = []
   for (const key of exact.concat(keys.sort())) {
-    try {
-      const summary = yield* reader.open(db, key, 'unload', stream => summarize({ db, key, stream }, LISTED_MAX))
-      if (summary !== undefined) items.push(summary)
-    } catch (error) {
-      // A corrupt stream must not hide the others. Its own page shows the error.
-      if (!(error instanceof CorruptionError)) throw error
-    }
+    const summary = yield* reader.openIfIntact(db, key, stream => summarize({ db, key, stream }, LISTED_MAX))
+    if (summary !== undefined) items.push(summary)
     yield
   }
   return { items, next: cursor === 0n ? null : String(cursor) }

@@ -1,6 +1,6 @@
 // The shards, roles and replication lag that this server knows of.
 
-import { SLOT_COUNT } from '../../base/hash-slot.js'
+import { SLOT_COUNT } from 'millrace-client/shared/hash-slot'
 import type { Cluster, NodeView } from '../../commands/table/cluster.js'
 import type { Server } from '../../commands/table/server.js'
 import type { ClusterNode, ClusterView } from '../api.js'

@@ -1,6 +1,6 @@
 // Judges a consumer group by its figures, says why, and ranks groups by trouble.
 
-import type { GroupLimit } from '../../base/policy-options.js'
+import type { GroupLimit } from 'millrace-client/shared/policy-options'
 import type { GroupHealth, Severity } from '../api.js'
 import { toName } from '../names.js'
 import type { Observation } from './observation.js'

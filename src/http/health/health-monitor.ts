@@ -159,13 +159,10 @@ function* catchUp(tracker: GroupTracker): Task<void> {
 function* limited(task: Task<void>, stepsMax: number): Task<number> {
   const untilMs = sharedClockMs() + REQUEST_MS_MAX
   let steps = 0
-  yield* whileTrue(task, () => ++steps < FREE_STEPS || (steps < stepsMax && sharedClockMs() < untilMs))
-  return steps
-}
-
-function* whileTrue(task: Task<void>, condition: () => boolean): Task<void> {
+  const mayGoOn = (): boolean => ++steps < FREE_STEPS || (steps < stepsMax && sharedClockMs() < untilMs)
   try {
-    while (condition() && task.next().done !== true) yield
+    while (mayGoOn() && task.next().done !== true) yield
+    return steps
   } finally {
     cancel(task)
   }

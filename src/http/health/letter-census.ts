@@ -1,9 +1,10 @@
 // Counts the waiting dead letters of the prefix groups of one database. The letters are counted in the dead-letter
 // streams, since the stream that a letter comes from may be gone. See docs/internals/execution.md#http.
 
+import { isDefaultTargetUnder } from 'millrace-client/shared/queue-defaults'
 import { isDeadLetterKey } from '../../base/dead-letter-key.js'
 import { CorruptionError } from '../../base/errors.js'
-import { targetsOf } from '../../commands/queue/prefix/prefix-redrive.js'
+import { needsScan, targetsOf } from '../../commands/queue/prefix/prefix-redrive.js'
 import type { Targets } from '../../commands/queue/prefix/prefix-redrive.js'
 import { queuesOf } from '../../commands/queue/queues-of.js'
 import type { Generation } from '../../keyspace/generation.js'
@@ -32,6 +33,8 @@ class Counts {
   /** The prefix groups that write to each dead-letter key, and to each family of such keys. */
   readonly byKey = new Map<string, LetterTotal[]>()
   readonly byFamily = new Map<string, LetterTotal[]>()
+  /** The prefix groups whose streams write to their default dead-letter streams. */
+  readonly byDefault: LetterTotal[] = []
   readonly tallies = new Map<string, LetterTally>()
   /** Dead-letter streams that may have changed since they were counted. */
   readonly changed = new Set<string>()
@@ -43,18 +46,21 @@ class Counts {
     readonly description: string,
     queues: readonly (Named & Targets)[],
   ) {
-    for (const { prefix, group, keys, families } of queues) {
+    for (const { prefix, group, keys, families, defaultsUnder } of queues) {
       const total = { prefix, group, letters: 0 }
       this.totals.set(nameOf(total), total)
       for (const key of keys) this.byKey.set(key, [...(this.byKey.get(key) ?? []), total])
       for (const target of families) this.byFamily.set(target, [...(this.byFamily.get(target) ?? []), total])
+      if (defaultsUnder !== undefined) this.byDefault.push(total)
     }
-    this.cursor = this.byFamily.size > 0 ? 0 : undefined
+    this.cursor = queues.some(needsScan) ? 0 : undefined
   }
 
   /** The prefix groups that write to a key; undefined if there are none. */
   writersOf(key: string): LetterTotal[] | undefined {
     const named = this.byKey.get(key)
+    const defaulting = this.byDefault.filter(({ prefix }) => isDefaultTargetUnder(prefix, key))
+    if (defaulting.length > 0) return [...new Set([...(named ?? []), ...defaulting])]
     if (this.byFamily.size === 0 || !key.endsWith('}')) return named
     // A target that stands for a family has no brace of its own.
     const target = key.slice(0, Math.max(key.indexOf('{') - 1, 0))
@@ -139,7 +145,7 @@ export class LetterCensus {
       yield
     }
     if (this.#db.generation !== generation || queuesOf(this.#db).prefixes?.catalog !== catalog) return
-    const writers = queues.filter(({ keys, families }) => keys.length + families.length > 0)
+    const writers = queues.filter(queue => queue.keys.length > 0 || needsScan(queue))
     const description = JSON.stringify(writers)
     if (this.#current?.description !== description) this.#counts = new Counts(generation, description, writers)
     this.#catalog = catalog

@@ -1,7 +1,8 @@
 // Takes the figures of one consumer group, at a cost that does not grow with its backlog.
 
+import { TIMESTAMP_MIN_MS } from 'millrace-client/shared/clock'
+import type { GroupLimit } from 'millrace-client/shared/policy-options'
 import { unlessCorrupt } from '../../base/errors.js'
-import type { GroupLimit } from '../../base/policy-options.js'
 import { formatId, ID_MAX, ID_MIN, previousId } from '../../base/stream-id.js'
 import { waitingLetters } from '../../commands/queue/delivery/letter-count.js'
 import { queuesOf } from '../../commands/queue/queues-of.js'
@@ -26,8 +27,6 @@ import type { StreamReader, Task } from './stream-reader.js'
 
 /** Of consumers or pending entries. */
 export const VISITS_MAX = 1000
-/** A lower ID is taken for a sequence number. */
-const TIMESTAMP_MIN_MS = Date.UTC(2000, 0)
 
 export interface OpenStream {
   readonly db: number

@@ -1,7 +1,8 @@
 // Reads streams between commands, in time slices, without counting as an access. A task is a generator that yields
 // wherever other work may run. Across a yield it may keep its stream, but must look groups and entries up again.
 
-import { hashSlot } from '../../base/hash-slot.js'
+import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { CorruptionError } from '../../base/errors.js'
 import { advance, nextSlice, sliceFromNow } from '../../base/task.js'
 import type { Executor } from '../../exec/executor.js'
 import { PACKED } from '../../keyspace/key-entry.js'
@@ -108,6 +109,16 @@ export class StreamReader {
       chunks?.close()
       stream.object?.unpin(false)
       if (afterwards === 'unload' && this.available && this.keyspace === keyspace && exists()) info.release()
+    }
+  }
+
+  /** As open() with 'unload', but undefined for a corrupt stream, which must not hide the others of a list. */
+  *openIfIntact<T>(db: number, key: string, use: (stream: StreamValue) => Task<T>): Task<T | undefined> {
+    try {
+      return yield* this.open(db, key, 'unload', use)
+    } catch (error) {
+      if (error instanceof CorruptionError) return undefined
+      throw error
     }
   }
 }

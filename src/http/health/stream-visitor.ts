@@ -92,14 +92,10 @@ export class StreamVisitor {
     if (statsTable.groupsOf(ref) <= groupsMax || state === State.None || indexed === undefined) {
       return yield* this.visit(db, ref, groupsMax) ?? []
     }
-    try {
-      yield* this.#reader.open(db.index, key, 'unload', stream => {
-        statsTable.setState(ref, state)
-        return this.#updateAll({ db: db.index, key, stream }, Array.from(indexed.values()).sort(worstFirst))
-      })
-    } catch (error) {
-      if (!(error instanceof CorruptionError)) throw error
-    }
+    yield* this.#reader.openIfIntact(db.index, key, stream => {
+      statsTable.setState(ref, state)
+      return this.#updateAll({ db: db.index, key, stream }, Array.from(indexed.values()).sort(worstFirst))
+    })
   }
 
   /** Observes one group, and indexes it if its stream is ranked. @param sinceS that of its line, if that holds */

@@ -1,6 +1,6 @@
 // Answers the HTTP routes of a host. The shards check every request's address, login and permissions themselves.
 
-import type { Clock } from '../../base/clock.js'
+import type { Clock } from 'millrace-client/shared/clock'
 import type { Health, SessionInfo } from '../api.js'
 import { Sessions } from '../backend/sessions.js'
 import { HttpError } from '../http-error.js'

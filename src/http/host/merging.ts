@@ -20,7 +20,6 @@ export interface Answer<T> {
 
 const WORST_STREAMS_MAX = 50
 
-const known = (values: readonly (number | null)[]): number[] => values.filter(value => value !== null)
 const waitedMs = (group: GroupHealth): number => Math.max(group.oldestUnreadMs ?? 0, group.oldestPendingMs ?? 0)
 
 function worstGroupFirst(a: GroupHealth, b: GroupHealth): number {
@@ -61,14 +60,8 @@ function mergeQueue(parts: readonly Answer<PrefixQueue>[]): PrefixQueue {
   const all = <Field extends keyof PrefixQueue>(field: Field): PrefixQueue[Field][] =>
     parts.map(({ output }) => output[field])
   const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0)
-  const most = (values: readonly (number | null)[]): number | null =>
-    known(values)
-      .sort((a, b) => b - a)
-      .at(0) ?? null
-  const least = (values: readonly (number | null)[]): number | null =>
-    known(values)
-      .sort((a, b) => a - b)
-      .at(0) ?? null
+  const ascending = (values: readonly (number | null)[]): number[] =>
+    values.filter(value => value !== null).sort((a, b) => a - b)
   return {
     ...worst.output,
     reasons: worst.output.reasons.map(reason => `${reason} on shard ${worst.shard}`),
@@ -82,9 +75,9 @@ function mergeQueue(parts: readonly Answer<PrefixQueue>[]): PrefixQueue {
     stuckStreams: sum(all('stuckStreams')),
     deadLetters: sum(all('deadLetters')),
     blockedReaders: sum(all('blockedReaders')),
-    oldestMs: most(all('oldestMs')),
-    oldestReadyMs: most(all('oldestReadyMs')),
-    idleMs: least(all('idleMs')),
+    oldestMs: ascending(all('oldestMs')).at(-1) ?? null,
+    oldestReadyMs: ascending(all('oldestReadyMs')).at(-1) ?? null,
+    idleMs: ascending(all('idleMs')).at(0) ?? null,
   }
 }
 

@@ -1,6 +1,6 @@
 // Routes a request to a host's shards: to the shard that has the stream, to all at once, or to each in turn.
 
-import { hashSlot } from '../../base/hash-slot.js'
+import { hashSlot } from 'millrace-client/shared/hash-slot'
 import type { Name, Page, Paging } from '../api.js'
 import { HttpError } from '../http-error.js'
 import { sharedClockMs } from '../messages.js'

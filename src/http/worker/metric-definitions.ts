@@ -64,11 +64,9 @@ export const INFO_METRICS: readonly (readonly [name: string, field: string, help
 ]
 
 /** A value of null leaves the series out. */
-export const GROUP_METRICS: readonly (readonly [
-  name: string,
-  help: string,
-  value: (group: GroupHealth) => number | null,
-])[] = [
+type Metric<Item> = readonly [name: string, help: string, value: (item: Item) => number | null]
+
+export const GROUP_METRICS: readonly Metric<GroupHealth>[] = [
   ['group_lag', 'Entries not delivered yet.', group => group.lag],
   ['group_pending', 'Entries delivered but not acknowledged.', group => group.pending],
   ['group_consumers', 'Consumers of the group.', group => group.consumers],
@@ -97,11 +95,7 @@ export const GROUP_METRICS: readonly (readonly [
   ['queue_paused', '1 while the job queue is paused.', ({ queue }) => (queue ? Number(queue.counts.isPaused) : null)],
 ]
 
-export const MAILBOX_METRICS: readonly (readonly [
-  name: string,
-  help: string,
-  value: (shard: MailboxShard) => number | null,
-])[] = [
+export const MAILBOX_METRICS: readonly Metric<MailboxShard>[] = [
   ['mailbox_epoch', "The shard's epoch.", shard => shard.epoch],
   ['mailbox_watermark', 'The log offset up to which all lanes are materialized, or -1.', shard => shard.watermark],
   ['mailbox_lag', 'Records of the log above the watermark.', shard => shard.lag],
@@ -109,11 +103,7 @@ export const MAILBOX_METRICS: readonly (readonly [
   ['mailbox_seq_regressions_total', 'Times that the sequence was seen to go backwards.', shard => shard.regressions],
 ]
 
-export const PREFIX_METRICS: readonly (readonly [
-  name: string,
-  help: string,
-  value: (queue: PrefixQueue) => number | null,
-])[] = [
+export const PREFIX_METRICS: readonly Metric<PrefixQueue>[] = [
   ['prefix_backlog', 'Unread and pending entries of all streams.', queue => queue.backlog],
   ['prefix_lag', 'Entries not delivered yet.', queue => queue.lag],
   ['prefix_pending', 'Entries delivered but not acknowledged.', queue => queue.pending],

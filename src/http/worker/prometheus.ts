@@ -1,5 +1,6 @@
 // Renders a snapshot in Prometheus' text format. Each scrape has its own registry, since users see different series.
 
+import { JOB_STATES } from 'millrace-client/shared/job-limits'
 import { Registry } from 'prom-client'
 import type { Metric } from 'prom-client'
 import { COLD_READ_BOUNDS_US } from '../../storage/lmdb/cold-read-stats.js'
@@ -14,7 +15,6 @@ import type {
   ReplicaFigures,
   ServerFigures,
 } from '../messages.js'
-import { JOB_STATES } from '../queue-api.js'
 import { GROUP_METRICS, INFO_METRICS, MAILBOX_METRICS, PREFIX_METRICS } from './metric-definitions.js'
 
 const STATES: readonly ServerState[] = [
@@ -130,6 +130,7 @@ function addServer(scrape: Scrape, { fields, databases, replicas, cluster }: Ser
   scrape.per(databases, ({ db }) => ({ db }))('keys', 'Keys in the database.', ({ keys }) => keys)
   const perLink = scrape.per(role === 'replica' ? [fields.master_link_status] : [], () => ({}))
   perLink('replication_link_up', '1 while this replica follows its primary.', status => status === 'up')
+  perLink('replication_halted', '1 while this replica waits for REPLICAOF.', () => 'master_link_halted' in fields)
   scrape.one(
     'replication_writes_refused',
     '1 while this primary lacks the replicas or the role to write.',
@@ -141,13 +142,10 @@ function addServer(scrape: Scrape, { fields, databases, replicas, cluster }: Ser
 function addReplicas(scrape: Scrape, replicas: readonly ReplicaFigures[]): void {
   const perReplica = scrape.per(replicas, ({ address }) => ({ replica: address }))
   const lagIn = (unit: ReplicaFigures['lagUnit']) => (one: ReplicaFigures) => (one.lagUnit === unit ? one.lag : null)
-  const ackAge = (replica: ReplicaFigures): number => replica.lagSeconds
   perReplica('replication_online', '1 once the replica has finished its full sync.', replica => replica.online)
   perReplica('replication_lag_records', 'Journal records a Millrace replica has not acknowledged.', lagIn('records'))
   perReplica('replication_lag_bytes', 'Bytes a Redis replica has not acknowledged.', lagIn('bytes'))
-  perReplica('replication_ack_age_seconds', "Time since the replica's last acknowledgement.", ackAge)
-  perReplica('replication_lag', 'Deprecated: use replication_lag_records or replication_lag_bytes.', ({ lag }) => lag)
-  perReplica('replication_lag_seconds', 'Deprecated: use replication_ack_age_seconds.', ackAge)
+  perReplica('replication_ack_age_seconds', "Time since the replica's last acknowledgement.", one => one.lagSeconds)
 }
 
 function addCommands(scrape: Scrape, commands: readonly CommandFigures[]): void {

@@ -1,10 +1,10 @@
 // JSON schemas of the routes' inputs. An unknown property is an error.
 
-import { GROUP_OPTIONS, optionsIn, STREAM_OPTIONS, TENANT_OPTIONS } from '../../base/policy-options.js'
-import type { OptionKind, OptionTable } from '../../base/policy-options.js'
+import { JOB_STATES } from 'millrace-client/shared/job-limits'
+import { GROUP_OPTIONS, optionsIn, STREAM_OPTIONS, TENANT_OPTIONS } from 'millrace-client/shared/policy-options'
+import type { OptionKind, OptionTable } from 'millrace-client/shared/policy-options'
 import type { GetRoutes, PostRoutes } from '../api.js'
 import { NAME_BYTES_MAX } from '../names.js'
-import { JOB_STATES } from '../queue-api.js'
 
 type Schema = Readonly<Record<string, unknown>>
 type Properties = Readonly<Record<string, Schema>>
@@ -39,6 +39,7 @@ const paging = { cursor: id, count: integer(1, 200) }
 
 const OPTION_SCHEMAS: Record<OptionKind, Schema> = {
   count: whole,
+  size: whole,
   duration: whole,
   name,
   choice: name,

@@ -2,10 +2,9 @@
 
 import { CorruptionError, ReplyError, UsageError } from '../../base/errors.js'
 import { listpackLimits } from '../../commands/hash/hash-store.js'
+import { LOAD_COMMAND } from '../../commands/queue/prefix/prefix-effects.js'
 import { integersMax } from '../../commands/set/set-store.js'
 import { zsetLimits } from '../../commands/zset/zset-store.js'
-import { NO_TRANSPORT } from '../../exec/clients/no-transport.js'
-import { ClientSession } from '../../exec/clients/session.js'
 import type { Executor } from '../../exec/executor.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import { AofReader } from '../../rdb/aof-reader.js'
@@ -72,12 +71,9 @@ export class FileLoader {
   constructor(executor: Executor, nowMs: number) {
     this.#executor = executor
     this.#nowMs = nowMs
-    const session = new ClientSession(0, NO_TRANSPORT, executor)
     // The runner's own context, because the scripts of an old AOF call back into it.
-    this.#replay = new Replay(executor.runner.context, executor.table, executor.keyspace, session, {
-      take: (_row, _request, _database, why) => {
-        throw new UsageError(why)
-      },
+    this.#replay = new Replay(executor, executor.runner.context, (_row, _request, _database, why) => {
+      throw new UsageError(why)
     })
   }
 
@@ -134,6 +130,7 @@ export class FileLoader {
         if (isShard && [...keyspace.libraries.codes.values()].some(loaded => loaded.equals(code))) return
         this.#run(0, requestOf(['FUNCTION', 'LOAD', code]).buffer)
       },
+      loadPrefixes: (catalog, db) => this.#run(db.index, requestOf([LOAD_COMMAND, catalog]).buffer),
       command: (request, db) => {
         if (isShard) throw new PayloadError('the file holds commands of a full sync; save it again')
         if (!request.is(0, 'MULTI') && !request.is(0, 'EXEC')) this.#applyInline(request, db)

@@ -5,6 +5,7 @@ import { open } from 'node:fs/promises'
 import type { FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createLog } from '../../base/log.js'
+import { queuesOf } from '../../commands/queue/queues-of.js'
 import { Config } from '../../config/config.js'
 import type { ConfigValues } from '../../config/config.js'
 import type { Directive } from '../../config/config-file.js'
@@ -96,7 +97,9 @@ async function load(files: readonly SourceFile[], dir: string, options: ImportOp
     }
     if (origin === 'server') loader.dropUnfinishedImports()
     await pacer.finish()
-    const used = Array.from(server.keyspace.allDatabases()).filter(db => db.size > 0)
+    const used = Array.from(server.keyspace.allDatabases()).filter(
+      db => db.size > 0 || queuesOf(db).prefixes !== undefined,
+    )
     return {
       keys: used.reduce((sum, db) => sum + db.size, 0),
       libraries: server.keyspace.libraries.codes.size,

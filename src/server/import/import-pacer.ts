@@ -41,8 +41,8 @@ export class ImportPacer {
     const { pinnedBytes, transactionBytes } = this.#budget.plan
     const limit = Math.min(pinnedBytes / 3, transactionBytes / 2)
     // Wait for the running checkpoint only at the limit.
-    const due = this.#store.checkpointRunning ? limit : Math.min(limit / 2, BATCH_BYTES)
-    const appendsDue = APPEND_BATCH_BYTES * (this.#store.checkpointRunning ? 2 : 1)
+    const due = this.#store.checkpoints.running ? limit : Math.min(limit / 2, BATCH_BYTES)
+    const appendsDue = APPEND_BATCH_BYTES * (this.#store.checkpoints.running ? 2 : 1)
     if (this.#batchBytes >= due || this.#appendedBytes >= appendsDue || this.#store.congested)
       await this.#startCheckpoint()
     await nextTurn()
@@ -71,7 +71,7 @@ export class ImportPacer {
   async #idle(): Promise<void> {
     await this.#written
     // The store's own triggers may have started another.
-    while (this.#store.checkpointRunning) await sleep(1)
+    while (this.#store.checkpoints.running) await sleep(1)
     this.#throwIfFailed()
   }
 

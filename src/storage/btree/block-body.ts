@@ -112,7 +112,11 @@ export class BlockBody<K, P extends Page<K>> {
 
   /** The next page's number. At the end of the block the result is a guess, as appended pages are numbered in order. */
   pageNoAfter(at: number): number {
-    return at + 1 < this.length ? this.describe(at + 1, scratch).pageNo : this.describe(at, scratch).pageNo + 1
+    return at + 1 < this.length ? this.pageNoAt(at + 1) : this.pageNoAt(at) + 1
+  }
+
+  pageNoAt(at: number): number {
+    return this.describe(at, scratch).pageNo
   }
 
   /** The separator key of descriptor `at`. */

@@ -37,6 +37,10 @@ export class DescriptorCursor<K, P extends Page<K>> {
     return this.body.nodeIfAny(this.index)
   }
 
+  get isOnLastPage(): boolean {
+    return this.index + 1 === this.body.length && this.body.block.index + 1 === this.#tree.list.blocks.length
+  }
+
   /** The separator of the next page; undefined on the last page of the tree. */
   get nextKey(): K | undefined {
     const { body, index } = this

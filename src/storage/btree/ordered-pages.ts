@@ -153,6 +153,29 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     node.resized(this.rows.cache)
   }
 
+  /**
+   * Removes the first items of a page, but not all. Where the codec allows it, the stored page stays as it is, and its
+   * descriptor names only its last bytes. A nearly full disk needs the space instead.
+   */
+  trimPage(node: PageNode<K, P>, items: number): void {
+    const { rows } = this
+    assert(items > 0 && items < node.count, 'a page that is trimmed keeps some items')
+    const mayStay = node.deltaBytes === 0 && node.dirtyEpoch !== rows.epoch && rows.takesDeltas === true
+    if (this.codec.restOf === undefined || !mayStay) {
+      this.willChange(node).removeRange(0, items)
+      return this.changed(node)
+    }
+    const page = this.page(node)
+    const body = this.blockBodyOf(node)
+    this.#markDirty(body)
+    // A running checkpoint may still have to write the page as it is.
+    if (node.dirtyEpoch !== 0) rows.capture?.(node)
+    if (node.pin !== undefined) this.#unpin(node)
+    if (node.resident === undefined) node.admit(page, rows.cache)
+    page.removeRange(0, items)
+    this.#account(node, page)
+  }
+
   /** A new empty page at the end, whose separator is `firstKey`; the caller fills it and calls changed(). */
   appendNode(firstKey: K): PageNode<K, P> {
     return this.#append(firstKey, this.codec.empty())
@@ -276,6 +299,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   /** The page will be written whole, or deleted, so its delta or chunk goes. Its block is dirty. */
   #markPageDirty(node: PageNode<K, P>): void {
     this.rows.markDirty(node)
+    this.rows.windows?.forget(this.tree.id, node.pageNo)
     if (node.deltaBytes > 0) deleteDelta(this.rows, node)
     if (!node.isChunk) return
     const chunks = this.tree.chunks!

@@ -71,6 +71,10 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
     return this.tree.owner
   }
 
+  override get pageOfTree(): number {
+    return this.tree.id
+  }
+
   get isChunk(): boolean {
     return chunkOfPage(this.tree, this.pageNo) !== NO_CHUNK
   }
@@ -167,6 +171,7 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
   /** Its tree needs the page no more. Where replies have pinned it, the last of them releases it. */
   releasePage(isClean = false): void {
     if (this.pin?.page !== this.resident) this.resident?.release?.(isClean)
+    else this.pin?.takeOver()
     this.pin = undefined
   }
 }

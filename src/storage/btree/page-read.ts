@@ -53,29 +53,6 @@ export function loadPage<K, P extends Page<K>>(
   return page
 }
 
-/**
- * Reads a page without a delta into a buffer of the running command.
- * @param isPassing later commands are likely to want other items of the page
- * @throws what Rows.read() and decodePageOf() do
- */
-export function borrowPage<K, P extends Page<K>>(
-  tree: TreeIdentity<K, P>,
-  descriptor: Readonly<Descriptor>,
-  rows: Rows,
-  isPassing = false,
-): P {
-  const { pageNo, count, bodyBytes } = descriptor
-  const passingFrom =
-    isPassing && count > 1 && bodyBytes <= tree.codec.bodyBytesMax ? rows.buffers.bufferCount : undefined
-  const value =
-    rowFromChunk(tree, descriptor, rows) ??
-    rows.read(Table.Pages, numberedKey(tree.id, pageNo), 'command', PAGE_HEADER.BODY + bodyBytes)
-  const page = decodePageOf(tree, pageNo, value, count, bodyBytes)
-  page.indexIn?.(rows.buffers)
-  rows.buffers.keepPage(tree.id, pageNo, page, passingFrom)
-  return page
-}
-
 /** The row that a page would have, if the page lies in a chunk. @throws what Rows.read() does */
 export function rowFromChunk<K, P extends Page<K>>(
   tree: TreeIdentity<K, P>,
@@ -87,11 +64,14 @@ export function rowFromChunk<K, P extends Page<K>>(
   return encodePageRow(tree.codec.kind, count, peekChunk(source, chunk).subarray(-bodyBytes))
 }
 
-/** Puts a copy of a borrowed page into the cache, without probation. */
-export function admitCopy<K, P extends Page<K>>(node: PageNode<K, P>, page: P, rows: Rows): P {
-  const body = Buffer.allocUnsafeSlow(page.bodyBytes)
-  page.encodeBody().copy(body)
-  const copy = node.tree.codec.decode(body, page.count)
+/** Puts a copy of the page into the cache, without probation, if a window has the page. */
+export function admitFromWindow<K, P extends Page<K>>(node: PageNode<K, P>, rows: Rows): P | undefined {
+  const found = rows.windows?.find(node.tree.id, node.pageNo)
+  if (found?.isReady !== true) return undefined
+  const body = Buffer.allocUnsafeSlow(node.bodyBytes)
+  const { buffer, bodiesAt } = found.window!
+  buffer.bytes.copy(body, 0, bodiesAt + found.bodyEnd - node.bodyBytes, bodiesAt + found.bodyEnd)
+  const copy = node.tree.codec.decode(body, node.count)
   node.admit(copy, rows.cache)
   return copy
 }
@@ -111,13 +91,16 @@ export function decodePageOf<K, P extends Page<K>>(
   arena?: PageArena,
 ): P {
   const what = pageName(id, pageNo)
-  const storedCount = changes === undefined ? count : (countIn(value) ?? count)
+  const claimedCount = countIn(value) ?? count
+  const isTrimmed = changes === undefined && codec.restOf !== undefined && claimedCount > count
+  const storedCount = changes === undefined && !isTrimmed ? count : claimedCount
   const body = decodePageRow(value, codec.kind, storedCount, what)
-  if (changes === undefined && body.length !== bodyBytes) {
+  if (changes === undefined && (isTrimmed ? body.length <= bodyBytes : body.length !== bodyBytes)) {
     throw new CorruptionError(`${what} has ${body.length} bytes where ${bodyBytes} are expected`)
   }
   let page: P | undefined
   try {
+    if (isTrimmed) return codec.decode(codec.restOf!(body, count, bodyBytes), count, arena)
     page = codec.decode(body, storedCount, arena)
     if (changes === undefined) return page
     codec.applyChanges!(page, changes)

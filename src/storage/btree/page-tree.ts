@@ -16,10 +16,11 @@ import { DescriptorCursor } from './descriptor-cursor.js'
 import type { Page, PageCodec } from '../pages/page.js'
 import type { PageNode, TreeIdentity } from './page-node.js'
 import { nodesBeside, readAhead, SCAN_PAGES_MIN } from './page-fetch.js'
-import { admitCopy, borrowPage, loadPage, rowsOfPage } from './page-read.js'
+import { admitFromWindow, loadPage, rowsOfPage } from './page-read.js'
+import { SnapshotSpans } from './snapshot-spans.js'
+import type { PageFilter } from './snapshot-spans.js'
 import { decodeRoot, encodeRoot, FIRST_NO } from './tree-root.js'
 import { TreeSnapshot } from './tree-snapshot.js'
-import type { PageFilter } from './tree-snapshot.js'
 
 export interface Position<K, P extends Page<K>> {
   node: PageNode<K, P>
@@ -34,7 +35,7 @@ export abstract class PageTree<K, P extends Page<K>> {
   protected itemCount = 0
   protected itemBytes = 0
   protected nodeCount = 0
-  protected released = false
+  released = false
   /** Numbers are never given to a second node, so that a removed page's row is never mistaken for another's. */
   protected nextPageNo: number = FIRST_NO
   protected nextBlockNo: number = FIRST_NO
@@ -60,6 +61,10 @@ export abstract class PageTree<K, P extends Page<K>> {
 
   get treeId(): number {
     return this.tree.id
+  }
+
+  get identity(): TreeIdentity<K, P> {
+    return this.tree
   }
 
   /** The chunks that hold some of its pages. */
@@ -160,34 +165,6 @@ export abstract class PageTree<K, P extends Page<K>> {
     if (page === undefined) return this.#loadPage(node, items, until)
     node.usedTick = this.rows.cache.tick
     return page
-  }
-
-  /** As page(), but valid only until the command ends: a page that the command has borrowed stays uncached. */
-  peek(node: PageNode<K, P>): P {
-    return (node.resident === undefined ? this.#borrowed(node) : undefined) ?? this.page(node)
-  }
-
-  /** As peek(), and borrows a cold page unless that was read recently. */
-  borrow(node: PageNode<K, P>): P {
-    if (node.resident !== undefined) return this.page(node)
-    const borrowed = this.#borrowed(node)
-    if (borrowed !== undefined) return borrowed
-    const { rows } = this
-    const { reads } = rows.attempt
-    if (node.deltaBytes > 0 || !rows.buffers.hasRoom(node.bodyBytes)) return this.page(node)
-    const own = rowsOfPage(this.tree, node, undefined)
-    if (rows.misses.armed && !own.every(row => rows.request(row))) throw new PageMiss(own)
-    if (reads.recent.isRepeated(this.tree.id, 2 * node.pageNo, node.bodyBytes, rows.cache.bytesMax))
-      return this.page(node)
-    const body = this.blockBodyOf(node)
-    const page = borrowPage(this.tree, node, rows, true)
-    reads.sequential.passed(this.tree.id, node.pageNo, body.pageNoAfter(node.index))
-    readAhead(this, body, node.index, 0, rows.misses.retrying)
-    return page
-  }
-
-  #borrowed(node: PageNode<K, P>): P | undefined {
-    return node.deltaBytes > 0 ? undefined : (this.rows.buffers.pageOf(this.tree.id, node.pageNo) as P | undefined)
   }
 
   /** As page(), for a page that is only trimmed: its memory comes from the arena, which spares the collector. */
@@ -323,14 +300,19 @@ export abstract class PageTree<K, P extends Page<K>> {
    * The items of ranks [from, to), of which there must be some, as they are now, to be read while the tree changes; the
    * last first with `backwards`. With a filter, which goes forwards, pages it does not want are passed over.
    */
-  snapshot(from: number, to: number, backwards = false, filter?: PageFilter<K>): TreeSnapshot<K, P> {
+  spans(from: number, to: number, backwards = false, filter?: PageFilter<K>): SnapshotSpans<K, P> {
     assert(from >= 0 && from < to && to <= this.itemCount, 'a snapshot is of items that are there')
     const { list } = this
     const first = list.indexAtRank(from)
     const last = list.indexAtRank(to - 1)
     const blocks = list.blocks.slice(first, last + 1)
     const skip = backwards ? list.countBefore(last) + list.blocks[last].count - to : from - list.countBefore(first)
-    return new TreeSnapshot(this.rows, blocks, skip, to - from, backwards, filter)
+    return new SnapshotSpans(this.rows, blocks, skip, to - from, backwards, filter)
+  }
+
+  /** As spans(), with the reading of their pages. */
+  snapshot(from: number, to: number, backwards = false, filter?: PageFilter<K>): TreeSnapshot<K, P> {
+    return new TreeSnapshot(this.spans(from, to, backwards, filter))
   }
 
   /**
@@ -440,8 +422,8 @@ export abstract class PageTree<K, P extends Page<K>> {
     // A resident page keeps its block resident: without this a later look-up would make a second node for the page.
     const body = this.bodyOf(this.blockBodyOf(node).block)
     const { attempt, misses, buffers } = this.rows
-    const borrowed = this.#borrowed(node)
-    if (borrowed !== undefined) return admitCopy(node, borrowed, this.rows)
+    const copy = admitFromWindow(node, this.rows)
+    if (copy !== undefined) return copy
     const miss = misses.armed ? this.#missOf(node, items, until) : undefined
     if (miss !== undefined) throw miss
     const page = loadPage(node, this.rows, this.bodyBytes, arena)

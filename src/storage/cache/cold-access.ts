@@ -98,11 +98,6 @@ export class ColdAccess {
     this.suspend(new PageMiss(misses.flatMap(({ rows }) => rows)))
   }
 
-  /** Lets the running command read at most `count` more rows from the kernel's cache. */
-  limitDirectReads(count: number): void {
-    this.#attempt.directReadsLeft = Math.min(this.#attempt.directReadsLeft, count)
-  }
-
   /**
    * Call between two steps of long work whose progress is kept. The command is retried in a later iteration, if it
    * can be.

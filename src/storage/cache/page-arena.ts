@@ -8,13 +8,19 @@
 
 import { assert } from '../../base/assert.js'
 import { viewOf } from '../../base/copy-bytes.js'
-import { LongList } from '../../base/long-list.js'
+import { discardMemory } from '../../native/memory-room.js'
 import type { Evictable, PageCache } from '../rows.js'
 
-const BLOCK_BITS_MIN = 8
-const BLOCK_BITS_MAX = 14
-export const BLOCK_BYTES_MAX = 1 << BLOCK_BITS_MAX
-export const SLAB_BYTES = 16 * BLOCK_BYTES_MAX
+const BLOCK_BYTES_MIN = 256
+/** Up to here the sizes are powers of two, for pages that grow. Larger pages have one entry, and get closer sizes. */
+export const GROWING_BYTES_MAX = 16 * 1024
+const SIZES_PER_DOUBLING = 4
+export const BLOCK_BYTES_MAX = 4 << 20
+export const SLAB_BYTES = 16 * GROWING_BYTES_MAX
+/** A larger block has a slab to itself. */
+const SHARED_BYTES_MAX = SLAB_BYTES / 4
+/** Of the cache: about what one checkpoint frees. */
+const SPARE_SHARE_MAX = 1 / 2
 
 /** Blocks of one size. */
 export class Slab {
@@ -25,6 +31,7 @@ export class Slab {
   readonly borrowed: number[] = []
   /** Its place among the slabs of its size that have room. */
   place = -1
+  readonly blocks: number
 
   constructor(
     readonly arena: PageArena,
@@ -32,7 +39,8 @@ export class Slab {
     readonly blockBytes: number,
   ) {
     this.view = viewOf(bytes)
-    for (let at = SLAB_BYTES - blockBytes; at >= 0; at -= blockBytes) this.free.push(at)
+    this.blocks = Math.floor(bytes.length / blockBytes)
+    for (let i = this.blocks - 1; i >= 0; i--) this.free.push(i * blockBytes)
   }
 }
 
@@ -42,10 +50,13 @@ export class PageArena {
   /** Of all slabs that were ever made. */
   madeBytes = 0
   readonly #cache: PageCache
-  /** By the bits of their blocks' size. */
-  readonly #withRoom: Slab[][] = Array.from({ length: BLOCK_BITS_MAX + 1 }, () => [])
-  /** Memory of emptied slabs serves again until the collector has taken it: fresh memory costs a fault a page. */
-  readonly #spares = new LongList<WeakRef<Buffer>>()
+  /** By the size of their blocks. */
+  readonly #withRoom = new Map<number, Slab[]>()
+  /** The memory of emptied slabs, by size. Fresh memory costs a fault a page, and brings a full collection nearer. */
+  readonly #spares = new Map<number, Buffer[]>()
+  #spareBytes = 0
+  /** The least of that since the last sweep. */
+  #unusedBytes = 0
   /** Slabs with borrowed blocks; undefined unless a checkpoint is being encoded. */
   #lent: Slab[] | undefined = undefined
 
@@ -55,19 +66,20 @@ export class PageArena {
 
   /** A slab with a free block of `bytes` at least, which are BLOCK_BYTES_MAX at most; for take(). */
   slabFor(bytes: number): Slab {
-    const bits = Math.max(bitsOf(bytes), BLOCK_BITS_MIN)
-    const slabs = this.#withRoom[bits]
+    const blockBytes = blockBytesFor(bytes)
+    const slabs = listIn(this.#withRoom, blockBytes)
     if (slabs.length === 0) {
-      this.#list(new Slab(this, this.#memory(), 1 << bits))
-      this.bytes += SLAB_BYTES
+      const memory = this.#memory(blockBytes > SHARED_BYTES_MAX ? blockBytes : SLAB_BYTES)
+      this.#list(new Slab(this, memory, blockBytes))
+      this.bytes += memory.length
     }
     return slabs[slabs.length - 1]
   }
 
   /** Whether a clean page of `bytes` may lie here without keeping more memory than the cache has. */
   canSpare(bytes: number): boolean {
-    if (bytes > BLOCK_BYTES_MAX) return false
-    return this.bytes < this.#cache.roomBytes || this.#withRoom[Math.max(bitsOf(bytes), BLOCK_BITS_MIN)].length > 0
+    if (bytes > GROWING_BYTES_MAX) return false
+    return this.bytes < this.#cache.roomBytes || listIn(this.#withRoom, blockBytesFor(bytes)).length > 0
   }
 
   /** The offset of a block of the slab that slabFor() gave just now. */
@@ -85,11 +97,21 @@ export class PageArena {
       return
     }
     if (slab.free.push(at) === 1) this.#list(slab)
-    // The last one of its size stays: a key that comes and goes would make a slab each time.
-    if (slab.free.length * slab.blockBytes < SLAB_BYTES || this.#peersOf(slab).length === 1) return
+    if (slab.free.length < slab.blocks) return
+    // The last one of a small size stays: a key that comes and goes would make a slab each time.
+    if (slab.blockBytes <= GROWING_BYTES_MAX && this.#peersOf(slab).length === 1) return
     this.#unlist(slab)
-    this.bytes -= SLAB_BYTES
-    this.#spares.push(new WeakRef(slab.bytes))
+    const { length } = slab.bytes
+    this.bytes -= length
+    this.#spareBytes += length
+    listIn(this.#spares, length).push(slab.bytes)
+    this.#dropSpares(this.#spareBytes - Math.max(this.#cache.bytesMax * SPARE_SHARE_MAX, SLAB_BYTES))
+  }
+
+  /** Returns to the system as much spare memory as nobody has needed since the last call, up to `bytesMax`. */
+  sweep(bytesMax = Infinity): void {
+    this.#dropSpares(Math.min(this.#unusedBytes, bytesMax))
+    this.#unusedBytes = this.#spareBytes
   }
 
   /** A cut was made: no block that it may hold is used again until returned(). */
@@ -109,17 +131,33 @@ export class PageArena {
     if (this.bytes > this.#cache.roomBytes && item.evict()) this.#cache.forget(item)
   }
 
-  #memory(): Buffer {
-    for (let spare = this.#spares.pop(); spare !== undefined; spare = this.#spares.pop()) {
-      const bytes = spare.deref()
-      if (bytes !== undefined) return bytes
+  #memory(bytes: number): Buffer {
+    const spare = this.#spares.get(bytes)?.pop()
+    if (spare !== undefined) {
+      this.#unusedBytes = Math.min(this.#unusedBytes, (this.#spareBytes -= bytes))
+      return spare
     }
-    this.madeBytes += SLAB_BYTES
-    return Buffer.allocUnsafeSlow(SLAB_BYTES)
+    // Spare memory of other sizes must not add to the total.
+    this.#dropSpares(bytes)
+    this.madeBytes += bytes
+    return Buffer.allocUnsafeSlow(bytes)
+  }
+
+  #dropSpares(bytes: number): void {
+    if (bytes <= 0) return
+    const keptBytes = this.#spareBytes - bytes
+    for (const spares of this.#spares.values()) {
+      while (this.#spareBytes > keptBytes && spares.length > 0) {
+        const spare = spares.pop()!
+        this.#spareBytes -= spare.length
+        discardMemory(spare)
+      }
+    }
+    this.#unusedBytes = Math.min(this.#unusedBytes, this.#spareBytes)
   }
 
   #peersOf(slab: Slab): Slab[] {
-    return this.#withRoom[bitsOf(slab.blockBytes)]
+    return listIn(this.#withRoom, slab.blockBytes)
   }
 
   #list(slab: Slab): void {
@@ -135,7 +173,12 @@ export class PageArena {
   }
 }
 
-/** Of the least power of two that is `bytes` or more. */
-function bitsOf(bytes: number): number {
-  return 32 - Math.clz32(bytes - 1)
+function blockBytesFor(bytes: number): number {
+  const power = 1 << (32 - Math.clz32(Math.max(bytes, BLOCK_BYTES_MIN) - 1))
+  const step = power <= GROWING_BYTES_MAX ? power : power / 2 / SIZES_PER_DOUBLING
+  return Math.ceil(Math.max(bytes, 1) / step) * step
+}
+
+function listIn<T>(lists: Map<number, T[]>, key: number): T[] {
+  return lists.get(key) ?? lists.set(key, []).get(key)!
 }

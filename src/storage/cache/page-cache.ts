@@ -30,6 +30,7 @@ export class ClockCache implements PageCache {
   tick = 1
   bytesUsed = 0
   heldBytes = 0
+  pinnedBytes = 0
   readonly partHolders = new Set<PartHolder>()
   #bytesMax: number
   #reservedBytes = 0

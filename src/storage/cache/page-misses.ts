@@ -9,6 +9,8 @@ export interface RowRef {
   readonly from?: number | undefined
   /** The length of that part, or the likely length of the row. */
   readonly bytes?: number | undefined
+  /** In place of a row: pages that are being read already. */
+  readonly window?: { readonly arrival: Promise<void> } | undefined
   /** Reads it into the page cache, unless it is there or nobody wants it any more. @throws CorruptionError */
   readonly load?: (() => void) | undefined
 }

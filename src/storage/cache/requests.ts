@@ -46,6 +46,12 @@ export class Requests {
     return (this.#isLastThere = this.missingCount === missingCount)
   }
 
+  /** Adds records that are on their way. False if there are any. */
+  waitFor(rows: readonly RowRef[]): boolean {
+    for (const row of rows) if (this.#missing.at(-1)?.window !== row.window) this.#missing.push(row)
+    return rows.length === 0
+  }
+
   /** Requests a record that the caller must read to find further records. False if the record cannot be read yet. */
   need(row: RowRef): boolean {
     const isThere = this.#source.request(row, this.isAhead)

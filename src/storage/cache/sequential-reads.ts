@@ -42,6 +42,12 @@ export class SequentialReads {
     marks[to + MARK.WINDOW] = window
   }
 
+  /** As passed(), for a read of any length between two places. Returns how many reads in a row have led there. */
+  continued(treeId: number, from: number, to: number): number {
+    this.passed(treeId, from, to)
+    return this.#marks[this.#find(treeId, to) + MARK.STREAK]
+  }
+
   /**
    * Call after passed(). Returns the pages to read ahead now; no page is returned twice.
    * @param pagesPerRead the pages that each read takes if the reader is known to continue, and otherwise 0

@@ -1,6 +1,6 @@
 // Decides when a checkpoint starts, and keeps the journal, the cache and the stored position in step with it.
 
-import type { Clock } from '../../base/clock.js'
+import type { Clock } from 'millrace-client/shared/clock'
 import { CorruptionError, StoreError } from '../../base/errors.js'
 import type { Log } from '../../base/log.js'
 import { Backlog } from './backlog.js'
@@ -64,6 +64,8 @@ export interface CoordinatorParts extends CheckpointEvents {
   readonly packed: PackedStore
   /** Makes readers see the transaction that was just committed. */
   refreshReaders(): void
+  /** Called once a second, between commands. */
+  sweep(): void
 }
 
 /** Of the effects that replay has read and not run yet. */
@@ -155,9 +157,26 @@ export class CheckpointCoordinator {
   }
 
   /** Commands in the journal that no committed checkpoint contains. A replayed record counts as one. */
-  get pendingCommands(): number {
+  get #pendingCommands(): number {
     const since = this.checkpoints.running ? this.#committedCommands : this.#snapshotCommands
     return (this.#parts.sink.opened?.commands ?? since) - since
+  }
+
+  figures(): Record<string, number> {
+    const { checkpoints } = this
+    const { dirty, packed, ids } = this.#parts
+    return {
+      dirtyRows: dirty.count,
+      dirtyBytes: dirty.bytes + packed.dirtyBytes + checkpoints.bytesHeld,
+      changesSinceCheckpoint: this.#pendingCommands,
+      retiredObjects: ids.pendingDeletionCount + ids.queuedCount,
+      writesThrottledMs: Math.floor(this.throttle.totalUs / 1000),
+      checkpoints: this.#position.checkpoints,
+      checkpointRunning: Number(checkpoints.running),
+      lastCheckpointMs: checkpoints.lastMs,
+      lastCheckpointSeconds: checkpoints.lastSeconds,
+      lastCheckpointOk: Number(checkpoints.lastOk),
+    }
   }
 
   /** Call once the journal is open. */
@@ -457,6 +476,7 @@ export class CheckpointCoordinator {
 
   #poll(): void {
     this.#parts.writer.warmUp()
+    this.#parts.sweep()
     const { checkpoints } = this
     const { intervalMs } = this.triggers
     const overdue = intervalMs > 0 && checkpoints.ageMs >= intervalMs

@@ -3,6 +3,8 @@
 // A snapshot takes over the epoch's list in O(1). A row that is about to change again before the checkpoint has encoded
 // it is encoded at that moment (copy on write). It keeps its place in the list, because two rows may share a key, such
 // as a removed group and its successor, and the later one must win.
+//
+// Pages are encoded last, tree by tree, so that a reader of a range finds them side by side in the file.
 
 import { assert } from '../../base/assert.js'
 import { LongList } from '../../base/long-list.js'
@@ -132,6 +134,10 @@ export class CheckpointSnapshot {
   #chunk = NO_CHUNK
   #chunkUsed = 0
   #next = 0
+  /** The indexes of the pages that were passed over, by tree. */
+  readonly #pages = new Map<number, number[]>()
+  #pagesLeft = 0
+  readonly #pageOrder = inOrder(this.#pages)
   #nextClean = 0
 
   constructor(
@@ -149,7 +155,7 @@ export class CheckpointSnapshot {
   }
 
   get allEncoded(): boolean {
-    return this.#next === this.rows.length
+    return this.#next === this.rows.length && this.#pagesLeft === 0
   }
 
   /** The row's object had been dropped before the snapshot, so the row need not be written. */
@@ -177,10 +183,22 @@ export class CheckpointSnapshot {
     return new BorrowedImage(this.#chunk, from, this.#chunkUsed)
   }
 
-  /** Takes the next row and hands its key and value (undefined: to be deleted) to `put`. Not when all are encoded. */
+  /** Takes one step, which hands at most one row and its value (undefined: to be deleted) to `put`. */
   encodeNext(put: (row: Row, value: RowImage | undefined) => void): void {
-    const row = this.rows.at(this.#next++)
-    assert(row !== undefined, 'there are rows left to encode')
+    assert(!this.allEncoded, 'there are rows left to encode')
+    if (this.#next === this.rows.length) {
+      this.#pagesLeft--
+      return this.#encode(this.#pageOrder.next().value!, put)
+    }
+    const index = this.#next++
+    const treeId = this.rows.at(index)!.pageOfTree
+    if (treeId === undefined) return this.#encode(index, put)
+    this.#pagesLeft++
+    if (this.#pages.get(treeId)?.push(index) === undefined) this.#pages.set(treeId, [index])
+  }
+
+  #encode(index: number, put: (row: Row, value: RowImage | undefined) => void): void {
+    const row = this.rows.at(index)!
     if (this.isObsolete(row)) return
     const place = FIRST_IMAGE - row.capturedEpoch
     row.capturedEpoch = this.epoch
@@ -189,7 +207,7 @@ export class CheckpointSnapshot {
       image = this.#captured.at(place)
       this.#captured.set(place, undefined)
     } else if (!row.removed) image = row.imageRow()
-    this.#verifier?.verify(this.#next - 1, row, image)
+    this.#verifier?.verify(index, row, image)
     put(row, image)
   }
 
@@ -204,4 +222,8 @@ export class CheckpointSnapshot {
     }
     return this.#nextClean < this.rows.length
   }
+}
+
+function* inOrder(lists: ReadonlyMap<number, number[]>): Generator<number, undefined> {
+  for (const list of lists.values()) yield* list
 }

@@ -4,6 +4,7 @@ import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import { AMPLE_HEADROOM, DiskLevel } from '../../base/disk-headroom.js'
 import type { Log } from '../../base/log.js'
+import { clamp } from '../../base/numbers.js'
 import type { Environment } from '../lmdb/environment.js'
 import { DATA_FILE } from '../lmdb/store-files.js'
 import { Table } from '../row.js'
@@ -13,7 +14,7 @@ import { DiskReserve } from './disk-reserve.js'
 import { SPARSE_BYTES_MIN, unallocatedBytes } from './holes.js'
 import { PendingOutput } from './pending-output.js'
 import { SpaceClaims } from './space-claims.js'
-import { allowingForHoles, clamp, defaultReserve, hardAllowance, judge, levelOf } from './space-policy.js'
+import { allowingForHoles, defaultReserve, hardAllowance, judge, levelOf } from './space-policy.js'
 import { softAllowance, usableBytesOf, volumeLevelOf, withoutHoles } from './space-policy.js'
 import type { Allowance, Limit, StoreUsage, Verdict } from './space-policy.js'
 import { volumeOf } from './volume.js'
@@ -55,6 +56,8 @@ export interface DiskSpaceParts {
   readonly dir: { readonly store: string; readonly journal: string }
   readonly environment: Environment
   readonly log: Log
+  /** Why writes that add data are refused because checkpoints fail, as an error reply. */
+  readonly backlogFault: () => string | undefined
   readonly sink: { readonly opened: Readonly<Record<'bytes' | 'bufferedBytes' | 'openBytes', number>> | undefined }
 }
 
@@ -145,15 +148,19 @@ export class DiskSpace {
   }
 
   /** Why a write that adds `bytes` is refused; undefined when it fits. Makes no system call. */
-  refusal(bytes: number): string | undefined {
+  growthRefusal(bytes: number): string | undefined {
+    return this.#parts.backlogFault() ?? this.#spaceRefusal(bytes)
+  }
+
+  #spaceRefusal(bytes: number): string | undefined {
     // The journal's limit is half of the space.
     const newClaims = Math.max(this.claims.bytes - this.#claimedBytes, 0) / 2
     return this.fault ?? this.#sizeRefusal(bytes + newClaims, this.#journalBytesMax)
   }
 
   /**
-   * As refusal(), for the next write of a script or transaction that should finish. It may use the reserve, but for
-   * the part that deletions need. Its output may exceed the quota by a reserve.
+   * As growthRefusal(), for the next write of a script or transaction that should finish. It may use the reserve,
+   * but for the part that deletions need. Its output may exceed the quota by a reserve.
    * @param outputBytes what the script or transaction will add to `output`, this write included
    */
   overdraftRefusal(bytes: number, outputBytes: number): string | undefined {
@@ -177,7 +184,7 @@ export class DiskSpace {
   /** Whether there is room for `bytes` that a consumer could do without. They may use the reserve, but no claim. */
   canSpare(bytes: number): boolean {
     const commandBytes = bytes + (this.#parts.sink.opened?.openBytes ?? 0)
-    if (this.refusal(commandBytes) === undefined) return true
+    if (this.#spaceRefusal(commandBytes) === undefined) return true
     const spareBytes = this.headroom.roomBytes - this.#claimedBytes - this.#figures.diskReserveBytes * LETTERS_SHARE
     return this.#sizeRefusal(commandBytes, Math.min(spareBytes, this.#moveBytesMax) / 2) === undefined
   }
@@ -191,7 +198,7 @@ export class DiskSpace {
   }
 
   /**
-   * As refusal(), for a write that replaces `bytes` of stored data with a copy.
+   * As growthRefusal(), for a write that replaces `bytes` of stored data with a copy.
    * @param plannedBytes of moves that the command will record before this one
    */
   moveRefusal(bytes: number, plannedBytes = 0): string | undefined {
@@ -199,7 +206,7 @@ export class DiskSpace {
     // A transaction borrows most of the reserve.
     const bytesMax = this.writing ? this.#moveBytesMax / 4 : this.#moveBytesMax
     // The whole limit leaves a checkpoint no margin. It is for one large entry; many small ones stop at half of it.
-    return this.#sizeRefusal(earlierBytes + bytes / 2, bytesMax / 2)
+    return this.#parts.backlogFault() ?? this.#sizeRefusal(earlierBytes + bytes / 2, bytesMax / 2)
   }
 
   /** Makes producers leave room for a later move of `bytes`. Returns why not, if that is more than the disk has. */
@@ -300,6 +307,7 @@ export class DiskSpace {
       diskReserveFileBytes: this.reserve.bytes,
       diskClaimedBytes: this.claims.bytes,
       maxDiskBytes: this.#quotaBytes,
+      reclaimableBytes: this.#store.freeBytes,
       storeLiveBytes: this.#usedBytes,
       storeFreeBytes: this.#store.freeBytes - this.#returnedBytes,
       storeReturnedBytes: this.#returnedBytes,
@@ -317,9 +325,9 @@ export class DiskSpace {
     return Math.min(this.#figures.diskAvailableBytes, this.#figures.diskFreeBytes)
   }
 
-  /** Free pages in the store's file, holes included, as of the last commit. */
-  get reclaimableBytes(): number {
-    return this.#store.freeBytes
+  /** What is available, and on a full disk half of the reserve. */
+  get spareBytes(): number {
+    return Math.max(this.#figures.diskAvailableBytes, this.#figures.diskReserveBytes / 2)
   }
 
   get #usedBytes(): number {

@@ -2,6 +2,7 @@
 // docs/operations/memory-and-disk.md#a-full-disk explains the thresholds.
 
 import { DiskLevel } from '../../base/disk-headroom.js'
+import { clamp } from '../../base/numbers.js'
 
 const KIB = 1 << 10
 const MIB = 1 << 20
@@ -143,8 +144,4 @@ export function volumeLevelOf(limit: Limit, store: StoreUsage, isFailing: boolea
   if (isFailing && limit.roomBytes < 2 * eighth) return DiskLevel.Stalled
   if (usableBytesOf(limit, store) < 2 * eighth) return DiskLevel.Spent
   return usableBytesOf(limit, store) < 3 * eighth ? DiskLevel.Overdrawn : DiskLevel.Ample
-}
-
-export function clamp(value: number, min: number, max: number): number {
-  return Math.min(Math.max(value, min), max)
 }

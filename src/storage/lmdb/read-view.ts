@@ -13,24 +13,64 @@ import type { RowsView } from '../rows.js'
 import type { ReadSnapshot } from './read-snapshot.js'
 import { Source } from './row-reader.js'
 import type { Ownership, RowReader } from './row-reader.js'
+import { READERS_MAX } from './store-files.js'
+
+/** Each takes a slot in LMDB's table of readers. */
+const GENERATIONS_MAX = READERS_MAX / 4
+
+/** The views that were opened between two checkpoints. They share a read transaction. */
+interface Generation {
+  readonly snapshot: ReadSnapshot
+  views: number
+  /** The least since the first was opened. The pages that are freed meanwhile only add to the free ones. */
+  freeBytesMin: number
+}
 
 export class ReadViews {
   readonly #open = new Set<View>()
+  /** The oldest first. */
+  readonly #generations: Generation[] = []
+  #current: Generation | undefined = undefined
 
   constructor(
     readonly reader: RowReader,
     readonly records: RecordReader,
+    /** Of the store's free pages that have disk blocks. */
+    private readonly freeBytes: () => number,
   ) {}
 
   /** @param epoch the one that changes belong to now */
   open(epoch: number): RowsView {
-    const view = new View(this, this.reader.snapshot.retain(), epoch)
+    if (this.#current === undefined) {
+      this.#current = { snapshot: this.reader.snapshot.retain(), views: 0, freeBytesMin: this.freeBytes() }
+      this.#generations.push(this.#current)
+    }
+    const view = new View(this, this.#current, epoch)
+    this.#current.views++
     this.#open.add(view)
     return view
   }
 
+  /** Later views get a new transaction. Call after each commit, and when a transaction may have met a corrupt page. */
+  refresh(): void {
+    this.#current = undefined
+    for (const one of this.#generations) one.freeBytesMin = Math.min(one.freeBytesMin, this.freeBytes())
+  }
+
+  /** Infinity for the oldest if there are too many. */
+  keptBytes(generation: Generation): number {
+    const excess = this.#generations.length - GENERATIONS_MAX
+    if (excess > 0 && this.#generations.indexOf(generation) < excess) return Infinity
+    return Math.max(this.freeBytes() - generation.freeBytesMin, 0)
+  }
+
   closed(view: View): void {
+    const { generation } = view
     this.#open.delete(view)
+    if (--generation.views > 0) return
+    this.#generations.splice(this.#generations.indexOf(generation), 1)
+    if (this.#current === generation) this.#current = undefined
+    generation.snapshot.release()
   }
 
   /** Ends all views: the store is being closed. */
@@ -40,13 +80,20 @@ export class ReadViews {
 }
 
 class View implements RowsView {
+  readonly snapshot: ReadSnapshot
   #closed = false
 
   constructor(
     readonly views: ReadViews,
-    readonly snapshot: ReadSnapshot,
+    readonly generation: Generation,
     readonly epoch: number,
-  ) {}
+  ) {
+    this.snapshot = generation.snapshot
+  }
+
+  get keptBytes(): number {
+    return this.#closed ? 0 : this.views.keptBytes(this.generation)
+  }
 
   read(table: Table, key: Buffer): Buffer | undefined {
     return this.#read({ table, key }, 'own')
@@ -74,6 +121,5 @@ class View implements RowsView {
     if (this.#closed) return
     this.#closed = true
     this.views.closed(this)
-    this.snapshot.release()
   }
 }

@@ -4,13 +4,12 @@
 // Invariants: (1) a snapshot stays open while a thread reads from it; (2) fetched bytes are given out once, and only
 // for the very tree that they were read from; (3) every read goes into a pooled buffer, which has one holder at a time.
 
+import type { Clock } from 'millrace-client/shared/clock'
 import { allocationFailure, isAllocationFailure } from '../../base/allocation.js'
 import { Holder, POOLED_BYTES_MAX, PooledBuffer } from '../../base/buffer-pool.js'
-import type { Clock } from '../../base/clock.js'
 import { CorruptionError, StoreError } from '../../base/errors.js'
 import { ROW_TABLE_SHIFT, RowFlag, RowStatus } from '../../native/row-file.js'
-import type { RowFile, RowQuery, Tree } from '../../native/row-file.js'
-import type { CommandBuffers } from '../cache/command-buffers.js'
+import type { RowFile, RowQuery, StoredPage, Tree, WindowQuery } from '../../native/row-file.js'
 import type { RowRef } from '../cache/page-misses.js'
 import { Table } from '../row.js'
 import { ColdReadStats } from './cold-read-stats.js'
@@ -33,13 +32,21 @@ export const enum Source {
 export const NOT_CACHED = Symbol('not cached')
 
 /** See Rows.read(). */
-export type Ownership = 'own' | 'pooled' | 'borrowed' | 'command'
+export type Ownership = 'own' | 'pooled' | 'borrowed'
+
+/** Pages of one tree that are read together. */
+export interface StoredWindow {
+  readonly treeId: number
+  readonly pages: readonly StoredPage[]
+  readonly bodyBytes: number
+  /** Undefined for the last checkpoint. */
+  readonly snapshot: ReadSnapshot | undefined
+}
 
 export interface ReaderParts {
   readonly environment: Environment
   readonly file: RowFile
   readonly cache: FetchBudget
-  readonly buffers: CommandBuffers
   readonly clock: Clock
   /** Whether the writer may need the pages that an open snapshot keeps from being reused. */
   needsFreePages(): boolean
@@ -189,6 +196,34 @@ export class RowReader {
     })
   }
 
+  /** As RowFile.readWindow(). @throws CorruptionError, StoreError */
+  readWindow(window: StoredWindow, target: Buffer, mayWait: boolean): number {
+    const query = windowQueryOf(window, window.snapshot ?? this.snapshot)
+    const cached = this.#file.readWindow(query, target, false)
+    if (cached !== RowStatus.NotCached) this.stats.cached++
+    if (cached !== RowStatus.NotCached || !mayWait) return cached
+    const startUs = this.#parts.clock.monotonicUs()
+    const intact = this.#file.readWindow(query, target, true)
+    this.stats.blocking++
+    this.stats.record(window.bodyBytes, this.#parts.clock.monotonicUs() - startUs)
+    return intact
+  }
+
+  /** As RowFile.submitWindow(). @throws CorruptionError, StoreError */
+  submitWindow(window: StoredWindow, target: Buffer, done: (intact: number) => void): void {
+    const snapshot = window.snapshot ?? this.snapshot
+    const query = windowQueryOf(window, snapshot)
+    this.#use(snapshot)
+    this.stats.inFlight++
+    this.#file.submitWindow(query, target, (intact, us) => {
+      this.#endUse(snapshot)
+      this.stats.inFlight--
+      this.stats.fetched++
+      this.stats.record(window.bodyBytes, us)
+      done(intact)
+    })
+  }
+
   /** A checkpoint was committed. */
   refresh(): void {
     this.#end()
@@ -308,8 +343,7 @@ export class RowReader {
       if (result === RowStatus.Missing) return undefined
       throw result < 0 ? failureOf(result, row.table, row.key) : unsound(row.table, row.key)
     }
-    if (ownership === 'command') this.#parts.buffers.keep(buffer.pass(Holder.Fetch, Holder.Command))
-    else if (result > POOLED_BYTES_MAX) buffer.abandon(Holder.Fetch)
+    if (result > POOLED_BYTES_MAX) buffer.abandon(Holder.Fetch)
     else if (ownership === 'borrowed') {
       this.#borrowed?.release(Holder.Command)
       this.#borrowed = buffer.pass(Holder.Fetch, Holder.Command)
@@ -342,6 +376,18 @@ function queryOf({ table, key, from }: RowRef, tree: Tree): RowQuery {
   if (table === Table.Records) return { tree, key, flags: from === undefined ? 0 : RowFlag.Part, from: from ?? 0 }
   const flags = RowFlag.Checksummed | (table === Table.Pages ? RowFlag.Compressed : 0) | (table << ROW_TABLE_SHIFT)
   return { tree, key, flags, from: 0 }
+}
+
+function windowQueryOf({ treeId, pages }: StoredWindow, snapshot: ReadSnapshot): WindowQuery {
+  const treeOf = (table: Table, isNeeded: boolean): Tree | null => (isNeeded ? snapshot.tree(table) : null)
+  const hasRows = pages.some(({ chunkId }) => chunkId === 0)
+  const hasChunks = pages.some(({ chunkId }) => chunkId !== 0)
+  const tables = [
+    treeOf(Table.Pages, hasRows),
+    treeOf(Table.Deltas, hasChunks),
+    treeOf(Table.Records, hasChunks),
+  ] as const
+  return { tables, treeId, pages }
 }
 
 function failureOf(status: number, table: Table, key: Buffer): Error {

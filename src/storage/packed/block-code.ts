@@ -1,7 +1,8 @@
-// Chooses the Huffman code of each block from samples of the records before it. Small records share little that LZ4
-// could find in one of them, and each must be readable without the others.
+// Chooses the code of each block from samples of the records before it. Each record must be readable without the
+// others. LZ4 finds the repetition in a long one, and a Huffman code shrinks short ones and encoded random bytes.
 
-import { CODE_BITS_MAX, CODE_BYTES } from '../../native/huffman.js'
+import { CODE_BITS_MAX, CODE_BYTES, ENCODING_SLACK_BYTES, huffmanEncode } from '../../native/huffman.js'
+import { CELL_BYTES_MAX } from './cell-arena.js'
 
 const SYMBOLS = 256
 /** One byte in so many is counted. A prime, so that records of one length are sampled all over. */
@@ -12,6 +13,11 @@ const SAMPLES = 32_768
 /** Readers keep the tables of few codes, so another must be clearly better. */
 const GAIN_MIN = 0.015
 const SAVING_MIN = 0.05
+/** One record in so many is tried with LZ4, which is used if it comes this close, because it decodes faster. */
+const TRIAL_STEP = 17
+const LZ4_EXCESS_MAX = 0.03
+/** Begins with the code that stands for LZ4. */
+const trialBlock = Buffer.alloc(CODE_BYTES + CELL_BYTES_MAX + ENCODING_SLACK_BYTES)
 
 export class BlockCode {
   /** Whether records are worth encoding with it. */
@@ -21,19 +27,28 @@ export class BlockCode {
   #samples = 0
   #skip = 0
   #dueAt = SAMPLES_FIRST
+  #records = 0
+  #triedBytes = 0
+  #lz4Bytes = 0
+  #usesLz4 = false
 
   sample(bytes: Buffer, from: number, to: number): void {
     const counts = this.#counts
     let at = from + this.#skip
     for (; at < to; at += SAMPLE_STEP, this.#samples++) counts[bytes[at]]++
     this.#skip = at - to
+    if (this.#records++ % TRIAL_STEP !== 0) return
+    const encoded = huffmanEncode(bytes, from, to, trialBlock, CODE_BYTES)
+    this.#triedBytes += to - from
+    this.#lz4Bytes += encoded > 0 ? encoded : to - from
   }
 
   /** Writes the code for a new block to its start. */
   writeTo(block: Buffer): void {
     if (this.#samples >= this.#dueAt) this.#adapt()
     const lengths = this.#lengths
-    for (let i = 0; i < CODE_BYTES; i++) block[i] = (lengths[2 * i] << 4) | lengths[2 * i + 1]
+    if (this.#usesLz4) block.fill(0, 0, CODE_BYTES)
+    else for (let i = 0; i < CODE_BYTES; i++) block[i] = (lengths[2 * i] << 4) | lengths[2 * i + 1]
   }
 
   #adapt(): void {
@@ -41,9 +56,11 @@ export class BlockCode {
     const bitsWith = (lengths: Uint8Array): number => counts.reduce((sum, count, i) => sum + count * lengths[i], 0)
     const lengths = codeLengths(counts, this.#samples)
     if (bitsWith(lengths) < bitsWith(this.#lengths) * (1 - GAIN_MIN)) this.#lengths = lengths
-    this.isUseful = bitsWith(this.#lengths) < 8 * this.#samples * (1 - SAVING_MIN)
+    const [huffmanShare, lz4Share] = [bitsWith(this.#lengths) / 8 / this.#samples, this.#lz4Bytes / this.#triedBytes]
+    this.#usesLz4 = lz4Share < huffmanShare + LZ4_EXCESS_MAX
+    this.isUseful = Math.min(huffmanShare, lz4Share) < 1 - SAVING_MIN
     this.#dueAt = Math.min(4 * this.#dueAt, SAMPLES)
-    this.#samples = 0
+    this.#samples = this.#records = this.#triedBytes = this.#lz4Bytes = 0
     counts.fill(0)
   }
 }

@@ -46,10 +46,6 @@ export class BlockGroup {
     return this.#bytes.subarray(0, this.#end === BITMAPS_AT ? ENTRIES_AT : this.#end)
   }
 
-  get memoryBytes(): number {
-    return this.#bytes.length
-  }
-
   recordsOf(block: number): number {
     return this.#view.getUint16(entryAt(block) + BLOCK_ENTRY.RECORDS) & ~RUNS_FLAG
   }

@@ -101,12 +101,6 @@ export class PackedRecord {
     return this.at + offset
   }
 
-  /** Replaces everything with source[from, to), which lies elsewhere. */
-  assign(source: Buffer, from = 0, to = source.length): void {
-    const at = this.splice(0, this.length, to - from)
-    copyIntoView(source, from, to, this.bytes, this.view, at)
-  }
-
   /** A copy of [from, to) in memory of its own. */
   slice(from = 0, to = this.length): Buffer {
     assert(!this.isClosed && from >= 0 && to <= this.length, 'a read lies within its record')

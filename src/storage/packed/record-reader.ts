@@ -4,6 +4,7 @@ import { CODE_BYTES } from '../../native/huffman.js'
 import type { RowRef } from '../cache/page-misses.js'
 import { runsOf } from '../deltas/run-list.js'
 import type { StoredRun } from '../deltas/run-list.js'
+import { isChunkKey } from '../deltas/stored-chunk.js'
 import type { ReadSnapshot } from '../lmdb/read-snapshot.js'
 import { isReadError } from '../lmdb/row-reader.js'
 import type { RowReader } from '../lmdb/row-reader.js'
@@ -12,6 +13,8 @@ import { blockKey, decodeStored, isEncoded, lostRecord, recordRow } from './bloc
 import { KnownCodes } from './known-codes.js'
 
 const NO_CODE = Buffer.alloc(0)
+
+const codeRow = (block: number): RowRef => ({ table: Table.Records, key: blockKey(block), from: 0, bytes: CODE_BYTES })
 
 export class RecordReader {
   readonly #reader: RowReader
@@ -48,7 +51,7 @@ export class RecordReader {
       if (record !== undefined) return record
     }
     const kept = Buffer.from(bytes)
-    const code = read({ table: Table.Records, key: blockKey(block), from: 0, bytes: CODE_BYTES })
+    const code = read(codeRow(block))
     const record = code && decodeStored(kept, code, serial, place)
     if (record !== undefined) codes.learn(serial, code!)
     return record
@@ -96,7 +99,10 @@ export class RecordReader {
   #runsIn(row: RowRef, snapshot?: ReadSnapshot): RowRef[] {
     try {
       const list = this.#reader.peek(row, snapshot)
-      return list === undefined ? [] : runsOf(list).map(run => recordRow(run.block, run.place, run.storedBytes))
+      const runs = list === undefined ? [] : runsOf(list)
+      const rows = runs.map(run => recordRow(run.block, run.place, run.storedBytes))
+      const lacksCode = runs.length > 0 && isChunkKey(row.key) && this.#chunkCodes.guesses(runs[0].serial).length === 0
+      return lacksCode ? [...rows, codeRow(runs[0].block)] : rows
     } catch (error) {
       // Whoever needs the delta meets the same error.
       if (isReadError(error)) return []

@@ -220,13 +220,6 @@ export class ElementPage implements Page<undefined> {
   }
 }
 
-/** Bytes that an element of `length` bytes takes in a page. */
-export function elementBytes(length: number): number {
-  let digits = 1
-  for (let rest = length; rest >= 128; rest = Math.floor(rest / 128)) digits++
-  return digits + length
-}
-
 /** Where the element at `at` ends, or -1 when it does not end within the bytes. */
 function elementEnd(bytes: Uint8Array, at: number): number {
   const from = skipLength(bytes, at)

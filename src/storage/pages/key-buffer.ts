@@ -12,11 +12,3 @@ export class KeyBuffer {
     return (this.#buffers[length] ??= Buffer.allocUnsafeSlow(length))
   }
 }
-
-/** Writes 32 bits, big-endian, without the argument checks of Buffer's methods. */
-export function putWord(key: Uint8Array, at: number, word: number): void {
-  key[at] = word >>> 24
-  key[at + 1] = word >>> 16
-  key[at + 2] = word >>> 8
-  key[at + 3] = word
-}

@@ -3,6 +3,13 @@
 /** Bytes of a length of up to 2^32. */
 export const LENGTH_BYTES_MAX = 5
 
+/** What `length` bytes take with their length before them. */
+export function sizedBytes(length: number): number {
+  let digits = 1
+  for (let rest = length; rest >= 128; rest = Math.floor(rest / 128)) digits++
+  return digits + length
+}
+
 /** Writes a length at `at`; returns the offset behind it. */
 export function putLength(bytes: Uint8Array, at: number, length: number): number {
   let rest = length

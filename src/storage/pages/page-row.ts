@@ -77,7 +77,7 @@ function putHead(value: Buffer, kind: number, count: number, bodyBytes: number):
   value.writeUInt32BE(bodyBytes, PAGE_HEADER.BODY_BYTES)
 }
 
-/** What the header of a page with a delta claims; undefined without a header. */
+/** What the header claims, which a delta or a trim may have changed; undefined without a header. */
 export function countIn(value: Buffer | undefined): number | undefined {
   return value !== undefined && value.length >= PAGE_HEADER.BODY ? value.readUInt32BE(PAGE_HEADER.COUNT) : undefined
 }

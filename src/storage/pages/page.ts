@@ -2,7 +2,6 @@
 // record-page.ts (fixed-size records: PELs), item-page.ts (keys and values of any length), element-page.ts (no keys:
 // lists).
 
-import type { CommandBuffers } from '../cache/command-buffers.js'
 import type { PageArena } from '../cache/page-arena.js'
 import type { KeyFilter } from './key-filter.js'
 import type { PageImage } from './page-row.js'
@@ -58,10 +57,6 @@ export interface Page<K> {
   /** Where its bytes lie, unless they are its own. It makes them its own when its items are looked at, or by own(). */
   readonly arena?: PageArena | undefined
   own?(): void
-  /** Builds the search index of a borrowed page in the running command's buffers. @throws CorruptionError */
-  indexIn?(buffers: CommandBuffers): void
-  /** A copy with its index in the running command's buffers. The page itself stays where it is. */
-  copyIn?(buffers: CommandBuffers): this
   /** Gives the arena back what it has of it: then only a command that has looked at its items may still use it. */
   release?(isClean?: boolean): void
 }
@@ -99,6 +94,11 @@ export interface PageCodec<K, P extends Page<K>> {
    * @throws CorruptionError when the body contradicts itself
    */
   decode(body: Buffer, count: number, arena?: PageArena): P
+  /**
+   * Present when a stored page may still have items that a trim has removed. Copies the last `bodyBytes` of its body.
+   * @throws CorruptionError unless those are `count` items
+   */
+  readonly restOf?: (body: Buffer, count: number, bodyBytes: number) => Buffer
   /** Present when pages may have deltas; their summary must then be 0. @throws CorruptionError */
   readonly applyChanges?: (page: P, changes: Buffer) => void
   /** What stays in memory of a page that is evicted. */

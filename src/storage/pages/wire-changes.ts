@@ -1,12 +1,12 @@
 // The changes in the delta of a page of stream entries: a byte that says what happened, an ID, and for an append the
-// entry behind its length. Only directories of versions 5 to 12 have appends.
+// entry behind its length. Only directories of versions 5 to 15 have such deltas, and only those up to 12 appends.
 
 import { CorruptionError } from '../../base/errors.js'
-import { getId, putId, STREAM_ID_BYTES } from '../../base/stream-id.js'
+import { getId, STREAM_ID_BYTES } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 
-export const WIRE_CHANGE = { APPEND: 1, TRIM: 2 } as const
-export const TRIM_BYTES = 1 + STREAM_ID_BYTES
+const WIRE_CHANGE = { APPEND: 1, TRIM: 2 } as const
+const TRIM_BYTES = 1 + STREAM_ID_BYTES
 /** What precedes the entry of an append. */
 const APPEND_HEAD_BYTES = TRIM_BYTES + 2
 
@@ -17,14 +17,7 @@ interface Entries {
   reserve(arena: undefined, bytes: number): void
   lowerBound(id: StreamId): number
   appendEncoded(entries: Buffer, from: number, to: number, count: number): void
-  removeBelow(id: StreamId): void
-}
-
-/** The entries below `firstId` are gone. Returns the offset behind it. */
-export function putTrim(bytes: Buffer, at: number, firstId: StreamId): number {
-  bytes[at] = WIRE_CHANGE.TRIM
-  putId(bytes, at + 1, firstId)
-  return at + TRIM_BYTES
+  removeRange(from: number, to: number): void
 }
 
 /** @throws CorruptionError */
@@ -37,7 +30,7 @@ export function applyWireChanges(page: Entries, changes: Buffer): void {
     if (from > changes.length) throw new CorruptionError('a change is cut off')
     const id = getId(changes, at + 1)
     if (change === WIRE_CHANGE.TRIM) {
-      page.removeBelow(id)
+      page.removeRange(0, page.lowerBound(id))
       at = from
       continue
     }

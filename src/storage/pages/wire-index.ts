@@ -26,17 +26,25 @@ export class WireIndex extends IdSearch {
     this.#slots = slots
   }
 
-  static bytesFor(entries: number): number {
-    return entries * WORDS * Uint32Array.BYTES_PER_ELEMENT
+  /** Uses slots [first, end) as they are, so it must not be changed. */
+  static over(slots: Uint32Array, first: number, end: number): WireIndex {
+    const index = new WireIndex(0, slots)
+    index.#first = first
+    index.#end = end
+    return index
+  }
+
+  /** As over(), of its entries [from, to). */
+  view(from: number, to: number): WireIndex {
+    return WireIndex.over(this.#slots, this.#first + from, this.#first + to)
   }
 
   /**
    * Reads the `count` entries of bytes[from, to).
-   * @param slots memory for the index, at least bytesFor(count) bytes
    * @throws CorruptionError unless they are just that, with ascending IDs
    */
-  static scan(bytes: Buffer, from: number, to: number, count: number, slots?: Uint32Array): WireIndex {
-    const index = new WireIndex(count + (count >>> 3), slots)
+  static scan(bytes: Buffer, from: number, to: number, count: number): WireIndex {
+    const index = new WireIndex(count + (count >>> 3))
     if (count >= NATIVE_SCAN_MIN && placeEntries(bytes, from, to, count, index.#slots) === 0) {
       index.#end = count
       return index

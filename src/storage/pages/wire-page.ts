@@ -9,8 +9,8 @@
 import { assert } from '../../base/assert.js'
 import { copyIntoView, targetView } from '../../base/copy-bytes.js'
 import { CorruptionError } from '../../base/errors.js'
-import { compareIds, type StreamId } from '../../base/stream-id.js'
-import type { CommandBuffers } from '../cache/command-buffers.js'
+import type { StreamId } from '../../base/stream-id.js'
+import { BLOCK_BYTES_MAX } from '../cache/page-arena.js'
 import type { PageArena, Slab } from '../cache/page-arena.js'
 import { slabBytes } from './slab-allocator.js'
 import { PAGE_KIND, type Page, type PageCodec } from './page.js'
@@ -49,6 +49,15 @@ export class WirePage implements Page<StreamId> {
     this.count = count
   }
 
+  /** The entries in bytes[start, used), to be read only. */
+  static indexed(bytes: Buffer, start: number, used: number, index: WireIndex): WirePage {
+    const page = new WirePage(bytes, index.count)
+    page.start = start
+    page.used = page.#limit = used
+    page.#index = index
+    return page
+  }
+
   get bytes(): Buffer {
     this.own()
     return this.#bytes
@@ -62,10 +71,10 @@ export class WirePage implements Page<StreamId> {
     return this.used - this.start
   }
 
-  /** The index is counted as a quarter of the capacity whether it is there or not: it comes and goes with reads. */
+  /** The index is counted as a quarter of a page whether it is there or not: it comes and goes with reads. */
   get memoryBytes(): number {
     const capacity = this.#slab === undefined ? this.#bytes.length : this.#limit - this.#blockAt
-    return capacity + (capacity >>> 2) + OBJECT_BYTES
+    return capacity + (Math.min(capacity, WIRE_BODY_BYTES_MAX) >>> 2) + OBJECT_BYTES
   }
 
   get summary(): number {
@@ -157,18 +166,15 @@ export class WirePage implements Page<StreamId> {
     return (this.#index ??= WireIndex.scan(this.bytes, this.start, this.used, this.count))
   }
 
-  indexIn(buffers: CommandBuffers): void {
-    const { words } = buffers.take(WireIndex.bytesFor(Math.min(this.count, this.bodyBytes)))
-    this.#index = WireIndex.scan(this.#bytes, this.start, this.used, this.count, words)
+  /** Entries [from, to) without a copy, to be read only. */
+  view(from: number, to: number): WirePage {
+    return WirePage.indexed(this.bytes, this.offsetOf(from), this.offsetOf(to), this.index().view(from, to))
   }
 
-  copyIn(buffers: CommandBuffers): this {
+  /** Returns the end of the copy. The page stays where it is. */
+  copyBodyTo(target: Buffer, at: number): number {
     assert(this.#limit !== RELEASED, 'a page that is copied was not released')
-    const { bytes } = buffers.take(this.bodyBytes)
-    const copy = new WirePage(bytes, this.count)
-    copy.used = copy.#limit = this.#bytes.copy(bytes, 0, this.start, this.used)
-    copy.indexIn(buffers)
-    return copy as this
+    return at + this.#bytes.copy(target, at, this.start, this.used)
   }
 
   indexAtBytes(bytes: number): number {
@@ -227,23 +233,6 @@ export class WirePage implements Page<StreamId> {
     this.#grow(0, arena)
   }
 
-  /** What lies before entry `entries`, which must exist, and its ID. Leaves the page where it is. */
-  front(entries: number): { bytes: number; nextId: StreamId } {
-    if (this.#slab === undefined) return { bytes: this.offsetOf(entries) - this.start, nextId: this.keyAt(entries) }
-    const cursor = this.#cursorInArena(entries)
-    const bytes = cursor.at - this.start
-    cursor.next()
-    return { bytes, nextId: { msHi: cursor.msHi, msLo: cursor.msLo, seqHi: cursor.seqHi, seqLo: cursor.seqLo } }
-  }
-
-  removeBelow(id: StreamId): void {
-    if (this.#slab === undefined) return this.removeRange(0, this.lowerBound(id))
-    const cursor = this.#cursorInArena(0)
-    let entries = 0
-    while (entries < this.count && (cursor.next(), compareIds(cursor, id) < 0)) entries++
-    this.removeRange(0, entries)
-  }
-
   own(): void {
     if (this.#slab === undefined) return
     assert(this.#limit !== RELEASED, 'a page that is read was not released')
@@ -261,15 +250,11 @@ export class WirePage implements Page<StreamId> {
 
   /** A page that is trimmed unread is about to go, and worth neither a buffer nor an index. */
   #trimInArena(entries: number): void {
-    this.start = this.#cursorInArena(entries).at
-    this.count -= entries
-  }
-
-  #cursorInArena(passed: number): EntryCursor {
     assert(this.#limit !== RELEASED, 'a page that is trimmed was not released')
     const cursor = new EntryCursor(this.#bytes, this.start, this.used)
-    for (let i = 0; i < passed; i++) cursor.next()
-    return cursor
+    for (let i = 0; i < entries; i++) cursor.next()
+    this.start = cursor.at
+    this.count -= entries
   }
 
   /** Takes entries out of the middle. */
@@ -299,11 +284,12 @@ export class WirePage implements Page<StreamId> {
   /** Moves the entries to where there is room for at least `bytes` more. One that was searched will be again. */
   #grow(bytes: number, arena?: PageArena): void {
     const needed = this.bodyBytes + bytes
-    if (arena === undefined || this.#index !== undefined || needed > WIRE_BODY_BYTES_MAX) {
+    if (arena === undefined || this.#index !== undefined || needed > BLOCK_BYTES_MAX) {
       return this.#moveTo(slabBytes(CAPACITIES.find(size => size >= needed) ?? needed))
     }
     const slab = arena.slabFor(needed)
-    this.#moveTo(slab.bytes, arena.take(slab), Math.min(slab.blockBytes, WIRE_BODY_BYTES_MAX), slab)
+    const capacity = needed > WIRE_BODY_BYTES_MAX ? slab.blockBytes : Math.min(slab.blockBytes, WIRE_BODY_BYTES_MAX)
+    this.#moveTo(slab.bytes, arena.take(slab), capacity, slab)
   }
 
   #moveTo(bytes: Buffer, at = 0, capacity = bytes.length, slab?: Slab): void {
@@ -336,6 +322,12 @@ export const wireCodec: PageCodec<StreamId, WirePage> = {
     const page = new WirePage(body, count)
     if (arena !== undefined) page.moveInto(arena)
     return page
+  },
+  restOf(body, count, bodyBytes) {
+    WireIndex.scan(body, body.length - bodyBytes, body.length, count)
+    const rest = slabBytes(bodyBytes)
+    body.copy(rest, 0, body.length - bodyBytes)
+    return rest
   },
   applyChanges: applyWireChanges,
 }

@@ -5,12 +5,12 @@
 // in; (2) the effects since begin() or reopen() follow them, and only end() counts them in a header; (3) sequence
 // numbers have no gaps.
 
+import { putHeaderWord } from 'millrace-client/shared/decimal'
 import { isAllocationFailure } from '../../base/allocation.js'
 import { assert } from '../../base/assert.js'
 import { bulkBytesMax, EncodedArguments, putBulk, putTextBulk } from '../../base/bulk.js'
 import type { BulkValue } from '../../base/bulk.js'
 import { copyIntoView, viewOf } from '../../base/copy-bytes.js'
-import { putHeaderWord } from '../../base/decimal.js'
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { ID_BULK_BYTES_MAX, putIdWords } from '../../base/id-bulk.js'
 import type { StreamId } from '../../base/stream-id.js'

@@ -10,8 +10,8 @@
 //     may have dropped its pages, so it is written again to a new segment before anything is acknowledged;
 // (4) during a write fault, ticks with records are held until a retry has synced them or a checkpoint contains them.
 
+import type { Clock } from 'millrace-client/shared/clock'
 import { assert } from '../../base/assert.js'
-import type { Clock } from '../../base/clock.js'
 import type { Log } from '../../base/log.js'
 import { SyncWatch } from '../sync-watch.js'
 import { Acknowledgements } from './acknowledgements.js'

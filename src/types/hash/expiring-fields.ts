@@ -36,8 +36,7 @@ export class ExpiringFields implements Fields {
       // Both parts are copies, since one record holds them together.
       return new ExpiringFields(new PackedFields(fields.record.copy()), PackedScores.empty(ZSET_FORM.packed))
     }
-    const { rows, object, markMetadataDirty } = parent()
-    return new ExpiringFields(fields, ScoreTree.create(rows, object, markMetadataDirty))
+    return new ExpiringFields(fields, ScoreTree.create(parent()))
   }
 
   /** Copies of both parts of a record that is known to be well formed. */
@@ -59,10 +58,7 @@ export class ExpiringFields implements Fields {
     reader.end()
     const whole =
       parent !== undefined
-        ? new ExpiringFields(
-            FieldTree.decode(parent.rows, parent.object, parent.markMetadataDirty, fieldBytes),
-            ScoreTree.decode(parent.rows, parent.object, parent.markMetadataDirty, expiryBytes, what),
-          )
+        ? new ExpiringFields(FieldTree.decode(parent, fieldBytes), ScoreTree.decode(parent, expiryBytes, what))
         : new ExpiringFields(
             PackedFields.decode(form === FORM.expiringListpack ? FORM.listpack : FORM.packed, fieldBytes, what),
             PackedScores.decode(ZSET_FORM.packed, expiryBytes, what),

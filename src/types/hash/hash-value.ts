@@ -34,10 +34,6 @@ export class HashValue extends FieldsValue {
     return new HashValue(rows).asNew(PackedFields.empty(FORM.listpack))
   }
 
-  static stored(rows: Rows, objectId: number): HashValue {
-    return new HashValue(rows).asStored(objectId)
-  }
-
   get encoding(): string {
     const { form } = this.contents
     return form === FORM.listpack ? 'listpack' : form === FORM.expiringListpack ? 'listpackex' : 'hashtable'
@@ -239,6 +235,6 @@ function expiringOf(whole: Fields): ExpiringFields | undefined {
 export const hashType: TypeSpec = {
   name: 'hash',
   code: 5,
-  load: (rows, objectId) => HashValue.stored(rows, objectId),
+  load: (rows, objectId) => new HashValue(rows).asStored(objectId),
   unpack: (rows, record) => new HashValue(rows).asPacked(record),
 }

@@ -36,8 +36,8 @@ export function unexpired(hash: HashValue, nowMs: number): ReadableHash {
       const read = hash.longRead()
       if (read === undefined) return undefined
       return {
-        get pinnedBytes() {
-          return read.pinnedBytes
+        get cost() {
+          return read.cost
         },
         fetch: () => read.fetch(),
         next: visit => read.next(skipping(visit, field => expired.has(field))),

@@ -3,7 +3,8 @@
 // it. The function is frozen with it (docs/format/hash.md).
 
 import { putLatin1 } from '../../base/copy-bytes.js'
-import { KeyBuffer, putWord } from '../../storage/pages/key-buffer.js'
+import { putU32 } from '../../base/stream-id.js'
+import { KeyBuffer } from '../../storage/pages/key-buffer.js'
 
 export const SEED_BYTES = 8
 /** Bytes of the hash before the name in a tree's key. */
@@ -57,8 +58,8 @@ export class FieldHash {
     a = mixed(a ^ b)
     b = mixed(b + a)
     if (this.clustered) a = (mixed(stem) & CLUSTER_MASK) | (a & ~CLUSTER_MASK)
-    putWord(key, 0, (this.#lastA = a))
-    putWord(key, 4, (this.#lastB = b))
+    putU32(key, 0, (this.#lastA = a))
+    putU32(key, 4, (this.#lastB = b))
     return key
   }
 
@@ -66,8 +67,8 @@ export class FieldHash {
   repeatKey(field: string): Buffer {
     const key = keys.ofLength(HASH_BYTES + field.length)
     putLatin1(field, key, HASH_BYTES)
-    putWord(key, 0, this.#lastA)
-    putWord(key, 4, this.#lastB)
+    putU32(key, 0, this.#lastA)
+    putU32(key, 4, this.#lastB)
     return key
   }
 }

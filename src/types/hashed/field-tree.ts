@@ -13,8 +13,6 @@ import type { Requests } from '../../storage/cache/requests.js'
 import { PAGE_KIND } from '../../storage/pages/page.js'
 import { checkTree } from '../../storage/btree/tree-check.js'
 import { intactPages } from '../../storage/btree/intact-pages.js'
-import type { StoreObject } from '../../storage/row.js'
-import type { Rows } from '../../storage/rows.js'
 import type { TreeParent, Trees } from '../collection-value.js'
 import { TreeRead } from '../long-read.js'
 import type { LongRead } from '../long-read.js'
@@ -41,32 +39,26 @@ export class FieldTree implements Fields, Trees {
   #index = 0
   #isPresent = false
 
-  private constructor(rows: Rows, owner: StoreObject, hash: FieldHash, markMetadataDirty: () => void, root?: Buffer) {
+  private constructor({ rows, object, markMetadataDirty }: TreeParent, hash: FieldHash, root?: Buffer) {
     this.#hash = hash
-    this.#pages = new ItemPages(rows, owner, CODEC, markMetadataDirty, root)
+    this.#pages = new ItemPages(rows, object, CODEC, markMetadataDirty, root)
   }
 
-  /** A new, empty tree. @param markMetadataDirty called before every change of what encode() gives */
-  static create(rows: Rows, owner: StoreObject, markMetadataDirty: () => void): FieldTree {
-    return new FieldTree(rows, owner, new FieldHash(randomBytes(SEED_BYTES), true), markMetadataDirty)
+  /** A new, empty tree. */
+  static create(parent: TreeParent): FieldTree {
+    return new FieldTree(parent, new FieldHash(randomBytes(SEED_BYTES), true))
   }
 
   /** @param bytes what encode() gave. @throws CorruptionError */
-  static decode(rows: Rows, owner: StoreObject, markMetadataDirty: () => void, bytes: Buffer): FieldTree {
-    if (bytes.length < SEED_BYTES) throw new CorruptionError(`head of object ${owner.id} is cut off`)
+  static decode(parent: TreeParent, bytes: Buffer): FieldTree {
+    if (bytes.length < SEED_BYTES) throw new CorruptionError(`head of object ${parent.object.id} is cut off`)
     const hash = new FieldHash(bytes.subarray(0, SEED_BYTES), bytes[SEED_BYTES] === CLUSTERED[0])
-    return new FieldTree(
-      rows,
-      owner,
-      hash,
-      markMetadataDirty,
-      bytes.subarray(hash.clustered ? SEED_BYTES + 1 : SEED_BYTES),
-    )
+    return new FieldTree(parent, hash, bytes.subarray(hash.clustered ? SEED_BYTES + 1 : SEED_BYTES))
   }
 
   /** A new, empty tree that orders its fields as `other` does. */
-  static like(other: FieldTree, { rows, object, markMetadataDirty }: TreeParent): FieldTree {
-    return new FieldTree(rows, object, new FieldHash(other.#hash.seed, other.#hash.clustered), markMetadataDirty)
+  static like(other: FieldTree, parent: TreeParent): FieldTree {
+    return new FieldTree(parent, new FieldHash(other.#hash.seed, other.#hash.clustered))
   }
 
   fillFrom(other: FieldTree): void {

@@ -88,8 +88,7 @@ export abstract class FieldsValue extends CollectionValue<Fields> {
   }
 
   protected makeTree(): FieldTree {
-    const { rows, object, markMetadataDirty } = this.parent
-    return FieldTree.create(rows, object, markMetadataDirty)
+    return FieldTree.create(this.parent)
   }
 
   protected treesLike(fields: Fields, parent: TreeParent): Fields {
@@ -99,7 +98,7 @@ export abstract class FieldsValue extends CollectionValue<Fields> {
 
   protected decode(form: number, bytes: Buffer, what: string): Fields {
     if (form === FORM.tree && this.object !== undefined) {
-      return FieldTree.decode(this.rows, this.object, this.parent.markMetadataDirty, bytes)
+      return FieldTree.decode(this.parent, bytes)
     }
     if (form === FORM.packed || form === FORM.listpack) return PackedFields.decode(form, bytes, what)
     return this.decodeOther(form, bytes, what)

@@ -5,7 +5,7 @@
 import { CorruptionError } from '../../base/errors.js'
 import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import { ByteReader } from '../../storage/pages/byte-reader.js'
-import { lengthAt, skipLength } from '../../storage/pages/length-prefix.js'
+import { lengthAt, sizedBytes, skipLength } from '../../storage/pages/length-prefix.js'
 import {
   COLLECTION,
   compactBytesMax,
@@ -18,7 +18,6 @@ import {
   recordOf,
   setCount,
   setForm,
-  sizedBytes,
   sizedText,
   skipSized,
 } from '../compact-record.js'

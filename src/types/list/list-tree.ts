@@ -2,17 +2,16 @@
 // touches the first or last page alone; everything else costs O(log n) and one page.
 
 import { assert } from '../../base/assert.js'
-import { elementBytes, elementCodec, ELEMENT_BODY_BYTES_MAX } from '../../storage/pages/element-page.js'
+import { elementCodec, ELEMENT_BODY_BYTES_MAX } from '../../storage/pages/element-page.js'
 import type { ElementPage } from '../../storage/pages/element-page.js'
 import type { Inspection } from '../../storage/btree/inspection.js'
 import { OrderedPages } from '../../storage/btree/ordered-pages.js'
 import type { PageNode, Position } from '../../storage/btree/ordered-pages.js'
 import { checkTree } from '../../storage/btree/tree-check.js'
 import { intactPages } from '../../storage/btree/intact-pages.js'
-import type { StoreObject } from '../../storage/row.js'
+import { sizedBytes } from '../../storage/pages/length-prefix.js'
 import type { Requests } from '../../storage/cache/requests.js'
-import type { Rows } from '../../storage/rows.js'
-import type { Trees } from '../collection-value.js'
+import type { Trees, TreeParent } from '../collection-value.js'
 import { TreeRead } from '../long-read.js'
 import type { LongRead } from '../long-read.js'
 import { copyPages } from '../stream/tree-copy.js'
@@ -40,12 +39,9 @@ export class ListTree implements ListContents {
   #poppedFirst = false
   #poppedLast = false
 
-  /**
-   * @param markMetadataDirty called before every change of what encode() gives
-   * @param root what encode() gave; a new, empty tree without. @throws CorruptionError
-   */
-  constructor(rows: Rows, owner: StoreObject, markMetadataDirty: () => void, root?: Buffer) {
-    const pages = new OrderedPages(rows, owner, elementCodec, markMetadataDirty, root)
+  /** @param root what encode() gave; a new, empty tree without. @throws CorruptionError */
+  constructor({ rows, object, markMetadataDirty }: TreeParent, root?: Buffer) {
+    const pages = new OrderedPages(rows, object, elementCodec, markMetadataDirty, root)
     this.#pages = pages
     this.trees = {
       ids: [pages.treeId],
@@ -214,5 +210,5 @@ function showElements(page: ElementPage, from: number, to: number, visit: VisitE
 }
 
 function isFullFor(node: Node, value: Buffer): boolean {
-  return node.bodyBytes + elementBytes(value.length) > ELEMENT_BODY_BYTES_MAX
+  return node.bodyBytes + sizedBytes(value.length) > ELEMENT_BODY_BYTES_MAX
 }

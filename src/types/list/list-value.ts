@@ -8,7 +8,7 @@ import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import type { Rows } from '../../storage/rows.js'
 import { CollectionValue } from '../collection-value.js'
 import type { TreeParent } from '../collection-value.js'
-import { sizedBytes } from '../compact-record.js'
+import { sizedBytes } from '../../storage/pages/length-prefix.js'
 import { growthBytesMax } from '../key-value.js'
 import type { TypeSpec } from '../key-value.js'
 import { LIST_FORM } from './list-contents.js'
@@ -25,10 +25,6 @@ export class ListValue extends CollectionValue<ListContents> implements Poppable
   /** A new, empty list, for a caller who adds to it at once. */
   static create(rows: Rows): ListValue {
     return new ListValue(rows).asNew(PackedList.empty())
-  }
-
-  static stored(rows: Rows, objectId: number): ListValue {
-    return new ListValue(rows).asStored(objectId)
   }
 
   get encoding(): string {
@@ -51,10 +47,6 @@ export class ListValue extends CollectionValue<ListContents> implements Poppable
       const element = this.at(i)
       if (element.length <= PACKED_NAME_BYTES_MAX) related(element.latin1Slice(), requests)
     }
-  }
-
-  pushFirst(value: Buffer): void {
-    this.insert(0, value)
   }
 
   pushLast(value: Buffer): void {
@@ -179,23 +171,22 @@ export class ListValue extends CollectionValue<ListContents> implements Poppable
     if (form === LIST_FORM.packed) return PackedList.decode(bytes, what)
     if (form !== LIST_FORM.tree || this.object === undefined)
       throw new CorruptionError(`${what} has the unknown form ${form}`)
-    return new ListTree(this.rows, this.object, this.parent.markMetadataDirty, bytes)
+    return new ListTree(this.parent, bytes)
   }
 
   protected cursorOver(record: PackedRecord): ListContents {
     return new PackedList(record)
   }
 
-  protected treesLike(_trees: ListContents, { rows, object, markMetadataDirty }: TreeParent): ListContents {
-    return new ListTree(rows, object, markMetadataDirty)
+  protected treesLike(_trees: ListContents, parent: TreeParent): ListContents {
+    return new ListTree(parent)
   }
 
   /** `contents`, or the tree they must become to take an element of `length` bytes. */
   #withRoom(contents: ListContents, length: number): ListContents {
     if (!(contents instanceof PackedList) || contents.hasRoom(length, growthBytesMax(this.rows, 'list')))
       return contents
-    const { rows, object, markMetadataDirty } = this.parent
-    const tree = new ListTree(rows, object, markMetadataDirty)
+    const tree = new ListTree(this.parent)
     contents.visit(0, contents.count, false, (elements, from, to) => {
       for (let i = from; i < to; i++) tree.insert(i, elements.at(i))
       return false
@@ -207,6 +198,6 @@ export class ListValue extends CollectionValue<ListContents> implements Poppable
 export const listType: TypeSpec = {
   name: 'list',
   code: 2,
-  load: (rows, objectId) => ListValue.stored(rows, objectId),
+  load: (rows, objectId) => new ListValue(rows).asStored(objectId),
   unpack: (rows, record) => new ListValue(rows).asPacked(record),
 }

@@ -32,10 +32,6 @@ export class SetValue extends FieldsValue {
     return new SetValue(rows).asNew(isText ? PackedFields.empty(FORM.packed) : IntegerSet.empty())
   }
 
-  static stored(rows: Rows, objectId: number): SetValue {
-    return new SetValue(rows).asStored(objectId)
-  }
-
   get encoding(): string {
     return this.fields.form === FORM.integers ? 'intset' : 'hashtable'
   }
@@ -118,6 +114,6 @@ export class SetValue extends FieldsValue {
 export const setType: TypeSpec = {
   name: 'set',
   code: 3,
-  load: (rows, objectId) => SetValue.stored(rows, objectId),
+  load: (rows, objectId) => new SetValue(rows).asStored(objectId),
   unpack: (rows, record) => new SetValue(rows).asPacked(record),
 }

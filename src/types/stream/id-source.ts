@@ -4,13 +4,16 @@
 import { compareIds, getId, STREAM_ID_BYTES } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { PageTree } from '../../storage/btree/page-tree.js'
-import type { PageFilter, TreeSnapshot } from '../../storage/btree/tree-snapshot.js'
+import { NO_COST } from '../../base/read-cost.js'
+import type { ReadCost } from '../../base/read-cost.js'
+import type { PageFilter } from '../../storage/btree/snapshot-spans.js'
+import type { TreeSnapshot } from '../../storage/btree/tree-snapshot.js'
 import type { RecordPage } from '../../storage/pages/record-page.js'
 
 export interface IdCursor {
   /** Undefined at the end. */
   readonly id: StreamId | undefined
-  readonly pinnedBytes: number
+  readonly cost: ReadCost
   advance(): void
   close(): void
 }
@@ -31,7 +34,7 @@ export function listedIds(ids: IdList): IdSource {
       get id() {
         return index < ids.length ? ids.at(index) : undefined
       },
-      pinnedBytes: 0,
+      cost: NO_COST,
       advance: () => void index++,
       close: () => undefined,
     }
@@ -65,8 +68,8 @@ class OwnedCursor implements IdCursor {
     return getId(this.#ids, this.#at)
   }
 
-  get pinnedBytes(): number {
-    return this.snapshot?.pinnedBytes ?? 0
+  get cost(): ReadCost {
+    return this.snapshot?.cost ?? NO_COST
   }
 
   advance(): void {

@@ -177,6 +177,16 @@ export class Idempotence implements IdempotenceWindow {
     return this.#producers.size
   }
 
+  /** Ascending. */
+  producerNumbers(): Float64Array {
+    return this.#producers.numbers()
+  }
+
+  /** For reading only. An unloaded producer stays so. */
+  peekProducer(number: number): Producer | undefined {
+    return this.#producers.peek(number)
+  }
+
   hasProducer(name: string): boolean {
     return this.#producers.get(name) !== undefined
   }

@@ -11,6 +11,8 @@ import { Requests } from '../../storage/cache/requests.js'
 import type { RecordPage } from '../../storage/pages/record-page.js'
 import type { Rows } from '../../storage/rows.js'
 import type { EntryUse } from './entries/entries.js'
+import { lastIdOf } from './entries/entry-run.js'
+import type { WireSlice } from './entries/entry-run.js'
 import type { Consumer } from './groups/consumer.js'
 import { ConsumerGroup } from './groups/group.js'
 import type { ReferencePolicy } from './groups/references.js'
@@ -55,7 +57,7 @@ export function preloadLimit(stream: StreamValue, ids: readonly StreamId[]): num
 
 /** How many of the `count` entries from `start` on are worth preloading. */
 function rangeLimit(stream: Stream, start: StreamId, count: number): number {
-  return stream.countFitting(start, count, preloadBytes(stream.rows))
+  return stream.countFitting(start, count, Math.min(BYTES_MAX, stream.rows.windows?.rangeBytesMax ?? BYTES_MAX))
 }
 
 /** If data are likely to be cold, calls `request` for each index, and waits once for all that is missing. */
@@ -94,28 +96,36 @@ export function requestDelivery(stream: Stream, group: ConsumerGroup, count: num
   return Array.isArray(runs) ? undefined : runs?.at(group)
 }
 
-/** Before ConsumerGroup.deliver(). @param consumer undefined when it is new */
+/** Reads the group's next `count` entries, as far as that is worth it, and what their delivery needs. */
 export function preloadDelivery(
   stream: Stream,
-  group: ConsumerGroup,
-  consumer: Consumer | undefined,
+  group: StreamGroup,
+  consumer: GroupConsumer | undefined,
   { count, noAck }: { readonly count: number; readonly noAck: boolean },
 ): void {
   const { lastDeliveredId } = group
   if (compareIds(stream.lastId, lastDeliveredId) <= 0) return
   const start = nextId(lastDeliveredId)!
-  if (!stream.isCachedFrom(start)) {
-    const last = stream.nextRuns(start, rangeLimit(stream, start, count)).at(-1)
-    if (last === undefined) return
-    group.preloadPosition(last.lastId)
-  }
+  const runs = stream.nextRuns(start, rangeLimit(stream, start, count))
+  if (runs.length > 0) preloadAppend(stream, group, consumer, runs, noAck)
+}
+
+/** Before StreamGroup.deliverRuns(). @param consumer undefined when it is new */
+export function preloadAppend(
+  stream: Stream,
+  group: StreamGroup,
+  consumer: GroupConsumer | undefined,
+  runs: readonly WireSlice[],
+  noAck: boolean,
+): void {
+  const start = nextId(group.lastDeliveredId)!
+  if (!stream.isCachedFrom(start)) (group as ConsumerGroup).preloadPosition(lastIdOf(runs.at(-1)!))
   // The group's read counters depend on these two.
   void stream.firstId
   if (compareIds(stream.maxDeletedId, start) >= 0) stream.countRange(start, stream.maxDeletedId)
   const lastPendingId = noAck || group.pendingCount === 0 ? undefined : group.lastPendingId()
   if (lastPendingId === undefined) return
   if (compareIds(lastPendingId, start) < 0) return preloadOwned(consumer, start)
-  const runs = stream.nextRuns(start, rangeLimit(stream, start, count))
   const ids = runs.flatMap(run => Array.from(run.singly(), entry => entry.firstId))
   preloadPending(group, ids, consumer)
 }
@@ -257,9 +267,9 @@ function preloadReferences(stream: Stream, ids: readonly StreamId[]): void {
 export function preloadRange(stream: StreamValue, start: StreamId, end: StreamId, count: number): void {
   if (!mayBeCold(stream) && !hasChunks(stream)) return
   const max = stream.countFitting(count < 0 ? end : start, Math.abs(count), RANGE_BYTES_MAX, count < 0)
-  // A miss on the first page names the others too.
-  const [first] = count < 0 ? stream.rangeReverse(start, end, max) : stream.range(start, end, max)
-  void first
+  const miss = mayBeCold(stream) ? stream.requestRange(start, end, Math.sign(count) * max) : undefined
+  if (miss !== undefined) throw miss
+  if (hasChunks(stream)) void (count < 0 ? stream.rangeReverse(start, end, max) : stream.range(start, end, max))
 }
 
 /** As preloadLikely(): the chunk that each group delivers next, and the first chunk of a cold stream. */

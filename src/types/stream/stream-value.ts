@@ -18,6 +18,16 @@ import type { OpenNode } from './stream-metadata.js'
 import type { MacroNode, NodeLimits } from './trim/node-rules.js'
 import type { Trim } from './trim/trim.js'
 
+export interface RangeRequest {
+  readonly start: StreamId
+  readonly end: StreamId
+  /** So many entries at most, from the end with `reverse`. */
+  readonly count: number
+  readonly reverse: boolean
+  /** About the most that the caller takes in one piece. */
+  readonly bytesMax: number
+}
+
 /** Entries with the macro nodes that count them, both ascending. The stream must not change while they are read. */
 export interface StoredEntries {
   runs(): Iterable<EncodedEntries>
@@ -83,10 +93,10 @@ export interface StreamValue extends KeyValue, StreamCounters {
   /** At most `max` entries of [start, end] in ascending order, in slices as long as possible. */
   range(start: StreamId, end: StreamId, max: number): Iterable<WireSlice>
   /**
-   * As range() or rangeReverse(), for a reply. The slices are valid until the command ends. Returns a miss if the
-   * command must wait, and undefined if the range is long or borrowing gains nothing.
+   * The entries for a reply, valid until the command ends. The slices are in reading order, and each ascends. Returns a
+   * miss if the command must wait, and undefined if the range is too long.
    */
-  borrowRange(start: StreamId, end: StreamId, max: number, reverse: boolean): WireSlice[] | PageMiss | undefined
+  readRange(request: RangeRequest): WireSlice[] | PageMiss | undefined
   /** As range(), descending, one entry per slice. */
   rangeReverse(start: StreamId, end: StreamId, max: number): Iterable<WireSlice>
   /** IDs of the first `max` entries of [start, end]. */
@@ -187,16 +197,15 @@ export interface StreamGroup {
   /** Drops its pending entries too; returns how many those were, undefined when there is no such consumer. */
   deleteConsumer(name: string): number | undefined
 
+  /** At most `max` entries after lastDeliveredId, in order. Changes nothing. @throws PageMiss, CorruptionError */
+  nextEntries(max: number): readonly WireSlice[]
   /**
-   * XREADGROUP '>': takes at most `max` entries after lastDeliveredId, moves lastDeliveredId and entriesRead, and puts
-   * them into the PEL unless `noAck` (an entry that is pending already moves to this consumer, count 1, as in Redis).
-   * Returns the slices in order; empty when there is nothing new.
+   * Moves lastDeliveredId and entriesRead past `runs`, which nextEntries() has given and which must not be empty. Puts
+   * them into the PEL unless `noAck`; one that is pending already moves to this consumer with the count 1, as in Redis.
    */
-  deliver(consumer: GroupConsumer, max: number, nowMs: number, noAck: boolean): WireSlice[]
-  /** As deliver(), for a caller that needs only the number of entries. */
+  deliverRuns(runs: readonly WireSlice[], consumer: GroupConsumer, nowMs: number, noAck: boolean): void
+  /** As deliverRuns(), for at most `max` entries that the caller does not hold. Returns their number. */
   deliverUnread(consumer: GroupConsumer, max: number, nowMs: number, noAck: boolean): number
-  /** What deliver() would give now. */
-  upcoming(max: number): Iterable<WireSlice>
 
   pending(id: StreamId): Pending | undefined
   /** As pending(), with its place. */

@@ -8,7 +8,6 @@ import { compareIds, equalIds, ID_MAX, ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { ChunkPage } from '../../storage/btree/ordered-pages.js'
 import type { Inspection } from '../../storage/btree/inspection.js'
-import { COPIES_MAX } from '../../storage/btree/range-read.js'
 import { PageMiss } from '../../storage/cache/page-misses.js'
 import type { Requests } from '../../storage/cache/requests.js'
 import { WIRE_BODY_BYTES_MAX } from '../../storage/pages/wire-page.js'
@@ -29,7 +28,7 @@ import type { ListSize } from './entries/entry-sizes.js'
 import type { EntryFinder } from './entries/entry-finder.js'
 import { fieldsOfEntry } from './entries/entry-run.js'
 import type { EncodedEntries, EntryRun, WireSlice } from './entries/entry-run.js'
-import type { VisitFound, VisitSlice } from './entries/entry-read.js'
+import type { VisitFound, VisitRun } from './entries/entry-read.js'
 import type { ConsumerGroup } from './groups/group.js'
 import { referencesMayCome } from './groups/group-search.js'
 import type { GroupStream } from './groups/group-stream.js'
@@ -42,7 +41,7 @@ import { PackedStream } from './packed/packed-stream.js'
 import { chunkCount } from './packed/sealed-section.js'
 import { addPart } from './stream-builder.js'
 import { partsOf } from './stream-parts.js'
-import type { StoredEntries, StreamValue } from './stream-value.js'
+import type { RangeRequest, StoredEntries, StreamValue } from './stream-value.js'
 import { partialOf } from './trim/node-rules.js'
 import type { MacroNode, NodeLimits } from './trim/node-rules.js'
 import { capacityOf } from './stream-capacity.js'
@@ -57,6 +56,8 @@ import type { Trim } from './trim/trim.js'
 
 /** Objects of a group that are dropped at once. */
 const DROP_EFFORT_MAX = 200
+/** A reader that needs more commands than this to pass a page in memory is served best by the page itself. */
+const READS_PER_PAGE_MAX = 8
 
 export class Stream extends StreamRecord implements StreamValue, GroupStream {
   readonly type = 'stream'
@@ -277,7 +278,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   }
 
   /** See Entries.longRead. */
-  longRead(from: number, to: number, backwards: boolean): LongRead<VisitSlice> {
+  longRead(from: number, to: number, backwards: boolean): LongRead<VisitRun> {
     return this.entries.longRead(from, to, backwards)
   }
 
@@ -295,12 +296,25 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     return this.entries.runsFrom(start, max)
   }
 
-  borrowRange(start: StreamId, end: StreamId, max: number, reverse: boolean): WireSlice[] | PageMiss | undefined {
-    if (this.object.isResident || this.isCachedFrom(start)) return undefined
+  readRange({ start, end, count, reverse, bytesMax }: RangeRequest): WireSlice[] | PageMiss | undefined {
     if (compareIds(start, end) > 0) return []
-    return reverse
-      ? this.entries.borrow(end, start, max, 'backwards')
-      : this.entries.borrow(start, end, max, 'forwards')
+    if (reverse) return this.entries.read({ from: end, until: start, count, bytesMax, reader: 'backwards' })
+    const isDirect = end === ID_MAX && this.#isAtHand(start, count) && this.bytesFrom(start, count) <= bytesMax
+    if (isDirect) return this.runsFrom(start, count)
+    return this.entries.read({ from: start, until: end, count, bytesMax, reader: 'forwards' })
+  }
+
+  /** Has what readRange() needs read for a later command. @param count negative to count from the end */
+  requestRange(start: StreamId, end: StreamId, count: number): PageMiss | undefined {
+    if (compareIds(start, end) > 0) return undefined
+    const [from, until, reader] = count < 0 ? ([end, start, 'backwards'] as const) : ([start, end, 'forwards'] as const)
+    return this.entries.requestRange({ from, until, count: Math.abs(count), bytesMax: Infinity, reader })
+  }
+
+  /** Whether a read needs no window: its entries are in the last page, or few and in memory. */
+  #isAtHand(start: StreamId, count: number): boolean {
+    const isShort = count * READS_PER_PAGE_MAX * this.entryBytes < WIRE_BODY_BYTES_MAX * this.length
+    return (this.object.isResident && isShort) || this.isCachedFrom(start)
   }
 
   /** Requests the page that holds the entry, if there is one. */
@@ -320,16 +334,16 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   borrow(id: StreamId): WireSlice | undefined {
     const cached = this.object.isResident ? undefined : this.entryCache.get(id)
     if (cached !== undefined && compareIds(id, this.firstId) >= 0) return cached
-    const slices = this.borrowRange(id, id, 1, false)
+    if (this.object.isResident || this.isCachedFrom(id)) return undefined
+    const slices = this.entries.read({ from: id, until: id, count: 1, bytesMax: Infinity, reader: 'forwards' })
     if (slices instanceof PageMiss) throw slices
     return slices?.[0]
   }
 
   /** Requests what nextRuns() will read, and keeps the pages for the running command. */
   requestNext(start: StreamId, max: number): EntryRun[] | PageMiss | undefined {
-    const isShort = max * COPIES_MAX * this.entryBytes < WIRE_BODY_BYTES_MAX * this.length
-    if ((this.object.isResident && isShort) || this.isCachedFrom(start)) return undefined
-    return this.entries.borrow(start, ID_MAX, max, 'queue')
+    if (this.#isAtHand(start, max)) return undefined
+    return this.entries.read({ from: start, until: ID_MAX, count: max, bytesMax: Infinity, reader: 'queue' })
   }
 
   nextRuns(start: StreamId, max: number): EntryRun[] {

@@ -1,20 +1,14 @@
 // Cutting items off the front of a tree: what every trim comes down to.
 
 import { assert } from '../../base/assert.js'
-import type { OrderedPages, PageNode } from '../../storage/btree/ordered-pages.js'
+import type { OrderedPages } from '../../storage/btree/ordered-pages.js'
 import type { Page } from '../../storage/pages/page.js'
 
 /**
  * Removes the first `count` items; whole pages without reading them, so that at most one page is read.
  * Returns the bytes that it removed from pages that were dirty in `epoch`.
- * @param byDelta removes some items of the first page without rewriting it, or returns false
  */
-export function dropFirstItems<K, P extends Page<K>>(
-  tree: OrderedPages<K, P>,
-  count: number,
-  byDelta?: (node: PageNode<K, P>, items: number) => boolean,
-  epoch?: number,
-): number {
+export function dropFirstItems<K, P extends Page<K>>(tree: OrderedPages<K, P>, count: number, epoch?: number): number {
   assert(count <= tree.count, 'more items to drop than there are')
   // The one page that is read is read before anything changes: it may turn out corrupt.
   const cut = tree.at(count)
@@ -29,10 +23,7 @@ export function dropFirstItems<K, P extends Page<K>>(
     const items = Math.min(node.count, rest) | 0
     rest -= items
     if (items === node.count) tree.removeNode(node)
-    else if (byDelta?.(node, items) !== true) {
-      tree.willChange(node).removeRange(0, items)
-      tree.changed(node)
-    }
+    else tree.trimPage(node, items)
     if (isDirty) discarded += before - tree.bodyBytes
   }
   return discarded

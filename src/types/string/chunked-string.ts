@@ -174,7 +174,9 @@ export class ChunkedString extends Row implements KeyValue, ChunkOwner {
     if (isResident) return undefined
     const held: (Buffer | undefined)[] = []
     for (let number = first; number < end; number++) held.push(chunks[number]?.lend())
-    return new ChunksRead(this.rows.view(), { treeId, chunkBytes, length }, from, to, held)
+    const isShared = (number: number, { buffer }: Buffer): boolean =>
+      this.#contents?.chunks[number]?.content.buffer === buffer
+    return new ChunksRead(this.rows.view(), { treeId, chunkBytes, length }, from, to, held, isShared)
   }
 
   /** Adds `tail` (copied) at the end; returns the new length. @throws ReplyError when there is no memory */

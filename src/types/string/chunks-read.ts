@@ -3,6 +3,7 @@
 //
 // Invariants: (1) chunks that were not in memory were clean, so the view has them; (2) after close() nothing is read.
 
+import type { ReadCost } from '../../base/read-cost.js'
 import { numberedKey, Table } from '../../storage/row.js'
 import type { RowsView } from '../../storage/rows.js'
 import type { LongRead } from '../long-read.js'
@@ -12,8 +13,10 @@ import type { StringShape } from './string-metadata.js'
 /** Chunks that are fetched at a time. */
 const WINDOW_CHUNKS = 8
 
+/** Whether the string itself still has these bytes of a chunk in memory. */
+type IsShared = (number: number, bytes: Buffer) => boolean
+
 export class ChunksRead implements LongRead<(bytes: Buffer) => void> {
-  pinnedBytes = 0
   readonly #view: RowsView
   readonly #shape: StringShape
   readonly #from: number
@@ -21,6 +24,7 @@ export class ChunksRead implements LongRead<(bytes: Buffer) => void> {
   /** Of each chunk from the first one read on, those lent. */
   readonly #held: (Buffer | undefined)[]
   readonly #first: number
+  readonly #isShared: IsShared
   /** Of #held: what comes next, and up to where it was fetched. */
   #next = 0
   #fetched = 0
@@ -32,14 +36,29 @@ export class ChunksRead implements LongRead<(bytes: Buffer) => void> {
    * @param view closed with the read
    * @param held the chunks of these bytes, undefined those that are to be read
    */
-  constructor(view: RowsView, shape: StringShape, from: number, to: number, held: (Buffer | undefined)[]) {
+  constructor(
+    view: RowsView,
+    shape: StringShape,
+    from: number,
+    to: number,
+    held: (Buffer | undefined)[],
+    isShared: IsShared = () => false,
+  ) {
     this.#view = view
     this.#shape = shape
     this.#from = from
     this.#to = to
     this.#first = Math.floor(from / shape.chunkBytes)
     this.#held = held
-    for (const chunk of held) this.pinnedBytes += chunk?.length ?? 0
+    this.#isShared = isShared
+  }
+
+  get cost(): ReadCost {
+    let ownBytes = 0
+    for (const [i, bytes] of this.#held.entries()) {
+      if (bytes !== undefined && !this.#isShared(this.#first + i, bytes)) ownBytes += bytes.length
+    }
+    return { ownBytes, pinnedBytes: 0, diskBytes: this.#view.keptBytes }
   }
 
   fetch(): Promise<void> | undefined {
@@ -61,7 +80,6 @@ export class ChunksRead implements LongRead<(bytes: Buffer) => void> {
     const lent = this.#held[index]
     this.#held[index] = undefined
     this.#next++
-    this.pinnedBytes -= lent?.length ?? 0
     const number = this.#first + index
     const bytes = lent ?? checkedChunk(this.#view.read(Table.Pages, this.#keyOf(index)), this.#shape, number)
     const begin = number * this.#shape.chunkBytes
@@ -73,7 +91,6 @@ export class ChunksRead implements LongRead<(bytes: Buffer) => void> {
     if (this.#closed) return
     this.#closed = true
     this.#held.length = 0
-    this.pinnedBytes = 0
     this.#view.close()
   }
 

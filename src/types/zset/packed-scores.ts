@@ -6,6 +6,7 @@ import { assert } from '../../base/assert.js'
 import { CorruptionError } from '../../base/errors.js'
 import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import { ByteReader } from '../../storage/pages/byte-reader.js'
+import { sizedBytes } from '../../storage/pages/length-prefix.js'
 import {
   COLLECTION,
   compactBytesMax,
@@ -19,7 +20,6 @@ import {
   recordOf,
   setCount,
   setForm,
-  sizedBytes,
   sizedText,
   skipSized,
 } from '../compact-record.js'

@@ -2,7 +2,8 @@
 // Frozen (docs/format/zset.md). Minus zero lies where zero does: the two are equal, and members decide between them.
 
 import { latin1Of } from '../../base/copy-bytes.js'
-import { putWord, type KeyBuffer } from '../../storage/pages/key-buffer.js'
+import { putU32 } from '../../base/stream-id.js'
+import type { KeyBuffer } from '../../storage/pages/key-buffer.js'
 
 export const SCORE_BYTES = 8
 /** Up to so many characters a loop costs less than the call of a native function. */
@@ -21,8 +22,8 @@ export function scoreKey(score: number, member: string = NO_MEMBER, keys?: KeyBu
   scratch.setFloat64(0, score === 0 ? 0 : score)
   // Positive numbers are in order already, behind the negative ones; those are in reverse order.
   const flip = score < 0 ? -1 : 0
-  putWord(key, 0, scratch.getInt32(0) ^ (flip | (SIGN << 24)))
-  putWord(key, 4, scratch.getInt32(4) ^ flip)
+  putU32(key, 0, scratch.getInt32(0) ^ (flip | (SIGN << 24)))
+  putU32(key, 4, scratch.getInt32(4) ^ flip)
   if (member.length > WRITTEN_HERE_MAX) key.latin1Write(member, SCORE_BYTES)
   else for (let i = 0; i < member.length; i++) key[SCORE_BYTES + i] = member.charCodeAt(i)
   return key

@@ -18,8 +18,6 @@ import type { PageNode, Position } from '../../storage/btree/ordered-pages.js'
 import { PAGE_KIND } from '../../storage/pages/page.js'
 import { checkTree } from '../../storage/btree/tree-check.js'
 import { intactPages } from '../../storage/btree/intact-pages.js'
-import type { StoreObject } from '../../storage/row.js'
-import type { Rows } from '../../storage/rows.js'
 import type { TreeParent, Trees } from '../collection-value.js'
 import { FieldTree } from '../hashed/field-tree.js'
 import type { Content } from '../hashed/fields.js'
@@ -59,26 +57,16 @@ export class ScoreTree implements ScoredMembers, Trees {
     this.#byScore = byScore
   }
 
-  /** New, empty trees. @param markMetadataDirty called before every change of what encode() gives */
-  static create(rows: Rows, owner: StoreObject, markMetadataDirty: () => void): ScoreTree {
-    return new ScoreTree(
-      FieldTree.create(rows, owner, markMetadataDirty),
-      new ItemPages(rows, owner, CODEC, markMetadataDirty),
-    )
+  /** New, empty trees. */
+  static create(parent: TreeParent): ScoreTree {
+    return new ScoreTree(FieldTree.create(parent), scorePages(parent))
   }
 
   /** @param bytes what encode() gave. @throws CorruptionError */
-  static decode(
-    rows: Rows,
-    owner: StoreObject,
-    markMetadataDirty: () => void,
-    bytes: Buffer,
-    what: string,
-    form: ZsetForm = ZSET_FORM.tree,
-  ): ScoreTree {
+  static decode(parent: TreeParent, bytes: Buffer, what: string, form: ZsetForm = ZSET_FORM.tree): ScoreTree {
     const reader = new ByteReader(bytes, what)
-    const byMember = FieldTree.decode(rows, owner, markMetadataDirty, reader.sized())
-    const byScore = new ItemPages(rows, owner, CODEC, markMetadataDirty, reader.sized())
+    const byMember = FieldTree.decode(parent, reader.sized())
+    const byScore = scorePages(parent, reader.sized())
     const stale = form === ZSET_FORM.tree ? undefined : StaleMembers.decode(reader.sized(), what)
     reader.end()
     if (stale === undefined ? byMember.count !== byScore.count : byMember.count < byScore.count) {
@@ -89,7 +77,7 @@ export class ScoreTree implements ScoredMembers, Trees {
 
   /** New, empty trees that order their members as `other` does. */
   static like(other: ScoreTree, parent: TreeParent): ScoreTree {
-    const byScore = new ItemPages(parent.rows, parent.object, CODEC, parent.markMetadataDirty)
+    const byScore = scorePages(parent)
     return new ScoreTree(FieldTree.like(other.#byMember, parent), byScore)
   }
 
@@ -355,6 +343,10 @@ export class ScoreTree implements ScoredMembers, Trees {
   #removeAt({ node, index }: Position<Buffer, ItemPage>): void {
     this.#byScore.removeAt(node, index)
   }
+}
+
+function scorePages({ rows, object, markMetadataDirty }: TreeParent, root?: Buffer): ItemPages {
+  return new ItemPages(rows, object, CODEC, markMetadataDirty, root)
 }
 
 function markOf(score: number): Buffer {

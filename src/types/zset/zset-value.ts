@@ -48,10 +48,6 @@ export class ZsetValue extends CollectionValue<ScoredMembers> implements Poppabl
     return zset
   }
 
-  static stored(rows: Rows, objectId: number): ZsetValue {
-    return new ZsetValue(rows).asStored(objectId)
-  }
-
   get encoding(): string {
     return this.contents.form === ZSET_FORM.listpack ? 'listpack' : 'skiplist'
   }
@@ -182,8 +178,7 @@ export class ZsetValue extends CollectionValue<ScoredMembers> implements Poppabl
       packed.form = ZSET_FORM.packed
     }
     if (packed.hasRoom(member.length, growthBytesMax(this.rows, 'zset'))) return packed
-    const { rows, object, markMetadataDirty } = this.parent
-    const tree = ScoreTree.create(rows, object, markMetadataDirty)
+    const tree = ScoreTree.create(this.parent)
     packed.each(0, packed.count, (other, score) => tree.set(other, score, undefined))
     return tree
   }
@@ -214,7 +209,7 @@ export class ZsetValue extends CollectionValue<ScoredMembers> implements Poppabl
 
   protected decode(form: number, bytes: Buffer, what: string): ScoredMembers {
     if ((form === ZSET_FORM.tree || form === ZSET_FORM.treeWithStaleMembers) && this.object !== undefined) {
-      return ScoreTree.decode(this.rows, this.object, this.parent.markMetadataDirty, bytes, what, form)
+      return ScoreTree.decode(this.parent, bytes, what, form)
     }
     if (form === ZSET_FORM.packed || form === ZSET_FORM.listpack) return PackedScores.decode(form, bytes, what)
     throw new CorruptionError(`${what} has the unknown form ${form}`)
@@ -233,6 +228,6 @@ export class ZsetValue extends CollectionValue<ScoredMembers> implements Poppabl
 export const zsetType: TypeSpec = {
   name: 'zset',
   code: 4,
-  load: (rows, objectId) => ZsetValue.stored(rows, objectId),
+  load: (rows, objectId) => new ZsetValue(rows).asStored(objectId),
   unpack: (rows, record) => new ZsetValue(rows).asPacked(record),
 }

@@ -2,8 +2,8 @@
 
 import { Cluster } from 'ioredis'
 import t from 'tap'
-import { hashSlot } from '../../../src/base/hash-slot.js'
-import { JobQueue, redrive, UnrecoverableError } from '../../../src/sdk/delivery/index.js'
+import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { JobQueue, redrive, UnrecoverableError } from '../../../client/src/delivery/index.js'
 import { SLOW } from '../../support/slow.js'
 import { needsEtcd, startCluster } from '../harness.js'
 import { LONG, must, PATIENT } from '../recovery/support.js'

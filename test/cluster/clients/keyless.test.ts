@@ -2,15 +2,15 @@
 
 import { Cluster } from 'ioredis'
 import t from 'tap'
-import { systemClock } from '../../../src/base/clock.js'
-import { hashSlot } from '../../../src/base/hash-slot.js'
-import { Connection } from '../../../src/sdk/client/connection.js'
-import { MailboxKeys } from '../../../src/sdk/mailbox/mailbox-keys.js'
-import { runMailboxTool } from '../../../src/sdk/mailbox/mailbox-tool.js'
-import { RedisRegistry } from '../../../src/sdk/mailbox/redis-registry.js'
-import { streamFigures } from '../../../src/sdk/worker/group-figures.js'
-import { StreamGroup } from '../../../src/sdk/worker/stream-group.js'
-import { runWorkerCommand } from '../../../src/sdk/worker/worker-command.js'
+import { systemClock } from 'millrace-client/shared/clock'
+import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { Connection } from '../../../client/src/common/connection.js'
+import { MailboxKeys } from '../../../client/src/mailbox/mailbox-keys.js'
+import { runMailboxTool } from '../../../src/cli/admin/mailbox.js'
+import { RedisRegistry } from '../../../client/src/mailbox/redis-registry.js'
+import { streamFigures } from '../../../client/src/worker/group-figures.js'
+import { StreamGroup } from '../../../client/src/worker/stream-group.js'
+import { runWorkerCommand } from '../../../src/cli/admin/worker.js'
 import { SLOW } from '../../support/slow.js'
 import { needsEtcd, until } from '../harness.js'
 import { startShards } from './fixture.js'
@@ -104,7 +104,7 @@ t.test('commands without keys', { ...SLOW, ...needsEtcd }, async t => {
       ['{a}s', '{b}s', '{c}work'],
     )
     for (let shard = 0; shard < 8; shard++) {
-      t.equal(await runMailboxTool(['fence', '--url', url, '--shard', String(shard)], output), 0)
+      t.equal(await runMailboxTool(['fence', '--create', '--url', url, '--shard', String(shard)], output), 0)
     }
   })
 })

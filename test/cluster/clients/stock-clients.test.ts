@@ -18,9 +18,9 @@ import {
   StreamDispatchLog,
   streamsMailbox,
   systemClock,
-} from '../../../src/sdk/mailbox/index.js'
-import { MessageStorage, RedisBackend } from '../../../src/sdk/queue/index.js'
-import { RedisAuthority, Worker } from '../../../src/sdk/worker/index.js'
+} from '../../../client/src/mailbox/index.js'
+import { MessageStorage, RedisBackend } from '../../../client/src/queue/index.js'
+import { RedisAuthority, Worker } from '../../../client/src/worker/index.js'
 import { SLOW } from '../../support/slow.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
 import type { TestCluster } from '../harness.js'

@@ -4,10 +4,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import * as bullmq from 'bullmq'
 import { Cluster } from 'ioredis'
 import t from 'tap'
-import * as mail from '../../../src/sdk/mailbox/index.js'
-import { MessageStorage, RedisBackend } from '../../../src/sdk/queue/index.js'
-import { RedisAuthority, Worker } from '../../../src/sdk/worker/index.js'
-import { serviceOf } from '../../client/mailbox/contract/service.js'
+import * as mail from '../../../client/src/mailbox/index.js'
+import { MessageStorage, RedisBackend } from '../../../client/src/queue/index.js'
+import { RedisAuthority, Worker } from '../../../client/src/worker/index.js'
+import { serviceOf } from '../../../client/test/mailbox/contract/service.js'
 import { SLOW } from '../../support/slow.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
 import type { ClusterNode } from '../harness.js'
@@ -67,7 +67,9 @@ const APPLICATIONS: Record<string, (setup: Setup) => Promise<Application>> = {
     let token = await reader.begin('alice', 0)
     const read = async () => {
       for (; !signal.aborted; await sleep(100)) {
-        const page = await reader.pull('alice', token, 100).catch(() => ({ events: [], token }))
+        const page = await reader
+          .pull('alice', token, 100)
+          .catch(error => ({ events: [], token: error instanceof mail.CursorRebased ? error.newCursor : token }))
         for (const { payload } of page.events) received(String(payload))
         token = page.token
       }
@@ -82,15 +84,19 @@ const APPLICATIONS: Record<string, (setup: Setup) => Promise<Application>> = {
   async gateway({ redis, signal, received }) {
     const clock = mail.systemClock
     const mailbox = mail.millraceMailbox(redis, { clock, retentionS: 7 * 86_400, keyPrefix: 'gateway:' })
-    const { log, reader, send } = serviceOf(
-      mailbox,
-      new mail.StreamDispatchLog(redis, 'gateway:', { batchAppends: true }),
-    )
+    const { log, reader, send } = serviceOf(mailbox, new mail.StreamDispatchLog(redis, 'gateway:'))
     const owner = new mail.Materializer(mailbox, log, { shard: 0, owner: 'o', clock, retriesMax: 1000 })
     await owner.open()
     const [gateway, token] = [reader.gateway(), await reader.begin('u', 0)]
-    const following = new Promise((resolve, onError) => {
-      gateway.follow('u', token, { onEvents: events => events.forEach(one => received(one.messageId)), onError })
+    const following = new Promise((resolve, reject) => {
+      const listener: mail.MailboxListener = {
+        onEvents: events => events.forEach(one => received(one.messageId)),
+        onError(error) {
+          if (!(error instanceof mail.CursorRebased)) reject(error)
+          else if (!signal.aborted) gateway.follow('u', error.newCursor, listener)
+        },
+      }
+      gateway.follow('u', token, listener)
       signal.addEventListener('abort', () => resolve(gateway.close()))
     })
     return { send, running: Promise.all([owner.run(signal, 200), following]) }

@@ -1,8 +1,8 @@
-// millrace/delivery with one seed and default options, when that seed is the primary and fails.
+// millrace-client with one seed and default options, when that seed is the primary and fails.
 
 import { Cluster } from 'ioredis'
 import t from 'tap'
-import { addMany, ensureGroup, Worker } from '../../../src/sdk/delivery/index.js'
+import { addMany, ensureGroup, Worker } from '../../../client/src/delivery/index.js'
 import { SLOW } from '../../support/slow.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
 import { LONG, PATIENT, setTimeouts, shows } from '../recovery/support.js'

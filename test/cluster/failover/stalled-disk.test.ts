@@ -56,12 +56,15 @@ t.test('a primary keeps its shard while the disks of its replicas are as slow', 
   const stalledCount = async () =>
     [...(await cluster.topology()).presence.values()].filter(one => one.diskStalled).length
   await until('the replicas have published their stalls', async () => (await stalledCount()) === 2)
+  // A primary that has yet to hear of their stalls would rightly hand over.
+  const revision = Math.max(...Array.from((await cluster.topology()).records.values(), record => record.revision))
+  await until('the primary knows of them', async () => Number((await primary.info()).cluster_etcd_revision) >= revision)
   await limit(primary, 1)
   await shows(primary, 'cluster_disk_stalled', 1)
   const client = await primary.connect()
   t.teardown(() => client.close())
   const write = client.text('XADD', 'q', '*', 'f', 'v')
-  await shows(primary, 'blocked_clients', 1)
+  t.equal(await Promise.race([write, shows(primary, 'blocked_clients', 1).then(() => 'waits')]), 'waits')
   await until('the primary has published its stall', async () => (await stalledCount()) === 3)
   // The primary's disk is the first to answer, or a replica might rightly take over.
   diskOf(primary).resume()

@@ -6,10 +6,11 @@ import { Cluster } from 'ioredis'
 import type { RedisOptions } from 'ioredis'
 import { MAIN } from '../../../bench/harness/programs.js'
 import { readHostRecord } from '../../../src/cli/cluster/host/directory.js'
-import { LocalProcess, NODE_READY } from '../../../src/cli/cluster/local-process.js'
+import { NODE_READY } from '../../../src/cli/cluster/local-process.js'
 import type { ClusterStatus } from '../../../src/cli/cluster/status.js'
 import { tempDir } from '../../support/temp-dir.js'
 import type { Teardown } from '../../support/temp-dir.js'
+import { WatchedProcess } from '../../support/watched-process.js'
 import { runCli, until } from '../harness.js'
 import { reservePort } from '../../support/ports.js'
 
@@ -30,7 +31,7 @@ export const isRunning = (pid: number): boolean => parentOf(pid) !== undefined
 
 export class TestHost {
   /** Of the latest start. */
-  process!: LocalProcess
+  process!: WatchedProcess
   /** The command before `millrace`. */
   through: readonly string[] = []
   readonly #t: Teardown
@@ -77,7 +78,7 @@ export class TestHost {
     const place = ['--dir', this.dir, '--bind', '127.0.0.1', '--port', String(this.port)]
     const count = shards === undefined ? [] : ['--shards', String(shards)]
     const command = [...this.through, MAIN, 'cluster', 'host', ...this.args, ...place, ...count, ...more]
-    const started = (this.process = new LocalProcess('the host', command, ready))
+    const started = (this.process = new WatchedProcess('the host', command, ready))
     this.#t.teardown(() => started.kill())
     return started.start()
   }

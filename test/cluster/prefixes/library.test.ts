@@ -1,4 +1,4 @@
-// millrace/delivery's prefix worker and producer on a cluster that changes under them, and the programs of the docs.
+// millrace-client's prefix worker and producer on a cluster that changes under them, and the programs of the docs.
 
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
@@ -10,15 +10,12 @@ import {
   getPrefixGroup,
   nack,
   PartitionedProducer,
-  PrefixReader,
-  PrefixWorker,
   redrive,
   redrivePrefix,
-  request,
   setPrefixGroup,
   Worker,
-} from '../../../src/sdk/delivery/index.js'
-import type { PrefixEntry } from '../../../src/sdk/delivery/index.js'
+} from '../../../client/src/delivery/index.js'
+import type { Entry } from '../../../client/src/delivery/index.js'
 import { runProgramOf } from '../../support/document-program.js'
 import { documentedRights } from '../../support/restricted-client.js'
 import { SLOW } from '../../support/slow.js'
@@ -43,8 +40,8 @@ t.test('one queue over all shards', { ...SLOW, ...needsEtcd, ...LONG }, async t 
   await setPrefixGroup(redis, 'q:', 'g', { maxPending: 1, ackWaitMs: 1000 })
   const producer = new PartitionedProducer({ redis, prefix: 'q:', partitions: 16 })
   const handled = new Map(USERS.map(user => [user, new Set<number>()]))
-  const handler = ({ fields }: PrefixEntry): unknown => handled.get(fields.user)!.add(Number(fields.round))
-  const worker = await PrefixWorker.start({ redis, prefix: 'q:', group: 'g', handler, refreshMs: 300 })
+  const handler = ({ fields }: Entry): unknown => handled.get(fields.user)!.add(Number(fields.round))
+  const worker = await Worker.start({ redis, prefix: 'q:', group: 'g', handler, refreshMs: 300 })
   t.teardown(() => worker.stop())
   await setPrefixGroup(redis, 'one', 'g', { ackWaitMs: 1000 })
   await add(redis, 'one', { round: 0 })
@@ -55,7 +52,7 @@ t.test('one queue over all shards', { ...SLOW, ...needsEtcd, ...LONG }, async t 
   const produce = async (): Promise<void> => {
     const round = rounds.push(rounds.length) - 1
     await Promise.all(USERS.map(user => producer.add(user, { user, round }, { producer: user, id: String(round) })))
-    await add(redis, 'one', { round })
+    await add(redis, 'one', { round }, { producer: 'p', id: String(round) })
   }
   const through = (what: string, change: () => Promise<unknown>) =>
     t.test(what, async t => {
@@ -115,14 +112,10 @@ t.test('one queue over all shards', { ...SLOW, ...needsEtcd, ...LONG }, async t 
 
   await t.test('a client of one node is refused, since it would miss the other shards', async t => {
     const [url, refusal] = [`redis://${added.address}`, /is a node of a cluster; pass an ioredis Cluster/]
-    await t.rejects(PrefixWorker.start({ redis: url, prefix: 'app:q:', group: 'g', handler }), refusal)
+    await t.rejects(Worker.start({ redis: url, prefix: 'app:q:', group: 'g', handler }), refusal)
     const plain = new Redis(url)
     t.teardown(() => plain.disconnect())
     await t.rejects(getPrefixGroup(plain, 'app:q:', 'g'), refusal)
-    const reader = new PrefixReader({ redis: plain, prefix: 'app:q:', group: 'g' })
-    void reader.next()
-    t.match((await new Promise<Error>(resolve => reader.on('error', resolve))).message, refusal)
-    await reader.close()
   })
   await t.test('the example and the guide run', async t => {
     const script = join(ROOT, 'examples/webhooks/run.mjs')
@@ -132,7 +125,7 @@ t.test('one queue over all shards', { ...SLOW, ...needsEtcd, ...LONG }, async t 
     const guide = await runProgramOf('docs/guides/prefix-groups.md', [String(added.port)])
     t.equal(guide.stdout, 'created\npaid\nshipped\n')
   })
-  await t.test('with the rights in the guide, a worker starts while a shard hangs, and answers requests', async t => {
+  await t.test('with the rights in the guide, a worker starts while a shard hangs', async t => {
     const rights = documentedRights('docs/reference/node-api.md').filter(right => right.startsWith('+'))
     for (const node of [first, second, added])
       await node.call('ACL', 'SETUSER', 'w', 'on', '>pw', '~app:ask:*', ...rights)
@@ -142,20 +135,22 @@ t.test('one queue over all shards', { ...SLOW, ...needsEtcd, ...LONG }, async t 
       lazyConnect: true,
       redisOptions: { username: 'w', password: 'pw' },
     })
-    const answer = ({ fields }: PrefixEntry): string => fields.user
+    const answered = new Set<string>()
     added.pause()
     const starting = Worker.start({
       redis: client,
       prefix: 'ask:',
       group: 'g',
-      handler: answer,
+      handler: ({ fields }) => answered.add(fields.user),
       startTimeoutMs: 120_000,
     })
     const limited = await starting.finally(() => added.resume())
     const errors: string[] = []
     limited.on('error', ({ message }) => errors.push(message))
     t.teardown(() => limited.stop())
-    t.same(await Promise.all(USERS.map(user => request(redis, `ask:${user}`, 'g', { user }))), USERS)
+    await Promise.all(USERS.map(user => add(redis, `ask:${user}`, { user })))
+    await until('all are done', async () => (await getPrefixGroup(redis, 'ask:', 'g'))!.backlog === 0)
+    t.same([...answered].sort(), USERS.toSorted())
     t.notMatch(errors.join(), 'NOPERM')
   })
   const promoted = async (node: ClusterNode): Promise<void> => {

@@ -1,6 +1,6 @@
 // What the tests of prefix groups in a cluster share.
 
-import { pairsOf } from '../../../src/sdk/client/replies.js'
+import { pairsOf } from '../../../client/src/common/replies.js'
 import type { Argument } from '../client.js'
 import type { ClusterNode } from '../harness.js'
 

@@ -1,7 +1,7 @@
 // A move normally waits for adoption. One that cannot, as on a full disk, carries streams with outdated settings.
 
 import t from 'tap'
-import { hashSlot } from '../../../src/base/hash-slot.js'
+import { hashSlot } from 'millrace-client/shared/hash-slot'
 import { queuesOf } from '../../../src/commands/queue/queues-of.js'
 import { startInProcess } from '../../support/in-process.js'
 import { tempDir } from '../../support/temp-dir.js'
@@ -34,11 +34,14 @@ t.test('streams that the source has not adopted are adopted by the target', need
   source.server.timers.manual = true
   await source.run('XPREFIXSET q: GROUP g MAXPENDING 2', 'XPREFIXSET q: GROUP h')
   const space = queuesOf(source.server.keyspace.database(0)).prefixes!
-  t.ok(space.awaitsPass(`q:${LOW}packed`))
-  space.isStalled = true
+  t.ok(space.adoption.awaitsPass(`q:${LOW}packed`))
+  space.adoption.isStalled = true
   await cli('rebalance', '--slots', String(hashSlot(LOW)), '--to', target.address)
 
-  await until('the target has adopted them', () => !queuesOf(target.server.keyspace.database(0)).prefixes!.isAdopting)
+  await until(
+    'the target has adopted them',
+    () => !queuesOf(target.server.keyspace.database(0)).prefixes!.adoption.isAdopting,
+  )
   const read = async (group: string) =>
     entriesIn(await target.run<ReadReply>(`XREADPREFIX q: ${group} bob`)).map(entry => entry.slice(5))
   t.same(await read('g'), ['packed 1', 'packed 2', 'paged 2'])

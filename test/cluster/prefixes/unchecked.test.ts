@@ -3,8 +3,8 @@
 
 import t from 'tap'
 import type { Test } from 'tap'
-import { FakeClock } from '../../../src/base/clock.js'
-import { hashSlot } from '../../../src/base/hash-slot.js'
+import { FakeClock } from 'millrace-client/shared/clock'
+import { hashSlot } from 'millrace-client/shared/hash-slot'
 import { Applier } from '../../../src/replication/applier.js'
 import { PrimaryLink } from '../../../src/replication/primary-link.js'
 import type { MillraceServer } from '../../../src/server/server.js'
@@ -21,7 +21,7 @@ const REMOVING = [
   'age: MAXAGE 5000 DROP ANY',
   'len: MAXLEN 1 DROP ANY',
   'idle: IDLETTL 5000',
-  'job: GROUP g ACKWAIT 5000 MAXDELIVER 1',
+  'job: GROUP g ACKWAIT 5000 MAXDELIVER 1 EXHAUSTED DISCARD',
 ]
 const KEPT = { age: 2, len: 2, idle: 0, pending: 1 }
 const REMOVED = { age: 0, len: 1, idle: undefined, pending: 0 }

@@ -30,6 +30,8 @@ function copy(id: string, { sequence = 10, split = 100, revision = 1, keys = [] 
     isPrimary: false,
     health: {},
     minInSync: 0,
+    prefixes: 0,
+    prefixStamp: 0,
     conflict: 'etcd has no shard',
     evidence: {
       shard: { id: shard, epoch: 4, primary: nodes[0], nodes, inSync },

@@ -1,7 +1,7 @@
 // What the tests of evidence, recovery and health share.
 
 import { cpSync, rmSync } from 'node:fs'
-import { hashSlot } from '../../../src/base/hash-slot.js'
+import { hashSlot } from 'millrace-client/shared/hash-slot'
 import { until } from '../harness.js'
 import type { ClusterNode, TestCluster } from '../harness.js'
 

@@ -34,6 +34,7 @@ const EXPECTED = `
   ${CALL} XREAD BLOCK 0 STREAMS x $ => $-1
   XDEL x 5-0 => :1
   XSETID x 4-0 => -ERR The ID specified in XSETID is smaller than current max_deleted_entry_id
+  XSETID x 4-0 MAXDELETEDID 4-0 => -ERR The ID specified in XSETID is smaller than current max_deleted_entry_id
   XREAD STREAMS x y 0 => -ERR Unbalanced 'xread' list of streams
   BITCOUNT none a b => -ERR value is not an integer
   BITPOS none 1 0 1 x => -ERR syntax error
@@ -77,7 +78,6 @@ const EXPECTED = `
 const MILLRACE_ONLY = `
   GEORADIUS g 13 38 900 km STORE g STORE other => -NOPERM
   AUTH default x => +OK
-  XSETID x 4-0 MAXDELETEDID 4-0 => +OK
   PFSELFTEST => +OK
   SET token a => +OK
   DELIFEQ token b => :0
@@ -138,4 +138,7 @@ t.test('writes that are refused today still replay from an older journal', async
   ctx.replaying = true
   ctx.ask('RPUSH', 'l', 'a', 'b', 'a')
   t.equal(ctx.ask('LREM', 'l', '-9223372036854775808', 'a'), ':2\r\n')
+  ctx.ask('XADD', 's', '5', 'f', 'v')
+  ctx.ask('XDEL', 's', '5')
+  t.equal(ctx.ask('XSETID', 's', '4', 'MAXDELETEDID', '4'), '+OK\r\n')
 })

@@ -85,10 +85,8 @@ export class Generator {
   #from(kinds: readonly Kind[]): Command {
     for (;;) {
       const command = this.#draw(this.forRedis8 ? [...kinds, ...redis8Kinds] : kinds)
-      // Below a deleted ID, XSETID follows Redis 7.0 if it has a MAXDELETEDID, else Redis 8
-      // (docs/reference/compatibility.md).
-      const isSetId = /^XSETID$/i.test(String(command[0]))
-      if (isSetId && /MAXDELETEDID [1-9]/.test(command.join(' ')) === this.forRedis8) continue
+      // Redis 7.0 lets XSETID go below a deleted ID.
+      if (!this.forRedis8 && /^XSETID$/i.test(String(command[0]))) continue
       if (this.forRedis8 || !isCorrected(command)) return command
     }
   }

@@ -10,6 +10,7 @@ import type { Argument, Command, Generator, Kind } from './generator.js'
 
 /** Rows that no random sequence may hold, with the reason. Those of matrix/exceptions (UNSENT, LATER) come on top. */
 export const UNGENERATED: ReadonlyMap<string, string> = new Map([
+  ['xsetid', 'Redis 7.0 lets it go below a deleted ID, so it is compared with Redis 8.8'],
   ['hello', 'changes the protocol; commands/authentication compares it'],
   ['auth', 'may end the rights of the connection; commands/authentication'],
   ['reset', 'changes the protocol; exec/session'],

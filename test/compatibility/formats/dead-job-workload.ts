@@ -13,7 +13,8 @@ export async function writeDeadJobs(client: Redis, key: string): Promise<void> {
     `XGROUP CREATE ${key} g 0 MKSTREAM`,
     `XCFGSET ${key} GROUP g ACKWAIT 2000000000 DEADLETTER ${key}:dead`,
     `XJOBSET ${key} g job KEEP 10000000000000`,
-    ...['a', 'b'].map((job, i) => `XADD ${key} ${i + 1} job ${job} name mail tenant acme`),
+    `XADD ${key} 1 job a name mail tenant acme`,
+    `XADD ${key} 2 job b name mail`,
     `XREADGROUP GROUP g c STREAMS ${key} >`,
     `XNACK ${key} g FATAL IDS 2 1 2 REASON boom STACK at-line-1`,
   )

@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { Redis } from 'ioredis'
 import t from 'tap'
 import type { Test } from 'tap'
-import { systemClock } from '../../../src/base/clock.js'
+import { systemClock } from 'millrace-client/shared/clock'
 import { restoreTool } from '../../../src/cli/admin/backup.js'
 import { checkTool } from '../../../src/cli/admin/check.js'
 import { loadStreamTool } from '../../../src/cli/admin/stream-load.js'
@@ -20,7 +20,9 @@ import { startInProcess } from '../../support/in-process.js'
 import '../../support/slow-setup.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unpack } from './archive.js'
+import { ARRIVAL_AGE_MS } from './arrival-workload.js'
 import { chunkValuesOf } from './chunk-workload.js'
+import { addIdempotent, setDate } from './copy-workload.js'
 import { addOnce, deadJobsOf } from './dead-job-workload.js'
 import { DELAY_MS, DELAYED_JOBS, delaysOf } from './delay-workload.js'
 import { deltaValuesOf } from './delta-workload.js'
@@ -123,8 +125,13 @@ for (let version = FIRST; version <= LAST; version++) {
       const dir = copyOf(t, 'deltas')
       const store = new Environment(join(dir, 'store'), 'read')
       const leafDeltas = [...store.keys(Table.Pages)].filter(key => key.length > 10).length
-      // The fixture of version 13 has one delta in each of its four trees, and none for an append to a stream.
-      t.ok((version >= 7 ? store.countOf(Table.Deltas) : leafDeltas) >= (version >= 13 ? 4 : 6))
+      // From version 13 on an append to a stream makes no delta, and from version 16 on a trim makes none either.
+      t.ok((version >= 7 ? store.countOf(Table.Deltas) : leafDeltas) >= (version >= 16 ? 3 : version >= 13 ? 4 : 6))
+      const entryPages = [...store.keys(Table.Pages)]
+        .map(key => store.read(Table.Pages, key)!)
+        .filter(row => row[2] === 1)
+      const storedEntries = entryPages.reduce((sum, row) => sum + row.readUInt32BE(4), 0)
+      if (version >= 16) t.equal(storedEntries, 401, 'the first page still has its trimmed entries')
       await store.close()
       t.equal(await checkTool([dir], QUIET), 0)
       await session(t, dir, async client => t.same(await deltaValuesOf(client), expected.deltas))
@@ -155,7 +162,7 @@ for (let version = FIRST; version <= LAST; version++) {
   if (version >= 14) {
     t.test(`version ${version}: dead jobs keep their failures and labels, and a token its reply`, async t => {
       const dir = copyOf(t, 'dead-jobs')
-      t.equal(String(expected.deadJobs).match(/boom,at-line-1/g)?.length, 4)
+      t.equal(String(expected.deadJobs).match(/boom,at-line-1/g)?.length, version < 17 ? 4 : 2)
       t.equal(String(expected.deadJobs).match(/before-rename/g)?.length, 2)
       t.equal(await checkTool([dir], QUIET), 0)
       await session(t, dir, async client => {
@@ -201,6 +208,10 @@ for (let version = FIRST; version <= LAST; version++) {
 
     t.test(`version ${version}: chunks open in packed and in paged streams`, async t => {
       const dir = copyOf(t, 'chunks')
+      const store = new Environment(join(dir, 'store'), 'read')
+      const codes = [...store.keys(Table.Records)].map(key => store.read(Table.Records, key)![0])
+      await store.close()
+      t.equal(codes.includes(0), version >= 16, 'blocks with LZ4')
       t.equal(await checkTool([dir], QUIET), 0)
       await session(t, dir, async client => t.same(await chunkValuesOf(client), expected.chunks))
       await session(t, dir, client => client.save())
@@ -296,6 +307,35 @@ for (let version = FIRST; version <= LAST; version++) {
       for (const key of [...NAMED_KEYS, 'loaded']) {
         t.same((await f.contents(key)).split(' ').sort(), ['cron', 'every', 'every', 'once'], key)
       }
+    })
+  }
+
+  if (version >= 17) {
+    t.test(`version ${version}: times of arrival and EXHAUSTED open from the store and the journal`, async t => {
+      const f = new TimerFixture(t, {}, {})
+      f.dir = copyOf(t, 'arrivals')
+      f.clock.step(expected.nowMs + ARRIVAL_AGE_MS - f.clock.nowMs())
+      await f.open()
+      f.pass(100)
+      for (const key of ['stored:1', 'journaled:1']) {
+        t.has(await f.config(key), { maxbytes: 1 << 20, trimmed: 1 }, key)
+        t.has(await f.config(`${key} GROUP g`), { exhausted: 'discard' }, key)
+      }
+    })
+
+    t.test(`version ${version}: a purge, a date's receipt, a restored dump and idempotent IDs open`, async t => {
+      const f = new TimerFixture(t, {}, {})
+      f.dir = copyOf(t, 'copies')
+      f.clock.step(expected.nowMs - f.clock.nowMs())
+      await f.open()
+      const flags = ['--key', 'loaded', '--port', String(f.server.tcpPort)]
+      t.equal(await loadStreamTool([join(root, 'copies-file'), ...flags], QUIET), 0)
+      for (const key of ['original', 'restored', 'loaded']) {
+        await f.run(`${addIdempotent(key)}; ${setDate(key, expected.dateMs)}`)
+        f.pass(1000)
+        t.equal(await f.run(`XLEN ${key}`), 2, key)
+      }
+      t.same(await f.run('XREADGROUP GROUP g c STREAMS purged >'), [['purged', [['5000-0', ['k', 'b']]]]])
     })
   }
 

@@ -9,8 +9,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Redis } from 'ioredis'
 import { startServer } from '../../support/start-server.js'
 import { pack } from './archive.js'
+import { writeArrivals } from './arrival-workload.js'
 import { writeAttempts } from './attempt-workload.js'
 import { chunkValuesOf, writeChunks } from './chunk-workload.js'
+import { writeCopies } from './copy-workload.js'
 import { deadJobsOf, writeDeadJobs } from './dead-job-workload.js'
 import { delaysOf, writeDelays } from './delay-workload.js'
 import { deltaValuesOf, writeDeltas } from './delta-workload.js'
@@ -152,6 +154,17 @@ await session('moved-letters', async client => {
   await writeMovedLetters(client, 'stored')
   await client.save()
   await writeMovedLetters(client, 'journaled')
+})
+
+await session('arrivals', async client => {
+  await writeArrivals(client, 'stored')
+  await client.save()
+  await writeArrivals(client, 'journaled')
+})
+
+await session('copies', async client => {
+  await writeCopies(client, (expected.dateMs = Date.now()))
+  execFileSync(main, ['dump-stream', join(root, 'copies'), 'original', join(root, 'copies-file')])
 })
 
 await session('delays', async client => {

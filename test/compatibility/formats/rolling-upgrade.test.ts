@@ -3,7 +3,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
-import { hashSlot } from '../../../src/base/hash-slot.js'
+import { hashSlot } from 'millrace-client/shared/hash-slot'
 import { needsEtcd, startCluster, until } from '../../cluster/harness.js'
 
 const release = process.env.RELEASE_MAIN
@@ -14,8 +14,6 @@ for (const first of ['replicas', 'primaries']) {
   t.test(`with the ${first} first, and slots moving both ways, nothing acknowledged is lost`, { skip }, async t => {
     const cluster = await startCluster(t, { shards: 2, replicas: 2, release })
     await cluster.healthy()
-    const [prefixCommand] = await cluster.nodes[0].call<unknown[]>('COMMAND', 'INFO', 'XPREFIXSET')
-    const hadPrefixes = prefixCommand !== null
     for (const key of KEYS) await cluster.call(key, 'XGROUP', 'CREATE', key, 'g', 0, 'MKSTREAM')
     const acknowledged = new Map(KEYS.map(key => [key, [] as string[]]))
     let isRunning = true
@@ -49,8 +47,7 @@ for (const first of ['replicas', 'primaries']) {
         await cluster.healthy()
         const define = () => upgraded.call('XPREFIXSET', 'inbox:', 'GROUP', 'all').then(() => true)
         // The reply is UNCONFIRMED while an old primary is slow to read the definition from etcd.
-        if (hadPrefixes) await until('both releases have the prefix group', define)
-        else await t.rejects(define(), /runs an earlier release/)
+        await until('both releases have the prefix group', define)
       }
       await cluster.healthy()
       for (const key of KEYS.slice(2 * i, 2 * i + 2)) await moveSlotOf(key)
@@ -67,11 +64,6 @@ for (const first of ['replicas', 'primaries']) {
         await primary.call('SAVE')
         return Number((await primary.call<string>('INFO', 'storage')).match(/packed_keys:(\d+)/)![1]) > 0
       })
-    }
-    if (!hadPrefixes) {
-      await cluster.call(KEYS[0], 'XPREFIXSET', 'inbox:', 'GROUP', 'all')
-      const old = await cluster.addNode()
-      t.match(await cluster.cli('add', old.address), { status: 1, err: /runs an earlier release/ })
     }
     for (const shard of (await cluster.topology()).shards.values()) {
       const [primary] = cluster.nodesOf(shard)

@@ -21,9 +21,9 @@ t.test('RDB files of other projects', { skip: corpus === undefined && 'name a di
       t.same(await differences(redis, millrace, '--strict'), [])
       await millrace.stop()
       const exported = join(tempDir(t), 'export.rdb')
-      await runTool(exportTool, millrace.dir, exported, '--target', product.target)
+      await runTool(exportTool, millrace.dir, exported, '--target', product.target, '--allow-loss')
       const again = await redisWith(t, product, exported)
-      t.same(await differences(redis, again, '--strict'), [])
+      t.same(await differences(redis, again, '--strict', '--allow-loss'), [])
       t.equal(await again.client.text('DEBUG', 'DIGEST'), await redis.client.text('DEBUG', 'DIGEST'))
     })
   }

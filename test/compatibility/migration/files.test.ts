@@ -57,7 +57,8 @@ for (const [n, product] of PRODUCTS.entries()) {
       await randomCommands(millrace, rng, TIMED)
       const file = join(tempDir(t), 'export.rdb')
       await runTool(exportTool, millrace.dir, file, '--target', product.target, '--allow-loss')
-      t.same(await differences(millrace, await redisWith(t, product, file), '--strict'), [], 'export with a journal')
+      const loaded = await redisWith(t, product, file)
+      t.same(await differences(millrace, loaded, '--strict', '--allow-loss'), [], 'export with a journal')
     })
   }
 
@@ -77,9 +78,13 @@ for (const [n, product] of PRODUCTS.entries()) {
     t.same(await differences(redis, millrace, '--strict'), [])
     const file = join(tempDir(t), 'export.rdb')
     await millrace.client.text('SAVE')
-    await t.rejects(runTool(exportTool, millrace.dir, file), /without --target/)
-    await runTool(exportTool, millrace.dir, file, '--target', product.target)
-    t.same(await differences(redis, await redisWith(t, product, file), '--strict'), [])
+    await t.rejects(runTool(exportTool, millrace.dir, file, '--allow-loss'), /without --target/)
+    await runTool(exportTool, millrace.dir, file, '--target', product.target, '--allow-loss')
+    const found = await differences(redis, await redisWith(t, product, file), '--strict', '--retries', '0')
+    t.same(
+      found.map(line => line.includes('idempotent IDs')),
+      product === REDIS8 ? [true] : [],
+    )
   })
 }
 
@@ -133,7 +138,7 @@ t.test(
     const copy = await startMillrace(t)
     await runTool(loadStreamTool, `${file}.stream`, `redis://127.0.0.1:${copy.port}`)
     t.same(await differences(millrace, copy), [])
-    t.same(await differences(millrace, await redisWith(t, REDIS7, file), '--strict'), [])
+    t.same(await differences(millrace, await redisWith(t, REDIS7, file), '--strict', '--allow-loss'), [])
   },
 )
 
@@ -143,8 +148,8 @@ t.test('an export takes the oldest version that holds the data, and loses nothin
   const steps = [
     [10, 'XADD s 1 f v', 'XGROUP CREATE s g 0', 'XREADGROUP GROUP g c STREAMS s >', 'HSET h f v'],
     [12, 'HEXPIRE h 100000 FIELDS 1 f'],
-    [13, 'XADD s IDMP p i * f v'],
-    [14, 'XNACK s g FAIL IDS 1 1', 'XCFGSET s MAXLEN 1000'],
+    [13, 'XCFGSET s IDMP-MAXSIZE 5'],
+    [14, 'XNACK s g FAIL IDS 1 1'],
   ] as const
   for (const [version, ...commands] of steps) {
     await client.lines([...commands, 'SAVE'])
@@ -156,18 +161,10 @@ t.test('an export takes the oldest version that holds the data, and loses nothin
   )
   await t.rejects(runTool(exportTool, dir, join(out, '10')), /exists already/)
   await client.lines(['XSCHEDULE s IN 9999999 f v', 'SAVE'])
-  await t.rejects(runTool(exportTool, dir, join(out, 'x')), /key "s" .* scheduled entries/)
+  await t.rejects(runTool(exportTool, dir, join(out, 'x'), '--target', '8.8'), /key "s" .* scheduled entries/)
   t.same(readdirSync(out), ['10', '12', '13', '14'])
   await t.test('Redis loads the newest', { skip: REDIS8.skip }, async t => {
     const redis = await redisWith(t, REDIS8, join(out, '14'))
     t.match(await redis.client.text('XINFO', 'STREAM', 's', 'FULL'), /nacked-count\r\n:1\r/)
   })
-})
-
-t.test('an export says that it leaves out job records', SLOW, async t => {
-  const { client, dir } = await startMillrace(t)
-  await client.lines(['XCFGSET q QUEUE', 'XJOBADD q 0 job a', 'SAVE'])
-  const { status, out } = await runTool(exportTool, dir, join(tempDir(t), 'export.rdb'))
-  t.equal(status, 0)
-  t.match(out, 'Left out stream and group policies.\nLeft out job records.\n')
 })

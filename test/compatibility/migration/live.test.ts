@@ -95,6 +95,8 @@ for (const [n, product] of PRODUCTS.entries()) {
       if (lacksRelease) excluded.push(/XCFGSET \S+ GROUP/)
       // Without the directive, Redis 8 is not sent XNACK.
       const version = !inbound && product === REDIS8 ? ['--repl-redis-version', product.target] : []
+      if (!inbound) version.push('--repl-allow-loss', 'yes')
+      const flags = ['--retries', '25', ...(inbound ? [] : ['--allow-loss'])]
       let primary = await source.start(version)
       await primary.client.lines(SAMPLE.filter(line => !excluded.some(pattern => pattern.test(line))))
       const proxy = await Proxy.start(t, primary.port)
@@ -113,8 +115,8 @@ for (const [n, product] of PRODUCTS.entries()) {
         )
         if (fault === 'replica') replica = await replica.stop().then(() => target.start(follow))
         if (fault === 'primary') {
-          if (inbound) await primary.client.text('SAVE')
           proxy.cut()
+          if (inbound) await primary.client.text('SAVE')
           primary = await primary.stop().then(() => source.start(version))
           proxy.cut(primary.port)
         }
@@ -126,7 +128,7 @@ for (const [n, product] of PRODUCTS.entries()) {
           async () =>
             target.failures().length > 0 || (await replica.client.text('GET', 'round')).endsWith(`\n${round}.\r\n`),
         )
-        const found = target.failures().length > 0 ? [] : await differences(primary, replica, '--retries', '25')
+        const found = target.failures().length > 0 ? [] : await differences(primary, replica, ...flags)
         if (!t.same([...source.failures(), ...target.failures(), ...found], [], `round ${round}, fault: ${fault}`))
           return
         if (fault === 'link') t.equal((await info(primary.client)).sync_full, before.sync_full, 'it resumed')

@@ -6,6 +6,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { StoredKeys } from '../../../src/keyspace/stored-keys.js'
 import { dumpOf } from '../../../src/rdb/dump-payload.js'
+import { OWN_DIALECT } from '../../../src/rdb/rdb-dialect.js'
 import { ReadRows } from '../../../src/storage/read-rows.js'
 import type { Store } from '../../../src/storage/store.js'
 import { caughtUp, info, Proxy, startNode, until } from '../../server/replication/harness.js'
@@ -46,7 +47,7 @@ t.test('an export keeps few groups, consumers and producers loaded', SLOW, async
   await say('SAVE')
   const encode = (key: string): { payload: Buffer; heldBytes: number } => {
     const rows = new ReadRows(server.durability as Store)
-    const payload = dumpOf(new StoredKeys(rows).find(0, key)!.load(), Infinity)
+    const payload = dumpOf(new StoredKeys(rows).find(0, key)!.load(), Infinity, OWN_DIALECT)
     return { payload, heldBytes: rows.cache.heldBytes }
   }
   for (const [kind, added] of Object.entries({ consumers: 1100, producers: 50, groups: 50 })) {

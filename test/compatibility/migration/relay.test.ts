@@ -29,13 +29,14 @@ for (const [source, target] of [
   t.test(`${source.name} is relayed to ${target.name}`, { ...SLOW, skip: source.skip || target.skip }, async t => {
     const follow = (port: number): string[] => ['--replicaof', '127.0.0.1', String(port)]
     const primary = await startRedis(t, source, ['--repl-diskless-sync-delay', '0'])
-    const relay = await startServer({ dir: tempDir(t), args: ['--runtime-tuning', 'no', ...follow(primary.port)] })
+    const args = ['--runtime-tuning', 'no', '--repl-allow-loss', 'yes', ...follow(primary.port)]
+    const relay = await startServer({ dir: tempDir(t), args })
     t.teardown(relay.kill9)
     const replica = await startRedis(t, target, follow(relay.port))
     const compare = async (mark: string): Promise<void> => {
       await primary.client.text('SET', mark, 1)
       await until(mark, async () => (await replica.client.text('EXISTS', mark)) === ':1\r\n')
-      t.same(await differences(primary, replica, '--retries', '25'), [], mark)
+      t.same(await differences(primary, replica, '--retries', '25', '--allow-loss'), [], mark)
     }
     await compare('the full sync')
     await primary.client.lines(NEWER_COMMANDS)

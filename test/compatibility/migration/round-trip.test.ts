@@ -91,24 +91,30 @@ function check(product: Product, seed: number): void {
     ])
     await source.client.lines([`CONFIG SET stream-node-max-entries ${rng.pick([2, 100])}`])
     await source.client.lines([...STREAMS.flatMap(key => randomLines(rng, key, product === REDIS8)), 'SAVE'])
-    const compare = async (target: Peer, how: string): Promise<void> =>
-      void t.same(await differences(source, target, '--retries', '0'), [], how)
+    const compare = async (target: Peer, how: string, ...flags: string[]): Promise<void> =>
+      void t.same(await differences(source, target, '--retries', '0', ...flags), [], how)
     const dir = tempDir(t)
     const rdb = join(dir, 'dump.rdb')
     await runTool(exportTool, source.dir, rdb)
     await compare(await imported(t, rdb), 'export to Millrace')
-    await compare(await redisWith(t, product, rdb), 'export to Redis')
+    await runTool(exportTool, source.dir, `${rdb}.plain`, '--allow-loss')
+    await compare(await redisWith(t, product, `${rdb}.plain`), 'export to Redis', '--allow-loss')
     for (const key of STREAMS) await runTool(dumpStreamTool, source.dir, key, join(dir, key))
     for (const [name, target] of Object.entries({ Millrace: millrace, Redis: redis })) {
+      const [lossy, plain] = target === redis ? [['--allow-loss'], ['--no-policies']] : [[], []]
+      if (target === redis)
+        await source.client.lines([`CONFIG SET repl-redis-version ${product.target} repl-allow-loss yes`])
       await restoreAll(source, target)
-      await compare(target, `DUMP to ${name}`)
+      await compare(target, `DUMP to ${name}`, ...lossy)
       const url = `redis://127.0.0.1:${target.port}`
       const failures: string[] = []
       for (const key of STREAMS) {
-        await runTool(loadStreamTool, join(dir, key), url, '--replace').catch(({ message }) => failures.push(message))
+        await runTool(loadStreamTool, join(dir, key), url, '--replace', ...plain).catch(({ message }) =>
+          failures.push(message),
+        )
       }
       t.same(failures, [])
-      const found = await differences(source, target, '--retries', '0')
+      const found = await differences(source, target, '--retries', '0', ...lossy)
       // No command can set a counter that has wrapped around.
       t.same(
         found.filter(line => !line.includes('entries-added is -')),

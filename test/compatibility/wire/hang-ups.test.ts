@@ -11,6 +11,7 @@ import { NEEDS_OPENSSL, startTlsServer } from '../../unit/net/tls/fixture.js'
 import { emptyKernelCache } from '../../support/cold-device.js'
 import { ENDINGS, sendAndHangUp, untilClients } from '../../support/hang-up.js'
 import { startInProcess } from '../../support/in-process.js'
+import { reservePort } from '../../support/ports.js'
 import { encodeCommand, RespClient } from '../../support/resp-client.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unloadEverything } from '../../support/unload.js'
@@ -246,7 +247,7 @@ await t.test('protected mode lets in a local client that has reset its connectio
 
 await t.test('a Unix socket loses no command', async t => {
   const path = join(tempDir(t), 'test.sock')
-  const { admin, chill, gone } = await start(t, { unixsocket: path })
+  const { admin, chill, gone } = await start(t, { unixsocket: path, port: await reservePort() })
   await admin.command('SET', 'n', 0)
   for (const ending of ['half-close', 'close'] as const) {
     const client = await RespClient.connect(0, { path })

@@ -4,6 +4,7 @@
 import t from 'tap'
 import { startInProcess } from '../../support/in-process.js'
 import { adding, entries, entry, run } from '../../support/long-stream.js'
+import { reservePort } from '../../support/ports.js'
 import { becomes, SlowReader } from '../../support/slow-reader.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
@@ -16,7 +17,11 @@ const ALL = entries(1, ENTRIES)
 t.test('every reader of entries streams, in both protocols, over TCP and a Unix socket', SLOW, async t => {
   const dir = tempDir(t)
   const unixsocket = `${tempDir(t)}/s`
-  const { connect, port, server } = await startInProcess(t, dir, { ...SMALL_CACHE, unixsocket })
+  const { connect, port, server } = await startInProcess(t, dir, {
+    ...SMALL_CACHE,
+    unixsocket,
+    port: await reservePort(),
+  })
   const writer = await connect()
   await run(writer, [...adding('s', 1, ENTRIES / 2), 'SAVE', ...adding('s', ENTRIES / 2 + 1, ENTRIES)])
   await run(writer, ['XADD short 1-1 f v'])

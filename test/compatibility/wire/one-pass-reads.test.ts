@@ -42,12 +42,15 @@ async function differing(commands: readonly string[]): Promise<string[]> {
   const found: string[] = []
   for (const command of commands) {
     if ((await run(client, [command])) !== (await run(model, [command]))) found.push(command)
+    // A reader that catches up with the threads would wait for pages that were asked for in time.
+    await device.idle()
   }
   return found
 }
 
 async function fillCold(commands: readonly string[]): Promise<void> {
   await Promise.all([client, model].map(one => run(one, ['FLUSHALL', ...commands])))
+  await device.idle()
   await unloadEverything(server)
   device.clear()
 }

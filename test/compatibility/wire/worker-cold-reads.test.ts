@@ -3,7 +3,7 @@
 import { EventEmitter, once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
-import { systemClock } from '../../../src/base/clock.js'
+import { systemClock } from 'millrace-client/shared/clock'
 import { Environment } from '../../../src/storage/lmdb/environment.js'
 import { splitInline } from '../../../src/resp/inline-request.js'
 import { ColdReads } from '../../../src/exec/scheduler/cold-reads.js'
@@ -79,6 +79,8 @@ async function makeCold(): Promise<void> {
     await sleep(1)
     await unloadEverything(server)
   }
+  await device.idle()
+  await unloadEverything(server)
   device.clear()
   scanSlices = 0
   device.duringFetch = async () => {
@@ -188,7 +190,11 @@ for (const [name, command] of [
     await run(client, ['COPY model s REPLACE'])
     await makeCold()
     let last = ''
-    for (let i = 0; i < 80; i++) last = await run(client, [command(i)])
+    for (let i = 0; i < 80; i++) {
+      last = await run(client, [command(i)])
+      // A reader that catches up with the threads would wait for pages that were asked for in time.
+      await device.idle()
+    }
     t.match(last, /7000-0/)
     t.ok(device.readAhead.length > device.fetched.length, `${device.readAhead.length}, ${device.fetched.length}`)
     t.same(device.blocking, [])
@@ -389,7 +395,7 @@ await t.test('a long XINFO reply keeps its stream loaded until it ends', async t
 
 await t.test('the counters notice blocking reads and scans', async t => {
   await makeCold()
-  await run(client, [`EVAL "redis.call('SET','x',1) return redis.call('GET','text')" 0`, 'XRANGE model - + COUNT 2900'])
+  await run(client, [`EVAL "redis.call('SET','x',1) return redis.call('GET','text')" 0`, 'ZRANGE scores 0 -1'])
   t.equal(device.blocking.length, 1)
   t.ok(scanSlices > 0)
 })

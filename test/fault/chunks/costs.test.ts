@@ -77,7 +77,7 @@ for (const [length, others] of [
       const busy = range(1, others).map(k => `XADD busy * b ${body(k)}`)
       await node.say(...range(1, 100).flatMap(k => [...busy, ...adds(`q${k}`, n, n)]), 'SAVE')
     }
-    await until('the checkpoint has ended', () => !storeOf(node).checkpointRunning)
+    await until('the checkpoint has ended', () => !storeOf(node).checkpoints.running)
     await unloadEverything(node.server)
     const device = emptyKernelCache(t)
     for (const k of range(1, 100)) t.ok((await node.say(`XRANGE q${k} - +`)) === entries(range(1, length)))
@@ -96,7 +96,7 @@ t.test('a promotion neither reads nor copies stored chunks, and the pages free t
   await node.say('DEBUG RELOAD')
   t.ok((await node.say('XRANGE q - +')) === entries(range(3, 1500)))
   await node.say('XDEL q 30', 'XTRIM q MINID 10', 'DEBUG RELOAD')
-  t.same(storedChunks(node), adopted.slice(2).toSpliced(2, 1))
+  t.same(storedChunks(node), adopted.slice(1).toSpliced(3, 1), 'a chunk that is trimmed in part stays')
   t.equal(await node.say('XRANGE q - 75'), entries(range(10, 75).filter(n => n !== 30)))
   await assertSound(t, node)
 })
@@ -122,7 +122,7 @@ for (const isPaged of [false, true]) {
       'DEL q',
     ]) {
       await node.say('SAVE')
-      await until('the checkpoint has ended', () => !storeOf(node).checkpointRunning)
+      await until('the checkpoint has ended', () => !storeOf(node).checkpoints.running)
       await unloadEverything(node.server)
       device.clear()
       t.notMatch(await node.say(...line.split(';')), /^-/)

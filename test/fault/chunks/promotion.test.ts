@@ -1,7 +1,6 @@
 // Promotions in the middle of a fill, while no checkpoint has stored the stream's latest chunks.
 
 import t from 'tap'
-import { PageTree } from '../../../src/storage/btree/page-tree.js'
 import type { Stream } from '../../../src/types/stream/stream.js'
 import { startNode, until } from '../../server/replication/harness.js'
 import { SLOW } from '../../support/slow.js'
@@ -29,22 +28,16 @@ t.test('stalled replies share the unwritten chunks, and keep them through a dele
   const stream = node.server.keyspace.databases[0].findEvenExpired('q')!.value as Stream
   const { chunks } = storeOf(node).packed
   const reads = t.capture(chunks, 'read', chunks.read)
-  const snapshots = t.capture(PageTree.prototype, 'snapshot', PageTree.prototype.snapshot)
-  const open = () => {
-    stream.entries.longRead(0, 1500, false)
-    return snapshots()[0].returned
-  }
+  const open = () => stream.longRead(0, 1500, false)
   const first = open()
   t.ok(reads().length > 50)
   const second = open()
-  t.same([reads().length, second.pinnedBytes > 1_400_000], [0, true])
+  t.same([reads().length, second.cost.pinnedBytes > 1_400_000], [0, true])
   await node.say('XDEL q 100', 'XTRIM q MINID 300', 'SAVE', 'DEL q', 'SAVE')
   for (const snapshot of [first, second]) {
     const ids: number[] = []
-    for (let span = snapshot.next(); span !== undefined; span = snapshot.next()) {
-      for (let i = span.from; i < span.to; i++) ids.push(span.page.keyAt(i).msLo)
-    }
-    t.same([ids, snapshot.pinnedBytes], [range(1, 1500), 0])
+    while (snapshot.next(run => ids.push(...Array.from(run.singly(), ({ firstId }) => firstId.msLo))));
+    t.same([ids, snapshot.cost.pinnedBytes], [range(1, 1500), 0])
     snapshot.close()
   }
 })

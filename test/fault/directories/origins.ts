@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
-import { hashSlot } from '../../../src/base/hash-slot.js'
+import { hashSlot } from 'millrace-client/shared/hash-slot'
 import type { ToolRun } from '../../../src/base/tool.js'
 import { backupTool, restoreTool } from '../../../src/cli/admin/backup.js'
 import { checkTool } from '../../../src/cli/admin/check.js'
@@ -56,8 +56,8 @@ async function fill({ rng, model, bytes }: Round, node: ClusterNode, jobRecords 
   return node
 }
 
-async function source(round: Round, jobRecords = true): Promise<ClusterNode> {
-  return fill(round, await serve(round.t, newPath(round.t)), jobRecords)
+async function source(round: Round): Promise<ClusterNode> {
+  return fill(round, await serve(round.t, newPath(round.t)))
 }
 
 async function restore(round: Round): Promise<ClusterNode> {
@@ -115,9 +115,8 @@ async function fullSync(round: Round): Promise<ClusterNode> {
   return replica
 }
 
-/** An RDB file holds no job records. */
 async function rdbImport(round: Round): Promise<ClusterNode> {
-  const [node, file, dir] = [await source(round, false), `${newPath(round.t)}.rdb`, newPath(round.t)]
+  const [node, file, dir] = [await source(round), `${newPath(round.t)}.rdb`, newPath(round.t)]
   await node.kill('SIGTERM')
   await run(exportTool, node.dir, file)
   await run(importTool, file, '--dir', dir)

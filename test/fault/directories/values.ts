@@ -1,6 +1,6 @@
 // Models of single values. Each holds numbered items, and gives the commands that change a server's value likewise.
 
-import { pairsOf } from '../../../src/sdk/client/replies.js'
+import { pairsOf } from '../../../client/src/common/replies.js'
 import type { Argument } from '../../cluster/client.js'
 
 export type Command = Argument[]

@@ -21,7 +21,8 @@ for (const [name, filler] of Object.entries(FILLERS)) {
     await run('XGROUP CREATE q g 0 MKSTREAM; XCFGSET q GROUP g FAIRBY k; XJOBSET q g job')
     await run('XADD q 1 job a; XADD q 2 job b; XREADGROUP GROUP g c COUNT 1 STREAMS q >')
     await rig.fill(() => ['XADD', 'other', '*', 'v', text(5000)], 10)
-    await rig.fill(filler, 20)
+    // A refusal may last only until the next checkpoint.
+    for (let rounds = 0; rounds < 5 && (await rig.fill(filler, 20)) > 0; rounds++) await run('SAVE')
     // Scripts are stopped so early that a short result may still fit.
     t.equal(await run(`XJOBDONE q g 1 ${text(name.includes('script') ? 4000 : 6)} p`), 1)
     t.has(objectOf(await run('XJOBWAIT q a 0')), { state: 'done', 'result-lost': 1 })

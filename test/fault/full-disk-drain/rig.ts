@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto'
 import { join } from 'node:path'
 import { Redis } from 'ioredis'
 import type { Test } from 'tap'
-import { pairsOf } from '../../../src/sdk/client/replies.js'
+import { pairsOf } from '../../../client/src/common/replies.js'
 import { smallDisk } from '../../support/small-disk.js'
 import { startServer } from '../../support/start-server.js'
 import { until } from '../../support/until.js'
@@ -57,7 +57,9 @@ export async function fullDiskRig(t: Test) {
     async recoversBy(lines: string): Promise<void> {
       await run(lines)
       await until('there is space', async () => (await info('disk_full')) === 0)
-      t.equal(await run('SET after 1; SAVE'), 'OK')
+      // A disk that was not quite full has room only once the deletion is stored.
+      await until('a write fits', async () => (await run('SET after 1').catch(String)) === 'OK')
+      t.equal(await run('SAVE'), 'OK')
     },
   }
 }

@@ -3,7 +3,7 @@
 
 import net from 'node:net'
 import { Cluster, Redis } from 'ioredis'
-import { hashSlot } from '../../../src/base/hash-slot.js'
+import { hashSlot } from 'millrace-client/shared/hash-slot'
 import type { MillraceServer } from '../../../src/server/server.js'
 import type { Seeded } from '../../support/seeded.js'
 import { Link } from './link.js'
@@ -106,7 +106,8 @@ export class Deployment implements Front {
     if (link.port === Port.ADMIN) return undefined
     if (name === 'CLIENT' && first.toLowerCase() === 'setname') link.name = second
     if (/^(CLIENT|READONLY|READWRITE)$/.test(name)) return answer('OK')
-    if (name === 'INFO') return answer(`role:${link.port === this.replica ? 'slave' : 'master'}\r\nloading:0\r\n`)
+    const role = link.port === this.replica ? 'slave' : 'master'
+    if (name === 'INFO') return answer(`millrace_version:1.5.0\r\nrole:${role}\r\nloading:0\r\n`)
     if (name === 'HELLO' && link.port >= Port.SENTINEL) return { text: '%1\r\n+proto\r\n:3\r\n' }
     if (name === 'SENTINEL')
       return answer(

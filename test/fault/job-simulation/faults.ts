@@ -7,7 +7,7 @@ import { NetworkFaults } from './network-faults.js'
 import type { Network, Strike } from './network-faults.js'
 import { time } from './virtual-time.js'
 
-const TRIGGERS = [/^XADD/, /^XREAD/, /^XM?ACK/, /^XM?NACK/, /^(XEXTEND|XM?NACK)/, /^(SET|XM?ACK)/, /^X/]
+const TRIGGERS = [/^XADD/, /^XREAD/, /^XM?ACK/, /^XM?NACK/, /^(XEXTEND|XM?NACK)/, /^X/]
 /** Enough for a refusal to reach a worker, and for the reads that were under way to arrive. */
 const REFUSAL_KNOWN_MS = 1500
 

@@ -1,6 +1,6 @@
 // The application's handlers. They follow each job's plan, record their runs, and are written in many ways.
 
-import type { Entry } from '../../../src/sdk/delivery/index.js'
+import type { Entry } from '../../../client/src/delivery/index.js'
 import type { Seeded } from '../../support/seeded.js'
 import type { Job, Run } from './jobs.js'
 import { time } from './virtual-time.js'

@@ -29,7 +29,7 @@ export class Job {
   constructor(
     readonly n: number,
     readonly stream: string,
-    readonly kind: 'add' | 'request' | 'child',
+    readonly kind: 'add' | 'child',
     /** `failures` is the number of runs that fail. */
     readonly plan: { failures: number; waitMs: number; computeMs: number; obeysSignal: boolean; hasChild: boolean },
   ) {}
@@ -70,7 +70,6 @@ export function checkJobs(jobs: readonly Job[], round: Round): void {
     rule(1, job.isCancelled || job.isDead || job.count('succeeded') > 0, 'a job has vanished', job)
     const isExcused = round.isHarsh || round.cutOff.size > 0
     if (!isExcused) checkRuns(job, round)
-    if (job.kind === 'request') checkAnswer(job, isExcused)
   }
   for (const stream of new Set(jobs.map(job => job.stream))) {
     const added = jobs.filter(
@@ -86,7 +85,7 @@ function checkAdd(job: Job, { hasFilledDisk }: Round): void {
   rule(4, job.ids.size <= 1, 'one call has added several jobs', job)
   if (hasFilledDisk && error?.message.startsWith('MISCONF')) return
   rule(4, job.ids.size === 1, 'a call has added no job', job)
-  rule(4, job.kind === 'request' || job.ids.has(value as string), "a call did not return its job's ID", job)
+  rule(5, job.ids.has(value as string), "a call did not return its job's ID", job)
 }
 
 function checkRuns(job: Job, { readsPrefix, maxDeliver }: Round): void {
@@ -101,18 +100,4 @@ function checkRuns(job: Job, { readsPrefix, maxDeliver }: Round): void {
     if (end === 'failed') failures++
   }
   rule(6, !job.isDead || failures + forfeited >= maxDeliver, 'a job is dead although it has attempts left', job)
-}
-
-function checkAnswer(job: Job, isExcused: boolean): void {
-  const { value, error } = job.answer!
-  const check = (holds: boolean) => rule(5, holds, 'a caller got another outcome than its job had', job)
-  if (error === undefined) return check(value === `result ${job.n}` && job.count('succeeded') > 0)
-  if (error.name === 'CancelledError') return check(job.isCancelled)
-  // The manual says that a full server refuses even the resend of a job that it has.
-  if (error.message.startsWith('MISCONF')) return check(job.wasRefused)
-  check(error.name === 'JobFailedError' && (job.isDead || job.isCancelled || isExcused))
-  if (error.message === `failure ${job.n}`) return check(job.count('failed') > 0)
-  check(
-    error.message.includes('without a result') && (isExcused || job.isCancelled || job.lostReads + job.lateReads > 0),
-  )
 }

@@ -1,6 +1,6 @@
 // The faults of connections and nodes. Each begins when a chosen command reaches the server, to meet work in flight.
 
-import { BLOCK_MS } from '../../../src/sdk/delivery/reads.js'
+import { BLOCK_MS } from '../../../client/src/delivery/reads.js'
 import type { Seeded } from '../../support/seeded.js'
 import { Port } from './deployment.js'
 import type { Deployment } from './deployment.js'

@@ -8,7 +8,7 @@ t.setTimeout(600_000)
 
 // A script forces the event that shows the fault. Further seeds vary its details, such as the form of a handler.
 for (const [fix, args, rules] of [
-  ['batch-order', ['--script', 'sorted batches'], /Rule [15] /],
+  ['batch-order', ['--script', 'sorted batches'], /Rule 1 /],
   ['ack-retry', ['--script', 'refused acknowledgements'], /Rule [23] /],
   ['silent-connection', ['--script', 'silent read'], /Rule [236] /],
   ['cleared-progress', ['--queue', '--script', 'retries and results'], /Rule 8 /],

@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import type { Cluster, Redis } from 'ioredis'
-import * as library from '../../../src/sdk/delivery/index.js'
+import * as library from '../../../client/src/delivery/index.js'
 import type { MillraceServer } from '../../../src/server/server.js'
 import type { Seeded } from '../../support/seeded.js'
 import { Deployment, isOnFirstShard, Port } from './deployment.js'
@@ -135,11 +135,10 @@ export class Scenario {
     const work = script ? 'quick' : random.pick(['quick', 'quick', 'quick', 'slow', 'slow', 'computing'])
     // Computations in a row are the fault of a mild round, since no connection can be replaced while they last.
     const faults = isHarsh || work !== 'computing' ? this.#faults.arm(isHarsh, script) : new Set()
-    // Only results need disk space, and only a long burst can overrun the idempotence window.
-    const calls = faults.has('full disk') ? ['request'] : ['add', 'addMany', 'request']
+    // Only a long burst can overrun the idempotence window.
     const sizes = faults.has('lost replies') && work === 'quick' ? [10, 120] : BURST_SIZES[work]
     for (let bursts = script || work === 'computing' ? 1 : random.between(1, 3); bursts > 0; bursts--) {
-      this.#addBurst(work, script?.call ?? random.pick(calls), script?.jobs ?? random.pick(sizes))
+      this.#addBurst(work, script?.call ?? random.pick(['add', 'addMany']), script?.jobs ?? random.pick(sizes))
       await time.sleep(random.pick([0, 5, 700]))
     }
     for (let calm = 0; calm < 2; calm = (await this.#isDrained(first)) ? calm + 1 : 0) {
@@ -168,15 +167,12 @@ export class Scenario {
   #addBurst(work: string, call: string, count: number): void {
     const { random } = this
     const [redis, stream] = [this.#producer, random.pick(this.#streams)]
-    const kind = call === 'request' ? call : 'add'
-    const jobs = Array.from({ length: count }, (_, i) => new Job(this.jobs.length + i, stream, kind, this.#plan(work)))
+    const jobs = Array.from({ length: count }, (_, i) => new Job(this.jobs.length + i, stream, 'add', this.#plan(work)))
     const fieldsOf = ({ n }: Job) => ({ n, user: n % 7 })
     for (const job of jobs) {
       this.jobs.push(job)
       this.note(call)
       if (call === 'add') this.#await(job, library.add(redis, stream, fieldsOf(job), idempotenceOf(job)))
-      if (call === 'request')
-        this.#await(job, library.request(redis, stream, 'g', fieldsOf(job), { timeoutMs: Infinity }))
     }
     if (this.script?.cancels) setTimeout(() => this.#cancel(jobs[0]), 100)
     if (!this.script && random.chance(0.25))
@@ -226,7 +222,6 @@ export class Scenario {
     const [name, stream] = command
     if (client === '') return
     this.note('command', () => `${client} ${command.join(' ')} => ${reply.replaceAll(/(^|\r\n)([$*]\d+\r\n)*/g, ' ')}`)
-    if (name === 'SET' && reply.startsWith('-')) this.note('refused result')
     if (name === 'XADD' && reply.startsWith('-')) this.jobs[command[command.indexOf('n') + 1]].wasRefused = true
     if (reply.startsWith('-')) return
     if (name === 'XMACK' || name === 'XMNACK') this.note(name)

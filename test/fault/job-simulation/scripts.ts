@@ -5,7 +5,7 @@ import type { Strike } from './network-faults.js'
 
 export interface Script extends Strike {
   readonly topology: Topology
-  readonly call: 'add' | 'addMany' | 'request'
+  readonly call: 'add' | 'addMany'
   readonly jobs: number
   readonly hasBatches?: boolean
   readonly cancels?: boolean
@@ -23,8 +23,8 @@ export const WORKER_SCRIPTS: Record<string, Script> = {
   'late requests': script('late requests', /^XM?NACK/, { jobs: 60 }),
   'silent read': script('half-open connection', /^XREAD/, { skips: 1, jobs: 60 }),
   'refused acknowledgements': script('refused acknowledgements', /^XM?ACK/, { ms: 20_000 }),
-  'refused result': script('full disk', /^SET/, { call: 'request', jobs: 60, reaches: ['refused result'] }),
-  'sorted batches': script('reset', /^XM?ACK/, { call: 'request', jobs: 100, hasBatches: true }),
+  'full disk': script('full disk', /^XM?ACK/, { jobs: 60 }),
+  'sorted batches': script('reset', /^XM?ACK/, { jobs: 100, hasBatches: true }),
   cancellation: script('outage', /^XCANCEL/, { cancels: true, reaches: ['cancellation'] }),
   'frozen server': script('frozen server', /^XM?ACK/, { call: 'addMany' }),
   'blocked event loop': script('blocked event loop', /^XADD/),

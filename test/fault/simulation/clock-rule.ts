@@ -31,26 +31,19 @@ export function stepPending(
 /** MAXAGE: IDs tell the age, without the times that steps have skipped. IDs in the future age by marks. */
 export class Ages {
   #skips: { fromMs: number; toMs: number }[] = []
-  #marks: { rank: number; idMs: number; atMs: number }[] = []
+  #marks: { rank: number; atMs: number }[] = []
 
-  /** @param last the stream's last entry */
-  step({ fromMs, toMs }: ClockStep, last: { rank: number; ms: number }, hasMaxAge: boolean): void {
+  step({ fromMs, toMs }: ClockStep): void {
     if (toMs > fromMs) return void this.#skips.push({ fromMs, toMs })
     this.#skips = this.#skips.flatMap(skip => (skip.fromMs < toMs ? { ...skip, toMs: Math.min(skip.toMs, toMs) } : []))
-    const [latest, past] = [this.#marks.at(-1), this.#marks.filter(({ atMs }) => atMs <= toMs)]
-    if (hasMaxAge && last.ms > toMs && last.ms <= fromMs && latest?.idMs !== last.ms) {
-      this.#marks = [...past.slice(-1), { rank: last.rank, idMs: last.ms, atMs: toMs }]
-    } else if (past.length < this.#marks.length) this.#marks = [...past, { ...latest!, atMs: toMs }]
+    for (const mark of this.#marks) mark.atMs = Math.min(mark.atMs, toMs)
   }
 
-  /** Before retention looks at a stream with entries. */
-  advance(nowMs: number, maxAgeMs: number, firstMs: number, last: { rank: number; ms: number }): void {
-    const latest = this.#marks.at(-1)
-    if (latest === undefined || this.#since(latest.atMs, nowMs) <= maxAgeMs) return
-    if (this.#since(latest.idMs, nowMs) > maxAgeMs || firstMs > latest.idMs) this.#marks = []
-    else if (last.ms === latest.idMs && last.rank > latest.rank) {
-      this.#marks = [latest, { rank: last.rank, idMs: last.ms, atMs: nowMs }]
-    }
+  /** When retention looks at a stream with entries. @param last the stream's last entry */
+  advance(nowMs: number, maxAgeMs: number, last: { rank: number; ms: number }): void {
+    if (last.ms <= nowMs + maxAgeMs / 8 || this.#marks.at(-1)?.rank === last.rank) return
+    const lastExpired = this.#marks.findLastIndex(({ atMs }) => this.#since(atMs, nowMs) > maxAgeMs)
+    this.#marks = [...this.#marks.slice(Math.max(lastExpired, 0)), { rank: last.rank, atMs: nowMs }]
   }
 
   /** At least. */

@@ -86,7 +86,9 @@ export class DeliveryModel implements Model {
 
   async clockStepped(step: ClockStep): Promise<void> {
     for (const { pending } of this.#groups) for (const one of pending) stepPending(step, one)
-    this.#ages.step(step, this.#last, this.#limits.ageMs < Infinity)
+    this.#ages.step(step)
+    if (step.toMs < step.fromMs && this.#entries.length > 0)
+      this.#ages.advance(step.toMs, this.#limits.ageMs, this.#last)
     for (const one of this.#scheduled) {
       if (one.everyMs === undefined) one.firstToken ??= tokenOf(one)
       if (one.waitMs !== undefined) [one.dueMs, one.waitMs] = waitAfter(step, one.dueMs, one.waitMs)
@@ -335,7 +337,7 @@ export class DeliveryModel implements Model {
       [id, ...words].reduce((sum, word) => sum + `$${word.length}\r\n${word}\r\n`.length, '*2\r\n*4\r\n'.length)
     return (
       entries.length <= length &&
-      entries.reduce((sum, entry) => sum + sizeOf(entry), 0) <= bytes &&
+      (entries.length === 1 || entries.reduce((sum, entry) => sum + sizeOf(entry), 0) <= bytes) &&
       this.#ages.ageOf(entries[0].rank, parseInt(entries[0].id), this.#host.nowMs()) <= ageMs
     )
   }
@@ -355,7 +357,7 @@ export class DeliveryModel implements Model {
   #trim(): void {
     const { ageMs, any } = this.#limits
     const nowMs = this.#host.nowMs()
-    if (this.#entries.length > 0) this.#ages.advance(nowMs, ageMs, parseInt(this.#entries[0].id), this.#last)
+    if (this.#entries.length > 0) this.#ages.advance(nowMs, ageMs, this.#last)
     this.#entries = this.#entries.filter((entry, i, all) => {
       const isWithin = this.#isWithinLimits(all.slice(i))
       const isNeeded = this.#groups.some(group => group.needs(entry))

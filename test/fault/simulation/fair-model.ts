@@ -199,7 +199,6 @@ export class FairModel implements Model {
     }
     check('backlog', items => items.length)
     check('in-flight', items => items.filter(({ state }) => state === 'flight').length)
-    check('oldest-ms', items => Math.max(0, ...items.map(({ job }) => this.#host.nowMs() - job.rank)))
   }
 
   /** Adds an entry while its tenant has a limit close to its backlog. */

@@ -186,9 +186,9 @@ export class ReadErrorSimulation {
   async #checkpoint(): Promise<void> {
     const { durability } = this.#subject.server
     let isDone = false
-    await this.#until(() => !durability.checkpointRunning)
+    await this.#until(() => !durability.checkpoints.running)
     void durability.checkpoint().then(() => (isDone = true))
-    await this.#until(() => isDone && !durability.checkpointRunning)
+    await this.#until(() => isDone && !durability.checkpoints.running)
   }
 
   #copy(): string {
@@ -213,9 +213,7 @@ export class ReadErrorSimulation {
   }
 
   async #check(): Promise<void> {
-    const { store, journal } = await this.#loop.settleApart(() =>
-      checkDirectory(this.#copy(), SILENT, this.#loop.clock(0)),
-    )
+    const { store, journal } = await this.#loop.settleApart(() => checkDirectory(this.#copy(), SILENT))
     // The pages of a value whose records could not be read stay behind when it is deleted, so waste is no finding.
     const problems = [...store.findings.map(findingText), ...journal.findings]
     if (problems.length > 0) throw new Error(`check found: ${problems.join('; ')}`)

@@ -8,7 +8,7 @@ import { build } from 'esbuild'
 const REVERSIONS = {
   'tree-id': ['/btree/ordered-pages.ts', 'if (root === undefined) onRootChange()', ''],
   'producer-release': ['/stream/producer.ts', /(\n {2}release\(\): void \{\n.*\n)/, '$1this.#entries.clear()\n'],
-  'batch-order': ['/delivery/batch-results.ts', 'batch.isInOrder', 'true'],
+  'batch-order': ['/delivery/batch-results.ts', 'isSparse && batch.isIndexed', 'true'],
   'ack-retry': [
     '/delivery/answers.ts',
     'if (!isTemporary && (state',
@@ -17,17 +17,16 @@ const REVERSIONS = {
   'silent-connection': ['/delivery/renewed-connection.ts', 'this.patienceMs * 2 ** strikes', 'WAIT_MAX_MS'],
   'extension-between-computations': ['/delivery/intake.ts', 'leases.watchHandlers()', '{}'],
   'idempotence-window': ['/delivery/add-queue.ts', 'return !isIdempotent(add) ||', 'return true ||'],
-  'result-on-full-disk': ['/delivery/answers.ts', 'failingMs < reply!.address.ttlMs', 'false'],
-  'returned-tokens': ['/delivery/consumer-commands.ts', "[numbered, ['UNSTARTED']]", '[numbered]'],
-  'known-sentinels': ['/client/open-client.ts', 'sentinels: learnSentinels(source),', ''],
+  'returned-tokens': ['/delivery/consumer-commands.ts', "args.push('UNSTARTED')", '{}'],
+  'known-sentinels': ['/common/open-client.ts', 'sentinels: learnSentinels(source),', ''],
   'cleared-progress': ['/jobs/job-events.ts', "job.progress = ''", ''],
   'own-entry': ['/jobs/job-removal.ts', /return isSame && .*/, 'return id'],
   'unread-entry': ['/jobs/job-timer.ts', ", 'expired')", ", 'whole')"],
   'rewound-keys': ['/delivery/group-delivery.ts', /(\n {2}rewind\(\): void \{\n.*\n).*plainRun\.clear\(\)\n/, '$1'],
   'graceful-close': ['/jobs/job-queue.ts', 'worker.stop(options)', 'worker.stop({ graceMs: 0 })'],
-  'late-read': ['/delivery/intake.ts', 'LATE_MS : 0', '0 : 0'],
+  'late-read': ['/delivery/intake.ts', 'untilMs + LATE_MS', 'untilMs'],
   'late-answer': ['/jobs/worker-token.ts', "['TOKEN', token.text]", '[]'],
-  'known-nodes': ['/client/open-client.ts', 'duplicate(nodes.startupNodes,', 'duplicate([],'],
+  'known-nodes': ['/common/open-client.ts', 'duplicate(nodes.startupNodes,', 'duplicate([],'],
 }
 
 const [file, fixed, faulty] = REVERSIONS[process.env.REVERT_FIX]

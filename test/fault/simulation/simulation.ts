@@ -114,6 +114,7 @@ export class Simulation {
         if (rng.chance(0.03)) await this.#administer(this.#workload.administrative())
         else await this.#request(this.#workload.next())
       }
+      if (this.#crashes % 4 === 3) await this.#stepPastEncoding(this.#crashes % 8 === 7)
       await this.#crash()
       await this.#start()
       this.#shareGrace()
@@ -175,7 +176,7 @@ export class Simulation {
   async #fillDisk(): Promise<void> {
     const servers = [this.#subject, this.#reference]
     await this.#exchange([['CONFIG', 'SET', 'max-disk-bytes', '1', 'disk-reserve-bytes', String(RESERVE_BYTES)]], false)
-    while (servers.some(({ server }) => server.durability.headroom!.level < DiskLevel.Overdrawn)) {
+    while (servers.some(({ server }) => server.durability.disk!.headroom.level < DiskLevel.Overdrawn)) {
       const noise = Array.from({ length: RESERVE_BYTES / 8 }, () => this.#rng.below(2 ** 30).toString(36)).join('')
       await this.#exchange([['EVAL', FILL_SCRIPT, '1', 'filler', noise]], false)
       let running = servers.length
@@ -444,6 +445,16 @@ export class Simulation {
     client.close()
   }
 
+  /** The last phases of a checkpoint are so short that chance alone rarely puts a crash there. */
+  async #stepPastEncoding(commits: boolean): Promise<void> {
+    const { storage } = this.#subject
+    await this.#loop.until(
+      () => storage.phase !== 'encoding',
+      () => storage.step(2000),
+    )
+    if (commits && storage.phase === 'encoded') storage.step(2000)
+  }
+
   /** The files as they are now are what kill -9 leaves. The old server then runs on, only to be compared. */
   async #crash(): Promise<void> {
     this.#options.note(`crash while ${this.#subject.storage.phase}`)
@@ -461,9 +472,7 @@ export class Simulation {
     this.#holes.stop(this.#subject.storage)
     await this.#loop.settle(this.#subject.close())
     rmSync(before, { recursive: true })
-    const { store, journal } = await this.#loop.settleApart(() =>
-      checkDirectory(this.#dir, SILENT, this.#loop.clock(0)),
-    )
+    const { store, journal } = await this.#loop.settleApart(() => checkDirectory(this.#dir, SILENT))
     const problems = [...store.findings.map(findingText), ...journal.findings, ...store.waste]
     if (problems.length > 0) throw new Error(`check found: ${problems.join('; ')}`)
   }

@@ -2,7 +2,8 @@
 // simulation completes it, so checkpoints, the cleaner and deletions may have come in between.
 
 import { RowStatus } from '../../../src/native/row-file.js'
-import type { ReadDone, RowFile, RowQuery } from '../../../src/native/row-file.js'
+import { numberedKey } from '../../../src/storage/row.js'
+import type { ReadDone, RowFile, RowQuery, WindowQuery } from '../../../src/native/row-file.js'
 
 export class SteppedDevice implements RowFile {
   /** Cold reads in flight; calling one completes it. */
@@ -25,6 +26,20 @@ export class SteppedDevice implements RowFile {
 
   submit(query: RowQuery, target: Buffer, done: ReadDone): void {
     this.fetches.push(() => done(this.read(query, target, true), 1))
+  }
+
+  readWindow(query: WindowQuery, target: Buffer, mayWait: boolean): number {
+    if (!mayWait && !this.isCached()) return RowStatus.NotCached
+    const [rows, lists] = query.tables
+    const failed = query.pages.findIndex(({ pageNo, chunkId }) => {
+      const [table, key] = chunkId === 0 ? [rows, numberedKey(query.treeId, pageNo)] : [lists, numberedKey(chunkId, 0)]
+      return this.fails(`${table?.root}:${key.toString('hex')}:0`)
+    })
+    return Math.min(this.#file.readWindow(query, target, true), failed < 0 ? Infinity : failed)
+  }
+
+  submitWindow(query: WindowQuery, target: Buffer, done: ReadDone): void {
+    this.fetches.push(() => done(this.readWindow(query, target, true), 1))
   }
 
   readAhead(_query: RowQuery, _bytes: number, done: () => void): void {

@@ -107,7 +107,7 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
   prefix: {
     fill: `XPREFIXSET stream0|stream1 GROUP g0 $delivery & EVAL $xaddMany 1 $stream $count v`,
     commands: `
-      4x XPREFIXSET $prefix GROUP $group |$delivery |DEADLETTER,dead|DEADLETTER,stream2
+      4x XPREFIXSET $prefix GROUP $group |$delivery |DEADLETTER,dead|DEADLETTER,stream2|EXHAUSTED,DISCARD
       2x XPREFIXSET $prefix MAXLEN,0|MAXLEN,$count|MAXAGE,3000|MAXBACKLOG,$many|MAXLEN,NONE |DROP,ANY|FSYNC,ALWAYS
       XPREFIXSET $stream GROUP $group $routing|RATE,$many,$ms|RATE,NONE|PAUSE,$idle|FAIRBY,f,WEIGHT,$member,$count
       XPREFIXSET $prefix IDLETTL $ms|NONE; XREDRIVEPREFIX $prefix $group |COUNT,$count

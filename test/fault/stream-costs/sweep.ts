@@ -2,7 +2,7 @@
 // compare the larger size with the smaller one.
 
 import type { Test } from 'tap'
-import { FakeClock } from '../../../src/base/clock.js'
+import { FakeClock } from 'millrace-client/shared/clock'
 import { LONG_REPLY_BYTES } from '../../../src/commands/shared/long-reply.js'
 import type { MillraceServer } from '../../../src/server/server.js'
 import type { Stream } from '../../../src/types/stream/stream.js'
@@ -27,6 +27,8 @@ const GROWING: readonly [RegExp, RegExp, string][] = [
   [/^XINFO (CONSUMERS|STREAM s FULL)/, /^consumers/, 'it lists every consumer'],
   [/ ACKED\b/, /^groups/, 'any group may need the entry'],
   [/^XSETID .*ENTRIESADDED|^XCFGGET s$/, /^groups/, 'it checks the position of every group'],
+  [/^XCFGGET s STATE/, /^groups|producers/, 'it counts the state of every group and producer'],
+  [/^XCFGGET s .*DIGEST/, /./, 'it reads all of the state, in steps'],
   [/^XCFGSET s IDMP/, /producers/, 'it forgets every producer'],
   [
     /^X(ADD|TRIM) .*MAXLEN.*ACKED|^XTRIM .* ACKED/,

@@ -6,7 +6,7 @@ import { tempDir } from '../../support/temp-dir.js'
 
 t.test('beyond-ram measures every case, and says what it could not compare with', SLOW, async t => {
   const dir = tempDir(t)
-  const args = '--gib 0.001 --seconds 0.1 --no-hold --kvrocks false --fio false'.split(' ')
+  const args = '--gib 0.001 --seconds 0.1 --no-hold --kvrocks false'.split(' ')
   const { status, stdout, stderr } = spawnSync(
     process.execPath,
     ['--import', 'tsx', 'bench/run.ts', 'beyond-ram', '--dir', dir, ...args],

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
-import { ALIASES, BENCHMARKS } from '../../../bench/cli/catalog.js'
+import { BENCHMARKS } from '../../../bench/cli/catalog.js'
 import { SLOW } from '../../support/slow.js'
 import { filesIn, ROOT, textOf } from '../../support/sources.js'
 import { importsOf } from '../../support/syntax.js'
@@ -36,8 +36,7 @@ t.test('a command reaches every file, and every file that it names exists', asyn
   t.same(unused, [])
 })
 
-t.test('the README lists every command, and every npm script names one', async t => {
-  const names = [...Object.keys(BENCHMARKS), ...ALIASES.map(({ name }) => name)]
+t.test('the README lists every command', async t => {
+  const names = Object.keys(BENCHMARKS)
   for (const name of names) t.match(textOf('bench/README.md'), new RegExp(`(\`|-- )${name}\``), name)
-  for (const [, name] of textOf('package.json').matchAll(/bench\/run\.ts ([\w-]+)/g)) t.ok(names.includes(name), name)
 })

@@ -101,6 +101,18 @@ t.test('a case is measured against the limits, and a peer that fails is reported
   t.same(readdirSync(dir), [])
 })
 
+t.test('a log is added, replayed and sought, and has its share of the device', SLOW, async t => {
+  const [dir, out] = [tempDir(t), tempDir(t)]
+  const rates = { iops: 500, bw_bytes: 4e6 }
+  const fio = standIn(out, `echo '${JSON.stringify({ jobs: [{ read: rates, write: rates }] })}'`)
+  const args = `--scale 0.002 --only log-1k --fio ${fio} --redis false --valkey false --kvrocks false`
+  const { status, stdout, stderr } = spawnSync(process.execPath, command(dir, out, args), { encoding: 'utf8' })
+  t.equal(status, 0, 'exit status', { stdout, stderr })
+  const { addMibPerS, replayMibPerS, seekMibPerS, readBytesPerS, deviceShare } = runIn(out).results[0].figures!
+  t.ok(addMibPerS > 0 && replayMibPerS > 0 && seekMibPerS > 0)
+  t.equal(deviceShare, readBytesPerS / rates.bw_bytes)
+})
+
 t.test('an interrupted run keeps its report, and leaves nothing in the directory', SLOW, async t => {
   const [dir, out] = [tempDir(t), tempDir(t)]
   const fio = standIn(out, `touch fio-file ${out}/started; exec sleep 600`)
@@ -119,19 +131,23 @@ t.test('a missing fio is named with its package', SLOW, async t => {
 })
 
 const { bavail, bsize } = statfsSync(tmpdir())
-const skip = bavail * bsize > 2 ** 40 && 'the disk may have room for the largest run'
+const skip = bavail * bsize > 800 * 2 ** 30 && 'the disk may have room for the largest run'
 
 t.test('too little free space is refused before anything is measured', { ...SLOW, skip }, async t => {
   const [dir, out] = [tempDir(t), tempDir(t)]
   const { status, stderr } = spawnSync(process.execPath, command(dir, out, '--scale 100'), { encoding: 'utf8' })
-  t.match({ status, stderr }, { status: 1, stderr: /^error: .* GiB free, and the run needs 1,600 GiB\n$/ })
+  t.match({ status, stderr }, { status: 1, stderr: /^error: .* GiB free, and the run needs 802 GiB\n$/ })
   t.same([readdirSync(dir), readdirSync(out)], [[], []])
 })
 
-t.test('the alias memory measures a restart, for which it needs no fio', SLOW, async t => {
+t.test('the case of a restart needs no fio', SLOW, async t => {
   const [dir, out] = [tempDir(t), tempDir(t)]
-  const args = command(dir, out, '--scale 0.001 --fio false --redis false --valkey false --kvrocks false')
-  const { status, stderr } = spawnSync(process.execPath, args.with(3, 'memory'), { encoding: 'utf8' })
+  const args = command(
+    dir,
+    out,
+    '--only restart --scale 0.001 --fio false --redis false --valkey false --kvrocks false',
+  )
+  const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
   t.equal(status, 0, stderr)
   const { limits, results } = runIn(out)
   t.equal(limits, undefined)

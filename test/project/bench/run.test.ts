@@ -73,22 +73,10 @@ t.test('piles leaves out a missing peer, and a benchmark that needs one names it
   t.match(withoutPeers('mailbox --only redis'), { status: 1, stderr: /^error: redis-server was not found; [^\n]*\n$/ })
 })
 
-t.test('the options of the single-command benchmark select it', SLOW, async t => {
-  t.match(bench('--dir', tempDir(t), '--row', 'queue'), { status: 1, stderr: /no row's name contains queue/ })
+t.test('the common options may precede the name of a benchmark', SLOW, async t => {
+  const run = bench('--dir', tempDir(t), 'commands', '--row', 'queue')
+  t.match(run, { status: 1, stderr: /no row's name contains queue/ })
 })
-
-t.test(
-  'an alias names the benchmark that it runs, and passes on the options that it does not ignore',
-  SLOW,
-  async t => {
-    const { status, stdout, stderr } = bench('half-load', '--seconds', '1', '--peers', 'none', '--list')
-    t.equal(status, 0, stderr)
-    t.match(stderr, /^Latency .* "npm run bench -- --only latency", which runs now\. It ignores --seconds\.$/m)
-    t.match(stdout, /latency/)
-    t.notMatch(stdout, /workloads/)
-    t.match(bench('--dir', tempDir(t), 'pending', '--rounds', '0'), { status: 1, stderr: /whole number above 0/ })
-  },
-)
 
 t.test('a step that hangs is ended and its directory removed', SLOW, async t => {
   const dir = tempDir(t)

@@ -91,6 +91,8 @@ t.test('a large share of failures is an alert, and so is a job that hangs beside
     scrapes(open(6 * 3600, '7+1x12', 1), ['MillraceJobsUnfinished']),
     scrapes({ sync_age_seconds: '0x11 12' }, ['MillraceDiskStalled']),
     scrapes({ sync_age_seconds: '2x12' }, []),
+    scrapes({ replication_halted: '0x9 1x2' }, ['MillraceReplicaHalted']),
+    scrapes({ replication_halted: '0x11 1' }, []),
   ])
 })
 

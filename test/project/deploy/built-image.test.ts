@@ -5,11 +5,12 @@ import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
 import { MILLRACE_VERSION } from '../../../src/base/version.js'
-import { findOnPath, LocalProcess, NODE_READY } from '../../../src/cli/cluster/local-process.js'
+import { findOnPath, NODE_READY } from '../../../src/cli/cluster/local-process.js'
 import { NodeClient } from '../../cluster/client.js'
 import { reservePort } from '../../support/ports.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { until } from '../../support/until.js'
+import { WatchedProcess } from '../../support/watched-process.js'
 import { Image, run } from './buildah.js'
 
 const PASSWORD = 'a secret'
@@ -22,7 +23,7 @@ async function serve(t: Test, image: Image, options: readonly string[], args: re
     [...options, `--env=MILLRACE_DEFAULT_REQUIREPASS=${PASSWORD}`],
     [...image.config.Entrypoint, '--bind=127.0.0.1', `--port=${port}`, `--http-port=${port + 1}`, ...args],
   )
-  const container = new LocalProcess('the container', command, NODE_READY)
+  const container = new WatchedProcess('the container', command, NODE_READY)
   const exited = new Promise<string>(resolve => (container.onCrash = resolve))
   t.teardown(() => container.kill())
   await container.start()

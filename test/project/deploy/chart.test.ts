@@ -4,11 +4,11 @@ import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { Cluster, Redis } from 'ioredis'
 import t from 'tap'
-import type { LocalProcess } from '../../../src/cli/cluster/local-process.js'
 import { Gateway } from '../../../src/cluster/etcd/gateway.js'
 import { ClusterStore } from '../../../src/cluster/store.js'
 import { needsEtcd, startEtcd, until } from '../../cluster/harness.js'
 import { reservePort } from '../../support/ports.js'
+import type { WatchedProcess } from '../../support/watched-process.js'
 import { makeCertificates, NEEDS_OPENSSL } from '../../unit/net/tls/fixture.js'
 import { textOf } from '../../support/sources.js'
 import { tempDir } from '../../support/temp-dir.js'
@@ -187,7 +187,7 @@ t.test('the hooks refuse an upgrade while a pod is down, and an install over los
   const release = new Release(t, { auth, port, httpPort: port + 1, cluster }, secrets)
   const { pods } = release
   const startAll = () => Promise.all(pods.map((pod, i) => release.start(pod, `127.0.0.${31 + i}`)))
-  const uninstall = async (servers: readonly LocalProcess[]): Promise<void> => {
+  const uninstall = async (servers: readonly WatchedProcess[]): Promise<void> => {
     await Promise.all(servers.map(server => server.kill('SIGTERM')))
     for (const pod of pods) rmSync(release.volumeOf(pod), { recursive: true })
   }

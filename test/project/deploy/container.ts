@@ -5,9 +5,10 @@ import { execFile } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { MAIN } from '../../../bench/harness/programs.js'
-import { findOnPath, LocalProcess, NODE_READY } from '../../../src/cli/cluster/local-process.js'
+import { findOnPath, NODE_READY } from '../../../src/cli/cluster/local-process.js'
 import { textOf } from '../../support/sources.js'
 import type { Teardown } from '../../support/temp-dir.js'
+import { WatchedProcess } from '../../support/watched-process.js'
 
 export interface ContainerSpec {
   /** Stands for the container's file system. */
@@ -52,8 +53,8 @@ function commandOf({ root, address, entrypoint = ENTRYPOINT, args, env, files = 
 }
 
 /** Resolves when the server is ready. */
-export async function startContainer(t: Teardown, spec: ContainerSpec): Promise<LocalProcess> {
-  const server = new LocalProcess('the container', commandOf(spec), NODE_READY)
+export async function startContainer(t: Teardown, spec: ContainerSpec): Promise<WatchedProcess> {
+  const server = new WatchedProcess('the container', commandOf(spec), NODE_READY)
   t.teardown(() => server.kill())
   await server.start()
   return server

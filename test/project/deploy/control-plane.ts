@@ -10,13 +10,14 @@ import { join } from 'node:path'
 import { json } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { findOnPath, LocalProcess } from '../../../src/cli/cluster/local-process.js'
+import { findOnPath } from '../../../src/cli/cluster/local-process.js'
 import { startEtcd } from '../../cluster/harness.js'
 import { reservePort } from '../../support/ports.js'
 import { ROOT } from '../../support/sources.js'
 import { tempDir } from '../../support/temp-dir.js'
 import type { Teardown } from '../../support/temp-dir.js'
 import { until } from '../../support/until.js'
+import { WatchedProcess } from '../../support/watched-process.js'
 import { makeCertificates } from '../../unit/net/tls/fixture.js'
 import type { Manifest } from './release.js'
 
@@ -127,7 +128,7 @@ export class ControlPlane {
 
   async #spawn(name: string, flags: string, ready = /"Starting/): Promise<void> {
     const command = [join(this.#dir, 'programs/bin', name), ...flags.split(/\s+/)]
-    const program = new LocalProcess(name, command, ready, { cwd: this.#dir })
+    const program = new WatchedProcess(name, command, ready, { cwd: this.#dir })
     program.onCrash = status => console.error(`${name} exited with ${status}:\n${program.log}`)
     this.#t.teardown(() => program.kill())
     await program.start()

@@ -4,11 +4,11 @@ import { execFileSync } from 'node:child_process'
 import { renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseAllDocuments } from 'yaml'
-import type { LocalProcess } from '../../../src/cli/cluster/local-process.js'
 import { until } from '../../cluster/harness.js'
 import { ROOT } from '../../support/sources.js'
 import { tempDir } from '../../support/temp-dir.js'
 import type { Teardown } from '../../support/temp-dir.js'
+import type { WatchedProcess } from '../../support/watched-process.js'
 import { runContainer, startContainer } from './container.js'
 import type { ContainerSpec } from './container.js'
 
@@ -80,7 +80,7 @@ export class Release {
   }
 
   /** @param address on loopback */
-  start(pod: Pod, address: string): Promise<LocalProcess> {
+  start(pod: Pod, address: string): Promise<WatchedProcess> {
     this.addresses[pod.dnsName] = address
     if (!this.isDnsStale) this.#publishAddresses()
     return startContainer(this.#t, { ...this.#containerOf(pod.name, pod.set.spec.template.spec, address), address })

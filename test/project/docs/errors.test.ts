@@ -3,8 +3,8 @@
 import t from 'tap'
 import { filesIn, textOf } from '../../support/sources.js'
 
-/** The libraries, the tools and the HTTP thread write no RESP replies. */
-const OUTSIDE_THE_SERVER = /^src\/(sdk|cli|http)\//
+/** The tools and the HTTP thread write no RESP replies. */
+const OUTSIDE_THE_SERVER = /^src\/(cli|http)\//
 /** Matches a string that begins with a word in capitals and goes on with text or a substitution. */
 const CODE = /(?<=[\s(](?:quoting)?['"`]-?)[A-Z]{3,}(?= (?:[A-Za-z$]|'\S))/g
 /** Matches a string that gives a command's syntax. */

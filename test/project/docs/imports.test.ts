@@ -19,24 +19,24 @@ const imports = files.flatMap(file =>
 function isTaught({ file, name, from }: (typeof imports)[number]): boolean {
   if (from === 'millrace') return name === 'startServer'
   if (file in OWN_GUIDES) return from === OWN_GUIDES[file]
-  return /^millrace-client(\/mailbox)?$/.test(from) && !['request', 'PrefixWorker', 'PrefixReader'].includes(name)
+  return /^millrace-client(\/mailbox)?$/.test(from)
 }
 
-t.test('libraries come from the client package, and no example uses a frozen interface', async t => {
+t.test('libraries come from the client package', async t => {
   t.same(
     imports.filter(found => !isTaught(found)),
     [],
   )
 })
 
-t.test('in the clone and its examples, each import is the same value as under its older name', async t => {
+t.test('in the clone and its examples, `import` and `require` give the same value for each name', async t => {
   const checks = imports
     .filter(({ from }) => from !== 'millrace')
-    .map(({ name, from }, n) => {
-      const older = `millrace/${from.split('/')[1] ?? 'delivery'}`
-      return `import { ${name} as a${n} } from '${from}'; import { ${name} as b${n} } from '${older}'
-        console.log(a${n} === b${n})`
-    })
+    .map(
+      ({ name, from }, n) =>
+        `import { ${name} as a${n} } from '${from}'; console.log(a${n} === require('${from}').${name})`,
+    )
+  checks.unshift("import { createRequire } from 'node:module'; const require = createRequire(`${process.cwd()}/`)")
   for (const cwd of [ROOT, join(ROOT, 'examples')]) {
     const output = execFileSync(process.execPath, ['--input-type=module'], { cwd, input: checks.join('\n') })
     t.same([...new Set(output.toString().trim().split('\n'))], ['true'])

@@ -2,7 +2,7 @@
 
 import { Redis } from 'ioredis'
 import t from 'tap'
-import { getGroupPolicy, JobQueue } from '../../../src/sdk/delivery/index.js'
+import { getGroupPolicy, JobQueue } from '../../../client/src/delivery/index.js'
 import { backoffMs } from '../../../src/types/queue/delivery/group-policy.js'
 import { ID_MIN } from '../../../src/base/stream-id.js'
 import { blocksOf, sectionOf } from '../../support/document-program.js'

@@ -6,7 +6,7 @@ import t from 'tap'
 import { anchorOf } from '../../support/document-program.js'
 import { filesIn, ROOT, textOf } from '../../support/sources.js'
 
-const SOURCE_DIRECTORIES = ['src', 'native', 'lua', 'scripts', 'test', 'bench', 'examples']
+const SOURCE_DIRECTORIES = ['src', 'native', 'client', 'scripts', 'test', 'bench', 'examples']
 const REPOSITORY_PATH = new RegExp(`(?<=[\`\\s])(?:docs|${SOURCE_DIRECTORIES.join('|')})/[\\w./-]*[\\w/]`, 'g')
 const pages = [
   'README.md',
@@ -74,7 +74,7 @@ t.test('source paths named in the manual exist', async t => {
 t.test('npm scripts named in the manual exist', async t => {
   const { scripts } = JSON.parse(textOf('package.json')) as { scripts: Record<string, string> }
   t.same(
-    broken(pages, matching(/(?<=npm run )\w[\w:-]*|(?<=`)bench:[\w-]+/g), name => name in scripts),
+    broken(pages, matching(/(?<=npm run )\w[\w:-]*/g), name => name in scripts),
     [],
   )
 })
@@ -82,7 +82,5 @@ t.test('npm scripts named in the manual exist', async t => {
 t.test('pages named in the source exist', async t => {
   const sources = SOURCE_DIRECTORIES.flatMap(directory => filesIn(directory, ['.ts', '.mjs', '.cc', '.h', '.lua']))
   sources.push(...filesIn('deploy', ['.yaml', '.yml', '.conf', '.service', '.txt']))
-  // That test writes pages of its own into a temporary directory.
-  const checked = sources.filter(file => file !== 'test/compatibility/releases/check.test.ts')
-  t.same(broken(checked, matching(/(?<![\w/])docs\/[\w./#-]*\w/g)), [])
+  t.same(broken(sources, matching(/(?<![\w/])docs\/[\w./#-]*\w/g)), [])
 })

@@ -48,11 +48,12 @@ t.test('the manual, the deployment files and the messages have only safe ones', 
     'CHANGELOG.md',
     'Dockerfile',
     'bench/README.md',
+    'client/README.md',
     ...['docs', 'deploy', 'examples', '.github'].flatMap(directory =>
       filesIn(directory, ['']).filter(file => !file.endsWith('.png')),
     ),
   ]
-  const programs = ['src', 'scripts', 'console'].flatMap(directory =>
+  const programs = ['src', 'client/src', 'scripts', 'console'].flatMap(directory =>
     filesIn(directory, ['.ts', '.tsx', '.mjs', '.sh']),
   )
   const isComment = (file: string, line: string): boolean => programs.includes(file) && /^\s*(\/\/|\/?\*)/.test(line)

@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process'
 import { Redis } from 'ioredis'
 import t from 'tap'
-import { cancel } from '../../../src/sdk/delivery/index.js'
+import { cancel } from '../../../client/src/delivery/index.js'
 import { blocksOf } from '../../support/document-program.js'
 import { PYTHON, skip } from '../../support/python.js'
 import { SLOW } from '../../support/slow.js'

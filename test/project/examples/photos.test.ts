@@ -54,7 +54,8 @@ t.test('the admin endpoint counts, lists, retries, removes and pauses', SLOW, as
   t.equal(await call('DELETE', '/upload/jobs?state=waiting'), 1)
   await call('POST', '/upload/resume')
   for (const id of ['acme', 'acme-eu']) {
-    t.strictSame(await call('POST', '/upload/jobs', { id, data: { file: 'a.jpg' } }), { id, isNew: true })
+    const job = { id, tenant: id, data: { file: 'a.jpg' } }
+    t.strictSame(await call('POST', '/upload/jobs', job), { id, isNew: true })
     await reaches('notify', id, 'done')
   }
   t.equal(await stop(), 0)

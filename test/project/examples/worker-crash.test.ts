@@ -5,7 +5,6 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import t from 'tap'
-import { systemClock } from '../../../src/base/clock.js'
 import { checkDirectory } from '../../../src/cli/admin/directory-check.js'
 import { RespClient } from '../../support/resp-client.js'
 import { SLOW } from '../../support/slow.js'
@@ -45,6 +44,6 @@ t.test('the worker example does every job although the server is killed during c
   t.match((await example).stdout, new RegExp(`^${JOBS} of ${JOBS} jobs done, each once; 0 missing$`, 'm'))
   t.ok(kills > 0, `${kills} kills while the example ran`)
   await server.stop()
-  const { store, journal } = await checkDirectory(dir, { out: () => undefined, err: () => undefined }, systemClock)
+  const { store, journal } = await checkDirectory(dir, { out: () => undefined, err: () => undefined })
   t.same([store.findings, journal.findings], [[], []])
 })

@@ -58,14 +58,15 @@ const TYPED = `
 
 t.test('the client package', { skip }, async t => {
   const clone = tempDir(t)
-  for (const path of ['src', 'lua', 'scripts', 'LICENSE', 'package.json', 'package-lock.json', 'tsconfig.json']) {
+  for (const path of ['client', 'scripts', 'package.json', 'package-lock.json', 'tsconfig.json']) {
     fs.cpSync(join(ROOT, path), join(clone, path), { recursive: true })
   }
+  fs.rmSync(join(clone, 'client/dist'), { recursive: true })
   run(clone, ['npm', 'run', 'pack:client'], { CC: 'false', CXX: 'false' })
   const tarball = join(clone, 'release', fs.readdirSync(join(clone, 'release'))[0])
   t.ok(run(clone, ['tar', '-xzOf', tarball]).stdout.length < 1e6, 'under 1 MB, even unpacked')
   t.notMatch(run(clone, ['tar', '-tzf', tarball]).stdout, /\.(node|lua|gyp)$/m)
-  t.notMatch(run(clone, ['tar', '-xzOf', tarball, 'package/package.json']).stdout, /"(scripts|dependencies)"/)
+  t.notMatch(run(clone, ['tar', '-xzOf', tarball, 'package/package.json']).stdout, /"(\w*install|dependencies)"/)
   const server = await startServer()
   t.teardown(async () => void (await server.stop()))
 
@@ -99,7 +100,7 @@ t.test('the client package', { skip }, async t => {
       ])
       t.equal(
         names.stdout.trim(),
-        Object.keys(await import(`millrace/${library}`))
+        Object.keys(await import(`../../../client/src/${library}/index.js`))
           .sort()
           .join(),
       )

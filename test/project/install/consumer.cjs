@@ -1,18 +1,17 @@
-// node consumer.cjs require|import [PORT]: runs one job through the installed package, on an embedded server if no port
-// is given, and prints what it saw.
+// node consumer.cjs require|import [PORT]: runs one job through the installed packages, on an embedded server if no
+// port is given, and prints what it saw.
 
 const { mkdtempSync } = require('node:fs')
-const { createRequire } = require('node:module')
+const { Redis } = require('ioredis')
 
-const { Redis } = createRequire(require.resolve('millrace'))('ioredis')
 const [loader, port] = process.argv.slice(2)
 const load = loader === 'require' ? require : name => import(name)
 
 async function main() {
   const { startServer } = await load('millrace')
-  const { MessageQueue, HandlerTimeoutError } = await load('millrace/queue')
-  const { Materializer } = await load('millrace/mailbox')
-  const library = await load('millrace/worker')
+  const { MessageQueue, HandlerTimeoutError } = await load('millrace-client/queue')
+  const { Materializer } = await load('millrace-client/mailbox')
+  const library = await load('millrace-client/worker')
   const server = port ? undefined : await startServer({ port: 0, bind: '127.0.0.1', dir: mkdtempSync('data-') })
   const redis = new Redis(Number(port ?? server.port), '127.0.0.1')
   let handler

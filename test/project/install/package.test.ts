@@ -13,7 +13,10 @@ const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
 t.test('the package installs on any system, from any registry, without a script', async t => {
   const { os, cpu, scripts } = manifest
   t.same([os, cpu, scripts.preinstall, scripts.install, scripts.postinstall].filter(Boolean), [])
-  t.notMatch(readFileSync(join(ROOT, 'package-lock.json'), 'utf8'), /"resolved": "(?!https:\/\/registry\.npmjs\.org\/)/)
+  t.notMatch(
+    readFileSync(join(ROOT, 'package-lock.json'), 'utf8'),
+    /"resolved": "(?!client"|https:\/\/registry\.npmjs\.org\/)/,
+  )
 })
 
 t.test('the package holds the files that its pages link to', async t => {
@@ -36,13 +39,21 @@ t.test('every dependency is pinned to the version that is tested', async t => {
   }
 })
 
+t.test('the client has the version of the server, whose installation never asks a registry for it', async t => {
+  t.equal(JSON.parse(textOf('client/package.json')).version, manifest.version)
+  t.notMatch(textOf('package.json'), '"millrace-client"')
+  t.equal(textOf('client/LICENSE'), textOf('LICENSE'))
+})
+
 t.test('the libraries work from ESM and CommonJS without the addon and lmdb', SLOW, async t => {
   const project = tempDir(t)
   const modules = join(project, 'node_modules')
-  for (const name of ['dist', 'lua', 'package.json']) {
+  for (const name of ['dist', 'package.json']) {
     cpSync(join(ROOT, name), join(modules, 'millrace', name), { recursive: true })
   }
-  for (const name of new Set(Object.keys(manifest.dependencies).map(name => name.split('/')[0]))) {
+  for (const name of new Set(
+    [...Object.keys(manifest.dependencies), 'millrace-client'].map(name => name.split('/')[0]),
+  )) {
     if (name !== 'lmdb') symlinkSync(join(ROOT, 'node_modules', name), join(modules, name))
   }
   const server = await startServer()
@@ -55,8 +66,8 @@ t.test('the libraries can be bundled and minified', SLOW, async t => {
   const dir = tempDir(t)
   const libraries = ['delivery', 'mailbox', 'queue', 'worker']
   const loaders = {
-    import: (name: string) => `import * as ${name} from 'millrace/${name}'`,
-    require: (name: string) => `const ${name} = require('millrace/${name}')`,
+    import: (name: string) => `import * as ${name} from 'millrace-client/${name}'`,
+    require: (name: string) => `const ${name} = require('millrace-client/${name}')`,
   }
   const use = `console.log([${libraries}].map(library => Object.keys(library).length > 0).join())`
   for (const [loader, load] of Object.entries(loaders)) {

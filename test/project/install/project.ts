@@ -1,4 +1,4 @@
-// Checks of a project that has the package in its node_modules.
+// Checks of a project that has both packages in its node_modules.
 
 import { spawnSync } from 'node:child_process'
 import type { SpawnSyncReturns } from 'node:child_process'

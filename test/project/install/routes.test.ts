@@ -59,18 +59,26 @@ async function checkServer(t: Test, executable: string, node = process.execPath,
     `${build}/lmdb/build/Release/lmdb.node`,
   ])
   t.match(fs.readFileSync(join(installed, 'dist/console/licenses.txt'), 'utf8'), /^react-dom /m)
+  checkOwnClient(t, installed)
   client.close()
   server.kill()
   t.same(await once(server, 'exit'), [0, null])
 }
 
+/** The tools and the examples use the client that the server's package carries. */
+function checkOwnClient(t: Test, installed: string): void {
+  const load = "import('millrace-client').then(client => console.log(client.JobQueue.name))"
+  t.equal(run(join(installed, 'examples'), [process.execPath, '-e', load]).stdout, 'JobQueue\n')
+  t.match(run(installed, [process.execPath, 'dist/millrace.js', 'mailbox', '--help']).stdout, /^Usage/)
+}
+
 function checkTypes(t: Test, project: string): void {
   const program = `
     import { startServer } from 'millrace'
-    import { Materializer } from 'millrace/mailbox'
-    import { MessageQueue } from 'millrace/queue'
-    import { Worker } from 'millrace/worker'
-    export const used = [Materializer, MessageQueue, startServer({ maxmemory: '1gb', requirePass: 'secret' })]
+    import { Materializer } from 'millrace-client/mailbox'
+    import { MessageQueue } from 'millrace-client/queue'
+    import { Worker } from 'millrace-client/worker'
+    export const used = [Materializer, MessageQueue, startServer({ maxmemory: '1gb', requirepass: 'secret' })]
     // @ts-expect-error
     Worker.start(1)`
   for (const name of ['a.cts', 'b.mts', 'c.ts']) fs.writeFileSync(join(project, name), program)
@@ -108,10 +116,16 @@ function installFromGit(t: Test, clone: string, project: string, flags: string):
   t.same(stdout.match(/(?<=millrace: compiling ).*/g)?.sort(), ['LMDB', 'TypeScript', 'the native addon'])
 }
 
+/** Installs the client's tarball beside the server's package, as an application that uses both does. */
+function installClient(clone: string, project: string): void {
+  const packed = run(project, ['npm', 'pack', '--json', '--ignore-scripts', join(clone, 'client')])
+  run(project, ['npm', 'install', '--ignore-scripts', `./${JSON.parse(packed.stdout)[0].filename}`], NO_COMPILER)
+}
+
 /** The stamps let the clone keep only what was built from the same sources. */
 function copyBuild(clone: string): void {
   const filter = (path: string): boolean => !/\/(obj\.target|\.deps|Debug)$/.test(path)
-  for (const path of ['native/build', 'dist'])
+  for (const path of ['native/build', 'dist', 'client/dist', 'examples/node_modules'])
     fs.cpSync(join(ROOT, path), join(clone, path), { recursive: true, filter })
 }
 
@@ -141,13 +155,14 @@ route('tarball', 'the tarball of a fresh clone needs no compiler, script or root
   for (const name of ['LuaJIT', 'LMDB', 'LZ4', 'lmdb-js', 'node-addon-api']) {
     t.match(fs.readFileSync(join(modules, `millrace/native/build/licenses/${name}.txt`), 'utf8'), /copyright/i, name)
   }
+  await checkServer(t, join(modules, '.bin/millrace'))
+  t.equal(run(project, [process.execPath, '-p', "typeof require('ioredis').Redis"]).stdout, 'function\n')
+  installClient(clone, project)
   for (const node of NODES) {
     await checkServer(t, join(modules, '.bin/millrace'), node)
     checkLibraries(t, project, node)
   }
   checkTypes(t, project)
-  const load = "import('millrace-client').then(client => console.log(client.JobQueue.name))"
-  t.equal(run(join(modules, 'millrace/examples'), [process.execPath, '-e', load]).stdout, 'JobQueue\n')
   run(project, ['npm', 'install', '--global', '--prefix', 'global', tarball], NO_COMPILER)
   await checkServer(t, join(project, 'global/bin/millrace'))
   for (const name of ['fastify', 'ajv', 'croner', 'pino', 'prom-client']) {
@@ -179,6 +194,7 @@ route('clone', 'a clone builds once, without development dependencies too', asyn
 route('git', 'a git URL installs into a project', async (t, clone, project) => {
   installFromGit(t, clone, project, '')
   await checkServer(t, join(project, 'node_modules/.bin/millrace'))
+  installClient(ROOT, project)
   checkLibraries(t, project)
 })
 
@@ -190,6 +206,7 @@ route('git-global', 'a git URL installs globally', async (t, clone, project) => 
 route('libraries', 'the libraries build without a compiler and install for macOS', async (t, clone, project) => {
   const { stdout } = run(clone, ['npm', 'pack', '--json'], { ...NO_COMPILER, MILLRACE_LIBRARIES_ONLY: '1' })
   run(project, ['npm', 'install', '--os=darwin', '--ignore-scripts', join(clone, JSON.parse(stdout)[0].filename)])
+  installClient(clone, project)
   const server = await startServer()
   t.teardown(() => server.stop())
   checkLibraries(t, project, process.execPath, String(server.port))

@@ -3,8 +3,8 @@
 import { cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
+import { FakeClock } from 'millrace-client/shared/clock'
 import { HEADER } from '../../../src/archive/file-format.js'
-import { FakeClock } from '../../../src/base/clock.js'
 import { parseTime } from '../../../src/base/time-text.js'
 import { historyTool } from '../../../src/cli/admin/archive-history.js'
 import { restoreTool } from '../../../src/cli/admin/backup.js'
@@ -124,6 +124,13 @@ t.test('a mistake is found and undone', async t => {
     await node.say('XPREFIXSET q: GROUP w MAXDELIVER 5')
     await bring('q:a')
     t.equal(await node.say('XPENDING q:a w'), '1 1-0 1-0 ann 1', 'with the group that its prefix gave it')
+    t.match(await node.say('XCFGGET q:a'), /maxlen nil /, 'without the limit that its prefix gave it')
+    await node.say('XPREFIXSET tight: MAXBYTES 1 DROP ANY')
+    t.match((await bring('q:a', '--as', 'tight:1')).err, /put them back: XCFGSET "tight:1" MAXLEN 77 MAXBYTES NONE/)
+    node.server.timers.runDue()
+    t.match(await node.say('XLEN tight:1', 'XCFGGET tight:1'), /^2 maxage \D*maxbytes 9007199254740991 /)
+    await bring('q:a', '--as', 'kept', '--keep-limits')
+    t.match(await node.say('XCFGGET kept'), /maxlen 77 /)
     await t.rejects(bring('plain'), /At that time: The key "plain" is not a stream/)
     await t.rejects(bring('never'), /At that time: Database 0 has no key "never"/)
     await t.rejects(bring('jobs', '--temp-dir', join(scratch, 'none')), /does not exist/)

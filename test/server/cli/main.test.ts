@@ -6,6 +6,8 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
+import { startServer as startEmbedded } from '../../../src/index.js'
+import { reservePort } from '../../support/ports.js'
 import { RespClient } from '../../support/resp-client.js'
 import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
@@ -89,7 +91,7 @@ t.test('the process id file, the log file and the Unix socket are where they wer
   const dir = tempDir(t)
   const [pidFile, logFile, socket] = ['pid', 'log', 'socket'].map(name => join(dir, name))
   const args = ['--pidfile', pidFile, '--logfile', logFile, '--unixsocket', socket]
-  const server = await startServer({ dir: join(dir, 'data'), args })
+  const server = await startServer({ dir: join(dir, 'data'), args, port: await reservePort() })
   t.equal(readFileSync(pidFile, 'utf8'), `${server.pid}\n`)
   t.match(readFileSync(logFile, 'utf8'), /Ready to accept connections/)
   const client = await RespClient.connect(0, { path: socket })
@@ -97,6 +99,39 @@ t.test('the process id file, the log file and the Unix socket are where they wer
   client.close()
   await server.stop()
   t.notOk(existsSync(pidFile))
+})
+
+t.test('port 0 opens no TCP port beside a Unix socket, until a port is set', async t => {
+  const path = join(tempDir(t), 'socket')
+  const server = await startEmbedded({ dir: tempDir(t), port: 0, bind: ['127.0.0.1'], unixsocket: path })
+  t.teardown(() => server.close({ save: false }))
+  t.equal(server.port, 0)
+  const client = await RespClient.connect(0, { path })
+  const port = await reservePort()
+  t.equal(await client.text('CONFIG', 'SET', 'port', port), '+OK\r\n')
+  t.match(await client.text('INFO', 'server'), `name=tcp,bind=127.0.0.1,port=${port}`)
+  t.equal(await client.text('CONFIG', 'SET', 'port', 0), '+OK\r\n')
+  t.match(await client.text('INFO', 'server'), /^(?![^]*name=tcp)[^]*tcp_port:0\r/)
+  client.close()
+})
+
+t.test('passwords leave the process list of the server and of a tool', async t => {
+  const server = await startServer({ args: ['--requirepass', 's3cret', '--user', 'app', 'on', '>s3cret'] })
+  t.teardown(() => server.kill9())
+  const url = `redis://:s3cret@127.0.0.1:${server.port}`
+  const tool = spawn(process.execPath, [MAIN, 'worker', '--json', url], { stdio: ['ignore', 'pipe', 'inherit'] })
+  t.teardown(() => void tool.kill('SIGKILL'))
+  await once(tool.stdout, 'data')
+  const [ofServer, ofTool] = [server, tool].map(({ pid }) => readFileSync(`/proc/${pid}/cmdline`, 'latin1'))
+  t.match(ofServer, /^millrace --port 0 --dir \S+ \.\.\.\0+$/)
+  t.match(ofTool, /^millrace worker --json \.\.\.\0+$/)
+})
+
+t.test("a tool's complaint repeats no password", SLOW, async t => {
+  const url = 'redis://:s3cret@127.0.0.1:1'
+  for (const args of [[url], ['stats', url], ['mailbox', 'show', url, url], ['check', '.', '--password=s3cret']]) {
+    t.match(refused(...args), { status: 1, stderr: /^millrace: (?![^]*s3cret)/ }, args.join(' '))
+  }
 })
 
 t.test('a second SIGINT ends it at once', async t => {

@@ -5,9 +5,9 @@ import type { Locator } from 'playwright-core'
 import t from 'tap'
 import type { Test } from 'tap'
 import type { ClusterView, Overview } from '../../../src/http/api.js'
-import { getGroupPolicy, getStreamPolicy, nack, schedule, setGroupPolicy } from '../../../src/sdk/delivery/index.js'
-import { DAY_S, millraceMailbox, StreamDispatchLog, systemClock } from '../../../src/sdk/mailbox/index.js'
-import { serviceOf } from '../../client/mailbox/contract/service.js'
+import { getGroupPolicy, getStreamPolicy, nack, schedule, setGroupPolicy } from '../../../client/src/delivery/index.js'
+import { DAY_S, millraceMailbox, StreamDispatchLog, systemClock } from '../../../client/src/mailbox/index.js'
+import { serviceOf } from '../../../client/test/mailbox/contract/service.js'
 import { SLOW } from '../../support/slow.js'
 import { onFreePort } from '../http/fixture.js'
 import { startServer } from '../../support/start-server.js'
@@ -510,6 +510,6 @@ t.test('the console', { ...SLOW, skip: CHROMIUM === undefined && 'chromium is no
   await t.test('no page threw, violated the content security policy or made an outside request', async t => {
     t.same(problems, [])
     const licenses = await (await page.request.get('/licenses.txt')).text()
-    t.same(licenses.match(/^\S+(?= \d+\.\d+\.\d+$)/gm), ['react', 'react-dom', 'scheduler', 'uplot'])
+    t.same(licenses.match(/^\S+(?= \d+\.\d+\.\d+$)/gm), ['devalue', 'react', 'react-dom', 'scheduler', 'uplot'])
   })
 })

@@ -1,7 +1,7 @@
 import t from 'tap'
+import { GROUP_OPTIONS, STREAM_OPTIONS, takeOptions } from 'millrace-client/shared/policy-options'
+import type { GroupOptions } from 'millrace-client/shared/policy-options'
 import { policyChanges, policyRows } from '../../../console/lib/policy-options.js'
-import { GROUP_OPTIONS, takeOptions } from '../../../src/base/policy-options.js'
-import type { GroupOptions } from '../../../src/base/policy-options.js'
 import { fromName, toName } from '../../../src/http/names.js'
 import { fc } from '../../support/fast-check.js'
 
@@ -37,6 +37,12 @@ t.test('only the weights that were edited are sent', async t => {
   t.strictSame(edit(policy, { weights: 'b\\x2c=3, c = 5,d=1' }), { weights: { a: null, c: 5, d: 1 } })
   t.strictSame(edit(policy, { weights: 'c=4,a=2,b\\x2c=3' }), {})
   t.strictSame(edit(policy, { weights: ' ' }), { weights: null })
+})
+
+t.test('a size may have a unit', async t => {
+  const rows = policyRows(STREAM_OPTIONS, takeOptions(STREAM_OPTIONS, new Map())).filter(row => row.kind === 'size')
+  t.strictSame(policyChanges(rows, { maxBytes: ' 10 MB' }), { maxBytes: 10 << 20 })
+  t.throws(() => policyChanges(rows, { maxBytes: 'mb' }), /^Max bytes: Enter a number of bytes/)
 })
 
 t.test('a mistake is reported with the label of its field', async t => {

@@ -99,7 +99,7 @@ for (const packedMaxBytes of [32_768, 0]) {
       ['XACK s h 1 3', '2 3 4 5 6'],
       ['XCFGSET s MAXLEN 4; XACK s h 2', '3 4 5 6'],
       ['XCFGSET s MAXLEN NONE MAXAGE 9000000000000; XACK s h 4', '3 4 5 6'],
-      ['XCFGSET s MAXAGE 1 DROP ANY; XACK s h 5', '6'],
+      ['XCFGSET s MAXLEN 0 DROP ANY; XACK s h 5', '6'],
     ]) {
       await f.run(commands)
       t.equal(await f.contents('s'), left, commands)

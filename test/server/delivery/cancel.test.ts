@@ -5,7 +5,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { dumpStreamTool } from '../../../src/cli/admin/stream-dump.js'
 import { loadStreamTool } from '../../../src/cli/admin/stream-load.js'
-import { pairsOf } from '../../../src/sdk/client/replies.js'
+import { pairsOf } from '../../../client/src/common/replies.js'
 import { seeded } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
@@ -88,7 +88,7 @@ for (const [form, config] of Object.entries(FORMS)) {
       await cancel(2, 3)
       await f.run(removal)
       for (let i = 0; i < 3; i++) f.pass(1000)
-      await f.run('XCFGSET s MAXLEN NONE; XSETID s 1-0 MAXDELETEDID 1-0; XADD s 2 k x')
+      await f.run('XCFGSET s MAXLEN NONE; XSETID s 3-0 MAXDELETEDID 1-0; XSETID s 1-0; XADD s 2 k x')
       await f.replay()
       t.match(await info(), { lag: 1 })
       t.same(await read(), [2])

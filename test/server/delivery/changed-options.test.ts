@@ -136,6 +136,7 @@ t.test('XREDRIVE passes the letters of other streams once', async t => {
   t.ok(lookups().length <= 4)
   const letter = ((await f.run('XRANGE dead - + COUNT 1')) as [string, string[]][])[0][1].with(3, '9-0').join(' ')
   t.equal(await f.run(`XADD dead * ${letter}; XREDRIVE h:3 g`), 3, 'later letters are found')
-  await f.run(`XTRIM dead MAXLEN 0; XSETID dead 1 MAXDELETEDID 1; XADD dead 2 ${letter.replace('9-0', '8-0')}`)
+  await f.run(`XTRIM dead MAXLEN 0; XSETID dead ${2 ** 53} MAXDELETEDID 1`)
+  await f.run(`XSETID dead 1; XADD dead 2 ${letter.replace('9-0', '8-0')}`)
   t.equal(await f.run('XREDRIVE h:3 g'), 1, 'and so is one below those that were passed')
 })

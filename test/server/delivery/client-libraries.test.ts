@@ -1,11 +1,11 @@
-// millrace/delivery, and the worker's serverPolicy on Millrace and on Redis.
+// millrace-client, and the worker's serverPolicy on Millrace and on Redis.
 
 import { Redis } from 'ioredis'
 import t from 'tap'
 import type { Test } from 'tap'
-import * as delivery from '../../../src/sdk/delivery/index.js'
-import { listDeadLetters, MemoryAuthority, PermanentFailure, Worker } from '../../../src/sdk/worker/index.js'
-import type { Job, WorkerOptions } from '../../../src/sdk/worker/index.js'
+import * as delivery from '../../../client/src/delivery/index.js'
+import { listDeadLetters, MemoryAuthority, PermanentFailure, Worker } from '../../../client/src/worker/index.js'
+import type { Job, WorkerOptions } from '../../../client/src/worker/index.js'
 import { findRedisServer, startRedisServer } from '../../support/redis-server.js'
 import { SLOW } from '../../support/slow.js'
 import { groupRig } from './group-rig.js'

@@ -176,9 +176,9 @@ for (const packedMaxBytes of FORMS) {
       f.pass(1000)
       await f.run(`XADD s * t ${second}`)
       const oldest = second - parseInt(await f.contents('s'))
-      t.ok(oldest >= Math.min(second, 3) && oldest <= 8, `after ${second} s the oldest entry is ${oldest} s old`)
+      t.ok(oldest >= Math.min(second, 3) && oldest <= 5, `after ${second} s the oldest entry is ${oldest} s old`)
     }
-    t.equal(await f.contents('chosen'), 'a', 'an ID that a client chose keeps its meaning')
+    t.equal(await f.contents('chosen'), '', 'an ID that a client chose ages from its arrival too')
     await f.replay()
   })
 

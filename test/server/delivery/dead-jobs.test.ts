@@ -23,6 +23,14 @@ async function withDead(t: Test, count: number, before = 'PING') {
   return { ...rig, kill }
 }
 
+t.test('its ID serves no other tenant, also after its record has expired', async t => {
+  const { f } = await withDead(t, 2)
+  f.pass(KEEP_MS + 1000)
+  t.match(await f.run('XJOBADD s 0 job j1 tenant other').catch(String), /in use with another tenant/)
+  t.equal(await f.run('XJOBADD s 0 job j2 tenant t2'), 1)
+  t.equal(await f.run('XJOBREMOVE s IDS 1 j1; XJOBADD s 0 job j1 tenant other'), 1)
+})
+
 t.test('it outlasts its record, its entry and the name of its queue', async t => {
   const { f, counts, get, details, ids } = await withDead(t, 3)
   f.pass(KEEP_MS + 1000)
@@ -75,7 +83,7 @@ t.test('an idle queue notices a trim of its letters without being asked', async 
 
 t.test('of the dead jobs of a reused ID, only the newest is retried, and all are removed', async t => {
   const { f, kill, counts, bulk } = await withDead(t, 1)
-  const reuse = () => f.run('XJOBADD s JOBS REUSE 0 1 job j1')
+  const reuse = () => f.run('XJOBADD s JOBS REUSE 0 2 job j1 tenant t1')
   await reuse()
   t.equal(await bulk('XJOBRETRY s', 'dead'), 0)
   await kill()
@@ -90,12 +98,14 @@ t.test('of the dead jobs of a reused ID, only the newest is retried, and all are
 })
 
 t.test('a filter retries an earlier dead job of an ID that has no record', async t => {
-  const { f, kill, bulk, details } = await withDead(t, 1)
-  await f.run('XJOBADD s JOBS REUSE 0 1 job j1')
-  await kill()
+  const { f, read, bulk, details } = await withDead(t, 1)
   f.pass(KEEP_MS + 1000)
-  t.equal(await bulk('XJOBRETRY s', 'dead TENANT t1'), 1)
-  t.has(await details('j1'), { state: 'waiting', tenant: 't1' })
+  await f.run('XJOBADD s 0 job j1 tenant t1 name later')
+  await f.run(`XNACK s g FATAL IDS 1 ${await read(1)} REASON worse`)
+  f.pass(KEEP_MS + 1000)
+  t.equal(await bulk('XJOBRETRY s', 'dead ERROR bad'), 1)
+  const { state, name } = await details('j1')
+  t.same([state, name], ['waiting', undefined])
 })
 
 t.test('a job whose letter waits is dead like any other', async t => {

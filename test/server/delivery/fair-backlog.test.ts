@@ -1,6 +1,7 @@
 // A long backlog of an indexed group gives the same deliveries whatever is cached, buffered or replayed.
 
 import t from 'tap'
+import { Window } from '../../../src/storage/cache/window.js'
 import { RowReader } from '../../../src/storage/lmdb/row-reader.js'
 import type { StreamValue } from '../../../src/types/stream/stream-api.js'
 import { seeded } from '../../support/seeded.js'
@@ -62,9 +63,14 @@ t.test('a cold fair backlog reads each page about once', SLOW, async t => {
   await fill(f, 'FAIRBY t', 6000, 300)
   await unloadEverything(f.server)
   const reads = t.capture(RowReader.prototype, 'read', RowReader.prototype.read)
+  const windows = t.capture(Window.prototype, 'begin', Window.prototype.begin)
   let finished = 0
   for (let count; (count = await finish(f, 20)) > 0;) finished += count
-  const bytes = reads().reduce((sum, { returned }) => sum + (Buffer.isBuffer(returned) ? returned.length : 0), 0)
+  const inWindows = windows().reduce((sum, { receiver }) => sum + (receiver as Window).bodyBytes, 0)
+  const bytes = reads().reduce(
+    (sum, { returned }) => sum + (Buffer.isBuffer(returned) ? returned.length : 0),
+    inWindows,
+  )
   t.equal(finished, 6000)
   t.ok(bytes > 6000 * BODY.length && bytes < 2 * 6000 * BODY.length, `${bytes} bytes`)
 })

@@ -1,7 +1,7 @@
 // FAIRBY, WEIGHT, PRIORITYBY, MAXPENDINGPER, RATE, RATEPER, FILTER and PAUSE, on a controlled clock.
 
 import t from 'tap'
-import { pairsOf } from '../../../src/sdk/client/replies.js'
+import { pairsOf } from '../../../client/src/common/replies.js'
 import { SLOW } from '../../support/slow.js'
 import { groupRig, numbersOf } from './group-rig.js'
 
@@ -101,7 +101,7 @@ t.test('MAXPENDINGPER holds for first deliveries, retries and claims, and XACK w
   await call('XCFGSET s GROUP g MAXPENDINGPER 3')
   t.same(await read(), [4])
   await call('XGROUP DELCONSUMER s g ann')
-  t.same(await read(), [5])
+  t.same(await read(), [6, 3, 4])
 })
 
 t.test('MAXPENDINGPER counts what was in flight before it was set', async t => {

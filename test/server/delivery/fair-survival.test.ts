@@ -52,7 +52,7 @@ for (const [name, journey] of Object.entries(JOURNEYS)) {
     t.same(restOf(await f.run(READ)), FAIR_REST)
     await f.run('DEL s')
     await f.close(true)
-    const { store } = await checkDirectory(f.dir, QUIET, f.clock)
+    const { store } = await checkDirectory(f.dir, QUIET)
     t.same([store.findings, store.waste], [[], []])
   })
 }
@@ -94,11 +94,13 @@ for (const { name, binary, skip } of [REDIS7, REDIS8]) {
     t.teardown(() => redis.stop())
     const [ours, theirs] = await Promise.all([f.server.tcpPort, redis.port].map(port => RespClient.connect(port)))
     t.teardown(() => [ours, theirs].forEach(client => client.close()))
+    await f.run('CONFIG SET repl-allow-loss yes')
     await theirs.text('REPLICAOF', '127.0.0.1', f.server.tcpPort)
     await caughtUp(ours, theirs)
     await writeFair(f.client, 's')
     await f.run('WAIT 1 0')
     await theirs.text('REPLICAOF', 'NO', 'ONE')
+    await f.run('CONFIG SET repl-redis-version 7.0')
     await theirs.text('RESTORE', 'dumped', 0, await f.client.dumpBuffer('s'))
     for (const key of ['s', 'dumped']) {
       const ids = async (line: string) =>

@@ -28,6 +28,7 @@ for (const [name, binary] of [
       await call(`SET ${mark} 1`)
       while ((await replica.text('EXISTS', mark)) !== ':1\r\n') await sleep(20)
     }
+    await call('CONFIG SET repl-allow-loss yes')
     await replica.text('REPLICAOF', '127.0.0.1', port)
     await caughtUp('before')
     await read('zoe COUNT 3')

@@ -2,8 +2,8 @@
 
 import { Redis } from 'ioredis'
 import type { Test } from 'tap'
-import { FakeClock } from '../../../src/base/clock.js'
-import { pairsOf } from '../../../src/sdk/client/replies.js'
+import { FakeClock } from 'millrace-client/shared/clock'
+import { pairsOf } from '../../../client/src/common/replies.js'
 import { startInProcess } from '../../support/in-process.js'
 import { tempDir } from '../../support/temp-dir.js'
 

@@ -16,7 +16,7 @@ async function read(f: TimerFixture, options = ''): Promise<string> {
 
 t.test('each job of a batch has its own answer, and a resend tries only the refused ones', async t => {
   const { f, states } = await jobRig(t, 'FAIRBY t MAXBACKLOGPER 1')
-  const batch = 'XJOBADD s ONCE x JOBS 0 2 job a t 1 0 2 job b t 1 0 1 job a 500 2 job c v 3 0 2 job d t 2'
+  const batch = 'XJOBADD s ONCE x JOBS 0 2 job a t 1 0 2 job b t 1 0 2 job a t 1 500 2 job c v 3 0 2 job d t 2'
   t.match(await f.run(batch), [1, /^BACKLOG tenant '1'/, 0, 1, 1])
   await f.replay()
   t.same(await f.run(`XJOBREMOVE s IDS 2 a d; ${batch}`), [1, 1, 0, 1, 1])

@@ -23,7 +23,6 @@ for (const [removal, revival] of [
   ['XGROUP SETID s g $', 'XGROUP DESTROY s g; XGROUP CREATE s g 0'],
   ['XGROUP SETID s g $', 'XCLAIM s g c 0 2 FORCE'],
   ['XREADGROUP GROUP g c NOACK STREAMS s >', 'XNACK s g FAIL IDS 1 2 FORCE'],
-  ['XREADGROUP GROUP g c STREAMS s >; XGROUP DELCONSUMER s g c', 'XCLAIM s g c 0 2 FORCE'],
 ]) {
   for (const report of ['XJOBGET s b b', 'XJOBWAIT s b 0']) {
     t.test(`after ${removal} and ${report}, ${revival} leaves the job cancelled`, SLOW, async t => {

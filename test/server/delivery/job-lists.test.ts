@@ -46,18 +46,14 @@ for (const policy of ['', 'FAIRBY tenant ORDERBY order', 'FAIRBY k']) {
     await f.run('XADD s 9 no id')
     await read(9)
     t.has(await counts(), { waiting: 0, running: 4 })
-    await f.run('XGROUP DELCONSUMER s g c; XCFGSET s GROUP g PAUSE 1000')
+    await f.run('XTRIM s MAXLEN 0 DELREF; XCFGSET s GROUP g PAUSE 1000')
     t.has(await counts(), { ...NONE, cancelled: 7, paused: 1 })
   })
 }
 
 t.test('a job that leaves its group behind an unread one is counted as cancelled', async t => {
   const read = 'XREADGROUP GROUP g c COUNT 1 STREAMS s >'
-  const ways = [
-    read.replace('STREAMS', 'NOACK STREAMS'),
-    `${read}; XGROUP DELCONSUMER s g c`,
-    `${read}; XDEL s 2; XGROUP DESTROY s g; XCFGSET s QUEUE`,
-  ]
+  const ways = [read.replace('STREAMS', 'NOACK STREAMS'), `${read}; XDEL s 2; XGROUP DESTROY s g; XCFGSET s QUEUE`]
   for (const way of ways) {
     const { f, counts } = await jobRig(t, 'PRIORITYBY p')
     await f.run(`XADD s 1 job low; XADD s 2 job high p 5; ${way}`)

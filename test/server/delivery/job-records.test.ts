@@ -75,7 +75,7 @@ for (const policy of ['', 'FAIRBY k ORDERBY k']) {
     ['XTRIM s MAXLEN 1', 'running cancelled cancelled waiting'],
     ['XTRIM s MAXLEN 0 DELREF', 'cancelled cancelled cancelled cancelled'],
     ['XDEL s 2 3', 'running cancelled cancelled waiting'],
-    ['XGROUP DELCONSUMER s g c; XGROUP SETID s g 3', 'cancelled waiting cancelled waiting'],
+    ['XGROUP DELCONSUMER s g c; XGROUP SETID s g 3', 'waiting waiting cancelled waiting'],
     ['XGROUP DESTROY s g; XTRIM s MAXLEN 2', 'cancelled cancelled waiting waiting'],
     ['XCFGSET s GROUP g FAIRBY k; XTENANT PURGE s g d', 'running waiting waiting cancelled'],
   ]) {

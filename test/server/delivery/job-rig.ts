@@ -3,7 +3,7 @@
 import { equal } from 'node:assert/strict'
 import type { Test } from 'tap'
 import type { ConfigValues } from '../../../src/config/config.js'
-import { pairsOf } from '../../../src/sdk/client/replies.js'
+import { pairsOf } from '../../../client/src/common/replies.js'
 import { TimerFixture } from './timer-fixture.js'
 
 export const KEEP_MS = 600_000

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path'
 import t from 'tap'
-import { hashSlot } from '../../../src/base/hash-slot.js'
+import { hashSlot } from 'millrace-client/shared/hash-slot'
 import { backupTool, restoreTool } from '../../../src/cli/admin/backup.js'
 import { checkDirectory } from '../../../src/cli/admin/directory-check.js'
 import { exportSlots } from '../../../src/cluster/reshard/snapshot-export.js'
@@ -41,7 +41,7 @@ const EVENTS: Record<string, (f: TimerFixture) => Promise<unknown>> = {
   },
   async 'a check of the directory'(f) {
     await f.close(true)
-    const { store } = await checkDirectory(f.dir, QUIET, f.clock)
+    const { store } = await checkDirectory(f.dir, QUIET)
     f.t.same([store.findings, store.waste], [[], []])
     await f.open()
   },

@@ -1,7 +1,7 @@
 // XNACK … OWNER and XEXTEND: a worker acts only on the deliveries that are still its own.
 
 import t from 'tap'
-import { pairsOf } from '../../../src/sdk/client/replies.js'
+import { pairsOf } from '../../../client/src/common/replies.js'
 import { groupRig, numbersOf } from './group-rig.js'
 import { TimerFixture } from './timer-fixture.js'
 

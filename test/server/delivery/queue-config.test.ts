@@ -1,8 +1,8 @@
 // XCFGSET key QUEUE: defaults, the choices of others, refusals, and a destroyed group.
 
 import t from 'tap'
-import { hashSlot } from '../../../src/base/hash-slot.js'
-import { deadLetterSuffix } from '../../../src/base/queue-defaults.js'
+import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { deadLetterSuffix } from 'millrace-client/shared/queue-defaults'
 import { unloadEverything } from '../../support/unload.js'
 import { objectOf } from './job-rig.js'
 import { TimerFixture } from './timer-fixture.js'
@@ -61,7 +61,7 @@ t.test('the settings do not depend on who starts first', async t => {
 
 t.test('what was set or cleared stays, and only the default age follows KEEP', async t => {
   const f = await TimerFixture.start(t)
-  const clear = 'XCFGSET q GROUP workers ORDERBY NONE DEADLETTER NONE'
+  const clear = 'XCFGSET q GROUP workers ORDERBY NONE DEADLETTER NONE EXHAUSTED DISCARD'
   const cases: [string, object][] = [
     [`${SET_UP}; XCFGSET q MAXAGE ${DAY_MS}`, { maxage: DAY_MS }],
     [`${SET_UP} MAXAGE ${DAY_MS}`, { maxage: DAY_MS, maxbytes: null }],

@@ -46,10 +46,18 @@ t.test("a choice for another group does not count as the queue's", async t => {
 
 const TELLTALE = 'XCFGSET q GROUP workers CONSUMERTTL 3600000 FAIRBY tenant PRIORITYBY priority'
 
-t.test('a queue from the stream file of an earlier release keeps what its policy lacks', async t => {
+t.test('a queue from before format version 15 gets the defaults only if its group has no policy', async t => {
   const f = await TimerFixture.start(t)
-  await f.run(`${GROUP}; XCFGRESTORE q JOBSETTINGS workers job 1000; ${TELLTALE}; ${SET_UP}`)
-  t.has(await f.config('q GROUP workers'), { orderby: null, maxdeliver: null })
+  for (const [policy, expected] of [
+    [TELLTALE, { orderby: null, maxdeliver: null }],
+    ['XCFGSET q GROUP workers ACKWAIT 7', { ackwait: 7, orderby: null, maxdeliver: null }],
+    ['PING', { ackwait: 30_000, maxdeliver: 5 }],
+  ] as const) {
+    await f.run(`DEL q; ${GROUP}; XCFGRESTORE q JOBSETTINGS workers job 1000; ${policy}; ${SET_UP}; ${ADD}`)
+    t.has(await f.config('q GROUP workers'), expected, policy)
+    t.match(await f.run('XREADGROUP GROUP workers c STREAMS q >'), [['q', [[String, ['job', 'a']]]]])
+  }
+  await f.replay()
 })
 
 t.test('a new queue gets its defaults whatever values its other options have', async t => {

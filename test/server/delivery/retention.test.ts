@@ -117,3 +117,20 @@ t.test('MAXBACKLOG refuses XADD for the slowest group, and holds due entries bac
   t.equal(await f.info('backlog_refusals'), 2)
   await f.replay()
 })
+
+t.test('MAXBYTES keeps a newest entry of any size, and takes units', async t => {
+  const f = await TimerFixture.start(t)
+  await f.run(`XADD s * n a; XCFGSET s MAXBYTES 1KB; XADD s * n b pad ${'x'.repeat(2000)}`)
+  f.pass(100)
+  t.same([await f.contents('s'), await f.info('timers'), (await f.config('s')).maxbytes], ['b', 0, 1024])
+  await f.run('XADD s * n c; XPREFIXSET h: MAXBYTES 10mb; XADD h:1 * n a; XCFGSET q QUEUE MAXBYTES 2g')
+  f.pass(100)
+  await f.replay()
+  t.same(
+    [await f.contents('s'), (await f.config('h:1')).maxbytes, (await f.config('q')).maxbytes],
+    ['c', 10 << 20, 2e9],
+  )
+  for (const size of ['', 'mb', '-1', '1.5mb', '1xb', '9007199254740992', '99999999gb']) {
+    await t.rejects(f.client.call('XCFGSET', 's', 'MAXBYTES', size), /MAXBYTES must be/, size)
+  }
+})

@@ -2,7 +2,7 @@
 
 import t from 'tap'
 import type { Test } from 'tap'
-import { JobQueue } from '../../../src/sdk/delivery/index.js'
+import { JobQueue } from '../../../client/src/delivery/index.js'
 import { unloadEverything } from '../../support/unload.js'
 import { jobRig } from './job-rig.js'
 import { copyByFile } from './stream-file-copy.js'

@@ -79,7 +79,6 @@ t.test('bad input changes nothing', async t => {
     'XCFGSET s ACKWAIT 5': /group option/,
     'XCFGSET s MAXLEN 1 GROUP g ACKWAIT 5': /separate commands/,
     'XCFGSET s MAXLEN 1 OTHER 1': /option 'OTHER'/,
-    [`MIGRATE 127.0.0.1 ${f.server.tcpPort} s 1 100`]: /would lose scheduled/,
     'XCFGRESTORE s GROUP g HELD 1 NEW 0 c r': /not pending/,
     'XCFGRESTORE s GROUP g HELD 1 DEAD 5 c r': /due time/,
     'XCFGRESTORE s GROUP g REDRIVEN 1 n': /wrong number/,
@@ -101,7 +100,7 @@ t.test('timers follow their stream, also through replay', SLOW, async t => {
     ['DEL s; XGROUP CREATE s g 0 MKSTREAM', []],
     ['FLUSHDB; XGROUP CREATE s g 0 MKSTREAM', []],
     ['PEXPIRE s 5', []],
-    ["EVAL return(redis.call('RESTORE','s',0,redis.call('DUMP','s'),'REPLACE')) 0", []],
+    ["EVAL return(redis.call('RESTORE','s',0,redis.call('DUMP','s'),'REPLACE')) 0", ['0 s']],
   ]
   for (const replayed of [false, true]) {
     for (const [change, places] of cases) {
@@ -117,6 +116,7 @@ t.test('timers follow their stream, also through replay', SLOW, async t => {
       t.equal(await f.info('timers'), 0)
     }
   }
+  await f.run('FLUSHALL')
   while (f.server.keyspace.lazyFreeSome(100));
   t.equal(await f.info('streams'), 0)
 })
@@ -134,11 +134,11 @@ t.test('nothing is added while writes are paused', async t => {
 
 t.test('without room for their copy, entries wait and retention goes on', async t => {
   const f = await TimerFixture.start(t)
-  await f.run('XADD s 1 n old; XCFGSET s MAXAGE 5000; XSCHEDULE s IN 1 n a')
-  f.server.durability.moveRefusal = () => 'MISCONF no space'
+  await f.run('XADD s 1700000000000 n old; XCFGSET s MAXAGE 5000; XSCHEDULE s IN 1 n a')
+  const { restore } = t.capture(f.server.durability.disk!, 'moveRefusal', () => 'MISCONF no space')
   f.pass(100)
   t.equal(await f.contents('s'), '')
-  delete f.server.durability.moveRefusal
+  restore()
   f.pass(1000)
   t.equal(await f.contents('s'), 'a')
 })
@@ -146,7 +146,8 @@ t.test('without room for their copy, entries wait and retention goes on', async 
 t.test('with room for some of the due entries, they move in parts', async t => {
   const f = await TimerFixture.start(t)
   await f.repeat(10, `XSCHEDULE s IN 1 n ${'x'.repeat(1000)}`)
-  f.server.durability.moveRefusal = (bytes, planned = 0) => (planned + bytes > 4000 ? 'MISCONF no space' : undefined)
+  f.server.durability.disk!.moveRefusal = (bytes, planned = 0) =>
+    planned + bytes > 4000 ? 'MISCONF no space' : undefined
   f.pass(100)
   t.equal(await f.run('XLEN s'), 10)
 })

@@ -104,7 +104,7 @@ for (const [name, journey] of Object.entries(JOURNEYS)) {
     await f.run(`DEL ${KEY}`)
     t.same([await f.info('streams'), await f.info('timers'), await f.info('index_rebuilding')], [0, 0, 0])
     await f.close(true)
-    const { store } = await checkDirectory(f.dir, QUIET, f.clock)
+    const { store } = await checkDirectory(f.dir, QUIET)
     t.same([store.findings, store.waste], [[], []])
   })
 }
@@ -150,6 +150,7 @@ t.test(
     t.teardown(() => client.close())
     await f.run(`XADD ${KEY} 1 n 1; XGROUP CREATE ${KEY} g 0; XCFGSET ${KEY} GROUP g ACKWAIT 5; XCFGSET ${KEY} MAXLEN 5;
     XSCHEDULE ${KEY} IN 5 n 2; XREADGROUP GROUP g c STREAMS ${KEY} >; SAVE`)
+    await f.run('CONFIG SET repl-redis-version 7.0 repl-allow-loss yes')
     t.match(await client.text('RESTORE', 'restored', 0, await f.client.dumpBuffer(KEY)), '+OK')
     const load = [await dumped(f), '--port', String(redis.port)]
     await t.rejects(loadStreamTool(load, QUIET), /--no-policies/)

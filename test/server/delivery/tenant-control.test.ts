@@ -11,7 +11,7 @@ import { PrefixFixture } from '../prefix/prefix-fixture.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unloadEverything } from '../../support/unload.js'
 import { numbersOf } from './group-rig.js'
-import { QUIET, START_MS } from './timer-fixture.js'
+import { QUIET } from './timer-fixture.js'
 
 const FORMS = {
   packed: { packedMaxBytes: 32_768, setUp: 'XGROUP CREATE s g 0 MKSTREAM; XCFGSET s GROUP g' },
@@ -68,7 +68,7 @@ for (const form of Object.keys(FORMS) as (keyof typeof FORMS)[]) {
     t.same(await get('b'), {
       backlog: 3,
       'in-flight': 2,
-      'oldest-ms': START_MS - 4,
+      'oldest-ms': null,
       'limited-by': 'rateper',
       pause: null,
       rate: 2,
@@ -98,7 +98,7 @@ for (const form of Object.keys(FORMS) as (keyof typeof FORMS)[]) {
     await f.run(`${FORMS[form].setUp.split('; ').at(-1)} FAIRBY k; XADD s 5 k a o x; XADD s 6 k a; XADD s 7 k a`)
     t.equal(await read('COUNT 1 '), '6')
     await f.run('XNACK s g FAIL IDS 1 6 DELAY 100; XADD s 8 k a')
-    t.has(await get('a'), { backlog: 7, 'in-flight': 1, 'oldest-ms': START_MS - 1, 'limited-by': null })
+    t.has(await get('a'), { backlog: 7, 'in-flight': 1, 'oldest-ms': null, 'limited-by': null })
     t.same([await f.run('XTENANT PURGE s g a'), await f.run('XTENANT PURGE s g a'), await f.run('XLEN s')], [5, 0, 8])
     t.has([await get('a'), await get('nobody')], [{ backlog: 2 }, { backlog: 0, 'oldest-ms': null }])
     await f.run('XACK s g 1; XADD s 9 k a')

@@ -1,8 +1,8 @@
 // XTENANT PURGE … RETRIES.
 
 import t from 'tap'
-import { PURGED_RETRIES_MAX } from '../../../src/base/policy-options.js'
-import { purgeTenant } from '../../../src/sdk/delivery/index.js'
+import { PURGED_RETRIES_MAX } from 'millrace-client/shared/policy-options'
+import { purgeTenant } from '../../../client/src/delivery/index.js'
 import { SLOW } from '../../support/slow.js'
 import { PrefixFixture } from '../prefix/prefix-fixture.js'
 import { unloadEverything } from '../../support/unload.js'

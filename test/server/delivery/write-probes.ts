@@ -10,9 +10,9 @@ export const LIMITS = [
 
 export async function writes(f: TimerFixture, send: () => Promise<unknown>): Promise<boolean> {
   await f.run('SAVE')
-  const before = f.server.durability.changesSinceCheckpoint
+  const before = f.server.durability.figures().changesSinceCheckpoint
   await send()
-  return f.server.durability.changesSinceCheckpoint !== before
+  return f.server.durability.figures().changesSinceCheckpoint !== before
 }
 
 export async function fill(f: TimerFixture, limit: string): Promise<void> {

@@ -85,6 +85,24 @@ t.test('a long XFOLLOW lets others run, and stops if its target goes', async t =
   await until('nothing is left of the set', () => server.followers.size === 0)
 })
 
+t.test('a long XFOLLOW stops if its set has filled up between two steps', async t => {
+  const { reader, id, server } = await start(t, { streamStepEntries: 10 })
+  const fill = t.capture(server.followers.host, 'resized', () => {
+    fill.restore()
+    server.session(id)!.followSet!.size += FOLLOWED_MAX
+  })
+  await t.rejects(reader.follow(numbers(30).map(String), '0'), /at most 1000000 streams/)
+  server.session(id)!.followSet!.size -= FOLLOWED_MAX
+  t.equal(server.followers.size, 10)
+})
+
+t.test('a follower gets nothing from a key that has got another type', async t => {
+  const { reader, other } = await start(t)
+  await reader.run('XFOLLOW STREAMS a b 0 0')
+  await other.run('SET a text; XADD b 1 f v')
+  t.equal(await reader.read(), 'b=1')
+})
+
 t.test('ready streams take turns within COUNT', async t => {
   const { reader, other } = await start(t)
   await other.add('deep', ...numbers(2500))
@@ -134,10 +152,11 @@ t.test('a blocked read is served, times out or is unblocked, and the set stays',
 t.test('CLIENT changes the set of a waiting connection of the same user', async t => {
   const { reader, other, id, node } = await start(t)
   await other.add('a', 1)
+  await reader.run('XFOLLOW STREAMS b 0; XUNFOLLOW STREAMS b')
   let { reply } = await reader.block()
   t.equal(await other.run(`XFOLLOW CLIENT ${id} STREAMS a b 0 0`), 2)
   t.equal(await reply, 'a=1')
-  t.equal(await other.read(), '', 'the caller follows nothing')
+  t.match(await other.read(), /^NOFOLLOW/, 'the caller follows nothing')
   ;({ reply } = await reader.block())
   t.equal(await other.run(`XUNFOLLOW CLIENT ${id} STREAMS a`), 1)
   await other.run('XADD a 2 f v; XADD b 1 f v')
@@ -154,6 +173,24 @@ t.test('CLIENT changes the set of a waiting connection of the same user', async 
   t.equal(await other.run(`XUNFOLLOW CLIENT ${id} STREAMS b`), refusal)
 })
 
+t.test('a connection that has never followed a stream cannot read', async t => {
+  const { reader, other, id } = await start(t)
+  for (const before of ['PING', 'XUNFOLLOW STREAMS a', 'XFOLLOW STREAMS a bad', 'XFOLLOW STREAMS a 0; RESET']) {
+    await reader.run(before)
+    t.match([await reader.read(), await reader.read('BLOCK', 0)], [/^NOFOLLOW /, /^NOFOLLOW /], before)
+  }
+  await other.run(`XFOLLOW CLIENT ${id} STREAMS a 0; XUNFOLLOW CLIENT ${id} STREAMS a`)
+  t.equal(await reader.read(), '', 'a set that was emptied is no error')
+})
+
+t.test('unread entries that go with their key are a gap, also after XSETID', async t => {
+  const { reader } = await start(t)
+  await reader.run('XADD a 1 f v; XADD a 2 f v; XFOLLOW STREAMS a 0; XSETID a 2 ENTRIESADDED 10')
+  t.match(await reader.read('COUNT', 1), /=1$/)
+  await reader.run('DEL a')
+  t.equal(await reader.read(), 'a!')
+})
+
 t.test('connections that follow one key each keep their position, whoever leaves', async t => {
   const { node, other, server } = await start(t)
   const readers = numbers(4).map(() => new Follower(t, node))
@@ -164,7 +201,7 @@ t.test('connections that follow one key each keep their position, whoever leaves
   t.equal(await readers[2].run('RESET'), 'RESET')
   t.equal(await readers[3].run('XFOLLOW STREAMS a 0-1'), 1)
   await other.add('a', 2)
-  t.same(await Promise.all(readers.map(reader => reader.read())), ['', 'a=2', '', 'a!=1,2'])
+  t.match(await Promise.all(readers.map(reader => reader.read())), [/^$/, /^a=2$/, /^NOFOLLOW/, /^a!=1,2$/])
   await readers[1].block()
   for (const reader of readers) reader.close()
   await until('the sets end with their connections', () => server.followers.size === 0)

@@ -6,7 +6,6 @@ import { describeGroup, diagnose, steadyForMs, worstFirst } from '../../../src/h
 import { HealthIndex } from '../../../src/http/health/health-index.js'
 import type { Observation } from '../../../src/http/health/observation.js'
 import { fromName, toName, utf8Bytes } from '../../../src/http/names.js'
-import { LatencyHistogram } from '../../../src/metrics/latency-histogram.js'
 import { fc } from '../../support/fast-check.js'
 
 const MINUTE = 60_000
@@ -112,11 +111,4 @@ t.test('any name becomes printable text and comes back', async t => {
   const property = fc.property(fc.string({ unit: piece }), raw => fromName(printable(toName(raw))) === raw)
   t.doesNotThrow(() => fc.assert(property, { numRuns: 2000 }))
   t.equal(toName(`${utf8Bytes('größe')}\xff\n`), 'größe\\xff\\x0a')
-})
-
-t.test('a latency histogram can be read after a counter has wrapped', async t => {
-  const histogram = new LatencyHistogram()
-  histogram.record(1)
-  histogram.calls += 2 ** 32
-  t.same(histogram.buckets(), [[1, 1]])
 })

@@ -36,7 +36,8 @@ t.test('jobs', async t => {
       const key = `${stream}-busy`
       const severityAfter = (...lines: string[]) =>
         run(...lines).then(async () => (await http.get('/api/group', { db: 0, stream: key, group: 'g' })).severity)
-      await run(`XGROUP CREATE ${key} g 0 MKSTREAM`, `XCFGSET ${key} GROUP g ACKWAIT 200000 MAXDELIVER 5`)
+      const policy = 'ACKWAIT 200000 MAXDELIVER 5 EXHAUSTED DISCARD'
+      await run(`XGROUP CREATE ${key} g 0 MKSTREAM`, `XCFGSET ${key} GROUP g ${policy}`)
       if (stream === 'recorded') await run(`XJOBSET ${key} g job`)
       await run(...[1, 2, 3, 4].map(n => `XADD ${key} ${n} job ${n}`), `XREADGROUP GROUP g c COUNT 3 STREAMS ${key} >`)
       const extend = `XEXTEND ${key} g c IDS 1 1`

@@ -72,7 +72,7 @@ t.test('an embedded server', SLOW, async t => {
     t.equal(await http.reaches('ready'), 200)
     await eventually(async () => (await http.get('/api/groups')).groups[0].lag === 1)
     await t.rejects(http.post('/api/trim', trim), /409.*READONLY/)
-    const lag = `replication_lag{replica="127.0.0.1:${server.port}"}`
+    const lag = `replication_lag_records{replica="127.0.0.1:${server.port}"}`
     await eventually(async () => metric(await primary.http.text('/metrics'), lag) === 0)
     t.has((await http.get('/api/cluster')).shards[0].nodes, [{ role: 'primary' }, { role: 'replica', self: true }])
   })

@@ -1,8 +1,8 @@
 // The route and the metrics of mailbox shards.
 
 import t from 'tap'
-import { DAY_S, millraceMailbox, StreamDispatchLog, systemClock } from '../../../src/sdk/mailbox/index.js'
-import { drain, serviceOf } from '../../client/mailbox/contract/service.js'
+import { DAY_S, millraceMailbox, StreamDispatchLog, systemClock } from '../../../client/src/mailbox/index.js'
+import { drain, serviceOf } from '../../../client/test/mailbox/contract/service.js'
 import '../../support/slow-setup.js'
 import { until } from '../../support/until.js'
 import { metric, startHttp } from './fixture.js'

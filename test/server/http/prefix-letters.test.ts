@@ -27,6 +27,14 @@ function shows(http: Http, letters: number, prefix = 'h:'): Promise<unknown> {
   return eventually(async () => metric(await http.text('/metrics'), series) === letters)
 }
 
+t.test('letters in default dead-letter streams show', async t => {
+  const { http, run } = await startHttp(t)
+  await run('XPREFIXSET h: GROUP g MAXDELIVER 3', ...kill('h:1', 1), ...kill('h:2', 2))
+  await shows(http, 2)
+  t.equal((await http.get('/api/prefix-letters', QUEUE)).items.length, 2)
+  t.equal((await http.get('/api/dead-letters', { db: 0, stream: 'h:1', group: 'g' })).items.length, 1)
+})
+
 t.test('letters show and can be acted on after IDLETTL and a restart', SLOW, async t => {
   const dir = tempDir(t)
   const first = await startHttp(t, [], dir)

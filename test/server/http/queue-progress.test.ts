@@ -3,7 +3,7 @@
 import { Redis } from 'ioredis'
 import t from 'tap'
 import type { Test } from 'tap'
-import { FakeClock } from '../../../src/base/clock.js'
+import { FakeClock } from 'millrace-client/shared/clock'
 import { startInProcess } from '../../support/in-process.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { eventually, metric, onFreePort } from './fixture.js'

@@ -76,7 +76,7 @@ t.test('job queues', async t => {
     const [{ job, atMs }] = await list('b')
     await eventually(() => Date.now() > atMs)
     await endJobs(redis, 'b', [{ id: 'x', error: 'second' }])
-    await run('XJOBADD b JOBS REUSE 0 1 job x')
+    await run('XJOBADD b JOBS REUSE 0 2 job x tenant acme')
     t.same(await http.post('/api/change-jobs', { ...dead('b'), change: 'remove', jobs: [{ job, atMs }] }), { count: 1 })
     t.same(
       (await list('b')).map(({ error }) => error),

@@ -9,6 +9,7 @@ import { SLOW } from '../../support/slow.js'
 import { ROOT } from '../../support/sources.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
+import { startNode } from '../replication/harness.js'
 import { eventually, metric, NEEDS_PROMTOOL, startHttp } from './fixture.js'
 
 t.test('a Millrace replica lags by records, a Redis replica by bytes', SLOW, async t => {
@@ -21,19 +22,27 @@ t.test('a Millrace replica lags by records, a Redis replica by bytes', SLOW, asy
   await redis.text('PSYNC', '?', -1)
   const figures = async (port: number) => {
     const scrape = await http.text('/metrics')
-    const names = ['lag_records', 'lag_bytes', 'lag', 'ack_age_seconds', 'lag_seconds']
-    const [records, bytes, lag, age, oldAge] = names.map(name =>
-      metric(scrape, `replication_${name}{replica="127.0.0.1:${port}"}`),
-    )
-    return { records, bytes, lag, age, oldAge }
+    const names = ['lag_records', 'lag_bytes', 'ack_age_seconds']
+    const [records, bytes, age] = names.map(name => metric(scrape, `replication_${name}{replica="127.0.0.1:${port}"}`))
+    return { records, bytes, age }
   }
   await run(`SET large ${'x'.repeat(5000)}`)
   await eventually(async () => (await figures(replica.port)).records === 0 && (await figures(1)).bytes! > 5000)
   const [ours, theirs] = [await figures(replica.port), await figures(1)]
   t.same([ours.bytes, theirs.records], [undefined, undefined])
-  t.same([ours.lag, theirs.lag], [ours.records, theirs.bytes], 'the deprecated names keep their values')
   t.type(theirs.age, 'number')
-  t.equal(theirs.oldAge, theirs.age)
+})
+
+t.test('a replica that keeps its data from a foreign primary is reported as halted', SLOW, async t => {
+  const [primary, own] = [await startNode(t), await startNode(t)]
+  await own.say('SET k v')
+  await own.server.close()
+  const { http, run } = await startHttp(t, ['--replicaof', `127.0.0.1 ${primary.port}`], own.dir)
+  const halted = async () => metric(await http.text('/metrics'), 'replication_halted')
+  await eventually(async () => (await halted()) === 1)
+  await run(`REPLICAOF 127.0.0.1 ${primary.port}`)
+  await http.reaches('ready')
+  t.equal(await halted(), 0)
 })
 
 t.test('a lag of two million is an alert in records, and none in bytes', NEEDS_PROMTOOL, t => {
@@ -50,7 +59,6 @@ t.test('a lag of two million is an alert in records, and none in bytes', NEEDS_P
     input_series: [
       series('lag_records', 'a', 2e6),
       series('lag_bytes', 'b', 2e6),
-      series('lag', 'b', 2e6),
       series('lag_bytes', 'c', 2e8),
       series('ack_age_seconds', 'd', 40),
       { series: 'up{job="millrace"}', values: '1x10' },

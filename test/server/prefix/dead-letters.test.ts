@@ -173,6 +173,7 @@ t.test(
     const client = await RespClient.connect(redis.port)
     t.teardown(() => client.close())
     await primary.say('XPREFIXSET h: GROUP g DEADLETTER h:dead', 'XADD h:1 1 n 1', 'XREADPREFIX h: g ann')
+    await primary.say('CONFIG SET repl-allow-loss yes')
     await client.text('REPLICAOF', '127.0.0.1', primary.port)
     await caughtUp(primary.client, client)
     await primary.say('XNACK h:1 g FATAL IDS 1 1')

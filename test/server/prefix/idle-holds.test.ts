@@ -1,4 +1,4 @@
-// Pauses and waiting dead letters outlast IDLETTL.
+// Pauses, used rate limits, idempotent IDs and waiting dead letters outlast IDLETTL.
 
 import t from 'tap'
 import type { Test } from 'tap'
@@ -52,6 +52,26 @@ for (const packedMaxBytes of [32_768, 0]) {
       t.same([await existsAfter(f, 10), await existsAfter(f, 10)], [true, false])
     })
   }
+
+  t.test(`a stream stays while it can detect a resend, or a rate limit is in use, ${form}`, async t => {
+    const f = await start(t, packedMaxBytes)
+    await f.run('CONFIG SET stream-idmp-duration 20')
+    await f.run('XPREFIXSET h:rate GROUP g RATE 1 20000; XPREFIXSET h:per GROUP g RATEPER 1 20000')
+    const resends = ['XADD h:add IDMP p 1 * who a', 'XSCHEDULE h:later IDMP p 1 IN 0 who a']
+    const send = () => Promise.all(resends.map(line => f.run(line)))
+    const replies = await send()
+    await f.run('XADD h:rate 1 who a; XADD h:per 1 who a')
+    f.pass(0)
+    await f.read('ann NOACK')
+    await existsAfter(f, 5)
+    await f.replay()
+    await unloadEverything(f.server)
+    await existsAfter(f, 10)
+    t.same([await send(), await f.run('DBSIZE')], [replies, 4])
+    f.pass(120_000)
+    await existsAfter(f, 3)
+    t.equal(await f.run('DBSIZE'), 0)
+  })
 
   t.test(`a stream stays while only it knows where its letters are, ${form}`, async t => {
     const f = await start(t, packedMaxBytes)

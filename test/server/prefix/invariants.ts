@@ -11,7 +11,7 @@ import { deliveryOf, letterOriginsOf, policyRecordOf } from '../../../src/types/
 
 export function assertPrefixesRight(keyspace: Keyspace): void {
   for (const db of keyspace.databases) {
-    if (queuesOf(db).prefixes?.isAdopting === false)
+    if (queuesOf(db).prefixes?.adoption.isAdopting === false)
       for (const queue of queuesOf(db).prefixes.queues) assertQueueRight(db, queue)
   }
 }

@@ -2,7 +2,7 @@
 
 import t from 'tap'
 import type { Test } from 'tap'
-import { deleteLetters, redrive, redrivePrefix } from '../../../src/sdk/delivery/index.js'
+import { deleteLetters, redrive, redrivePrefix } from '../../../client/src/delivery/index.js'
 import { SLOW } from '../../support/slow.js'
 import { caughtUp, startNode } from '../replication/harness.js'
 import { noise } from '../../support/seeded.js'

@@ -2,7 +2,7 @@
 
 import type { Test } from 'tap'
 import type { ConfigValues } from '../../../src/config/config.js'
-import { pairsOf } from '../../../src/sdk/client/replies.js'
+import { pairsOf } from '../../../client/src/common/replies.js'
 import type { StreamValue } from '../../../src/types/stream/stream-api.js'
 import { membershipOf } from '../../../src/types/queue/accessors.js'
 import { TimerFixture } from '../delivery/timer-fixture.js'

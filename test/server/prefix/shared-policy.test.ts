@@ -71,7 +71,7 @@ t.test('streams in pages store no inherited setting, however they got there', SL
   t.same(await tablesWith(f, 'profile'), [])
   await f.open()
   await f.run('SELECT 1')
-  t.hasStrict(await f.config('h:own GROUP g'), { deadletter: null, maxdeliver: 5, 'weighted-tenants': 0 })
+  t.hasStrict(await f.config('h:own GROUP g'), { deadletter: 'h:own:dead', maxdeliver: 5, 'weighted-tenants': 0 })
 })
 
 t.test("a stream's own weight wins, also when it equals the inherited one", SLOW, async t => {
@@ -148,7 +148,7 @@ for (const packedMaxBytes of [32 << 10, 0]) {
   })
 }
 
-t.test('a stream that was corrupt while its profile went is adopted after its repair', SLOW, async t => {
+t.test('a stream that was corrupt while its prefix changed is adopted after its repair', SLOW, async t => {
   const f = await PrefixFixture.start(t)
   await f.run('XPREFIXSET h: GROUP g ACKWAIT 1000; XADD h:1 1 k v; XCFGSET h:1 GROUP g MAXPENDING 1')
   await f.run(`XGROUP CREATE h:1 unreadable 0; ${paged('h:1')}`)
@@ -160,7 +160,7 @@ t.test('a stream that was corrupt while its profile went is adopted after its re
   await environment.close()
   await f.open()
   await f.run('XPREFIXDEL h:; XPREFIXSET h: GROUP g ACKWAIT 2000')
-  t.equal((await f.fields('XPREFIXGET h:')).streams, 0)
+  t.equal((await f.fields('XPREFIXGET h:')).adopting, 1)
   await f.close(true)
   const repaired = join(tempDir(t), 'repaired')
   await checkTool([f.dir, '--repair', repaired], QUIET)

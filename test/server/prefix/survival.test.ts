@@ -114,7 +114,7 @@ for (const [name, journey] of Object.entries(JOURNEYS)) {
     await f.run('XADD h:last * k v; XREADPREFIX h: g ann; FLUSHALL; XPREFIXDEL h:')
     t.same([await f.info('timers'), queuesOf(f.server.keyspace).prefixes.profiles.size], [0, 0])
     await f.close(true)
-    const { store } = await checkDirectory(f.dir, QUIET, f.clock)
+    const { store } = await checkDirectory(f.dir, QUIET)
     t.same([store.findings, store.waste], [[], []])
   })
 }
@@ -167,6 +167,7 @@ t.test('a Redis replica gets ordinary groups', { ...SLOW, skip: !findRedisServer
   const client = await RespClient.connect(redis.port)
   t.teardown(() => client.close())
   await primary.say('XPREFIXSET h: GROUP g MAXPENDING 1', 'XADD h:a 1 n 1', 'XREADPREFIX h: g ann', 'XADD x:b 1 n 1')
+  await primary.say('CONFIG SET repl-allow-loss yes')
   await client.text('REPLICAOF', '127.0.0.1', primary.port)
   await caughtUp(primary.client, client)
   await primary.say('XPREFIXSET x: GROUP g', 'XADD h:c 1 n 1', 'XREADPREFIX h: g bob', 'XGROUP DESTROY x:b g')

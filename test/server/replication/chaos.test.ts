@@ -2,7 +2,7 @@
 // all three directories must hold the same data. REPLICATION_ROUNDS makes it longer; SEED repeats commands and faults.
 
 import t from 'tap'
-import { systemClock } from '../../../src/base/clock.js'
+import { systemClock } from 'millrace-client/shared/clock'
 import { assertSameState } from '../../fault/simulation/state.js'
 import { Workload } from '../../fault/simulation/workload.js'
 import type { Command } from '../../fault/simulation/workload.js'
@@ -82,8 +82,15 @@ function withoutBlocking(commands: Command[]): Command[] {
 /** Leaves the primary paused, so that nothing expires. */
 async function converge(): Promise<void> {
   await primary.client.text('CLIENT', 'PAUSE', 600_000, 'WRITE')
-  for (const { proxy, client } of replicas()) {
+  for (const replica of replicas()) {
+    const { proxy, client } = replica
     proxy.target = primary.server.port
+    await until('it follows', async () => {
+      const fields = await info(client)
+      // A promotion can leave it ahead of the new primary.
+      if (fields.master_link_halted === '1') await replica.command('REPLICAOF', '127.0.0.1', proxy.port)
+      return fields.master_link_status === 'up'
+    })
     await caughtUp(primary.client, client)
   }
   await until('all digests agree', async () => {

@@ -3,7 +3,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { FakeClock } from '../../../src/base/clock.js'
+import { FakeClock } from 'millrace-client/shared/clock'
 import { Config } from '../../../src/config/config.js'
 import { NEEDS_OPENSSL, startTlsServer } from '../../unit/net/tls/fixture.js'
 import { startInProcess } from '../../support/in-process.js'
@@ -176,9 +176,9 @@ t.test('a writable replica keeps following, and is copied anew after a restart',
   await primary.say('LPUSH local x', 'SET k 6', 'WAIT 1 0')
   t.equal(await replica.say('MGET k local'), '6 1')
   t.equal((await info(primary.client)).sync_full, '1')
-  await replica.say('CONFIG SET replica-read-only yes', 'DEBUG LOADAOF')
+  await replica.say('DEBUG LOADAOF')
   await settle()
-  t.equal(await replica.say('TYPE local'), 'list')
+  t.equal(await replica.say('TYPE local', 'CONFIG SET replica-read-only yes'), 'list OK')
 })
 
 t.test('expiry and delivery timers start at promotion', async t => {

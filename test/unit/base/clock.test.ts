@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock, systemClock } from '../../../src/base/clock.js'
+import { FakeClock, systemClock } from 'millrace-client/shared/clock'
 
 t.test('the system’s clock: whole units that agree, and one that never steps back', async t => {
   const before = Date.now()

@@ -1,6 +1,6 @@
 import t from 'tap'
+import { hashSlot } from 'millrace-client/shared/hash-slot'
 import { deadLetterKey, isDeadLetterKey, isReachableFrom } from '../../../src/base/dead-letter-key.js'
-import { hashSlot } from '../../../src/base/hash-slot.js'
 import { seeded } from '../../support/seeded.js'
 
 t.test("the key has the stream's hash tag, or its name as one", async t => {

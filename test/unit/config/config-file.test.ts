@@ -33,7 +33,7 @@ t.test('comments and blank lines are passed over, places are kept', async t => {
   ])
   t.throws(() => readDirectives('port 1\nloglevel "x', 'x.conf'), {
     name: 'UsageError',
-    message: `line 2 of x.conf, 'loglevel "x': unbalanced quotes`,
+    message: 'line 2 of x.conf: unbalanced quotes',
   })
 })
 

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { parseMemory } from '../../../src/base/sizes.js'
 import {
   count,
   integer,
@@ -6,7 +7,6 @@ import {
   memoryOrPercent,
   octal,
   oneOf,
-  parseMemory,
   someOf,
   yesNo,
 } from '../../../src/config/config-types.js'

@@ -127,7 +127,7 @@ t.test('mistakes on the command line and in files name the place, the fault and 
     ],
     [
       ['--nosuch', '1'],
-      `command line, 'nosuch "1"': Bad directive or wrong number of arguments; ` +
+      `command line, 'nosuch': Bad directive or wrong number of arguments; ` +
         'docs/reference/configuration.md lists all directives',
     ],
   ]
@@ -157,8 +157,9 @@ t.test('dir is absolute and paths are UTF-8', async t => {
 t.test('CONFIG REWRITE writes what differs and the file reads back the same', async t => {
   const path = join(tempDir(t), 'x.conf')
   writeFileSync(path, '# mine\nhash-max-ziplist-entries 5\nmaxmemory 10mb\nsave 1 2\n')
-  const config = Config.fromCommandLine([path, '--requirepass', 'a "b'])
+  const config = Config.fromCommandLine([path, '--cluster-name', 'flag'])
   config.set([
+    ['requirepass', 'a "b'],
     ['save', '3 4 5 6'],
     ['hash-max-listpack-entries', '6'],
     ['client-output-buffer-limit', 'pubsub 1 2 3'],
@@ -200,11 +201,12 @@ t.test('defaults, names and errors are those of redis-server', { skip: findRedis
     .filter(
       ([name]) =>
         !/^(page-cache|checkpoint|journal|maxmemory-evict-grouped|set-max-listpack|tls-|http-)/.test(name) &&
-        !/^(heap-side|huge-pages|(reply|sync)-stall|scan-share|string-row)/.test(name) &&
+        !/^((reply|sync)-stall|scan-share|string-row)/.test(name) &&
         !/^stream-(capacity|exact|group|idmp|step)/.test(name) &&
         !/^(memory-budget|runtime-tuning|max-disk|disk-|scrub-|packed-|archive-|cold-read-|return-free)/.test(name) &&
         !/^cluster-(etcd|announce-link|name|min-in-sync|test)/.test(name) &&
         !(name in NEWER_INERT) &&
+        !/^repl-allow-loss$/.test(name) &&
         !/^((repl|reported)-redis-version|loglevel|unixsocketgroup|bind|dir|oom-score-adj|databases)$/.test(name),
     )
     .flatMap(([name]) => [

@@ -122,6 +122,6 @@ t.test('users of included files and of the command line survive CONFIG REWRITE',
   config.rewrite()
   const after = start(file, '--user', 'flag', 'on').users
   t.notOk(after.get('changed')!.accepts('old'))
-  t.notOk(after.get('deleted')!.accepts(''))
+  t.equal(after.get('deleted'), undefined)
   t.ok(after.get('flag')!.enabled)
 })

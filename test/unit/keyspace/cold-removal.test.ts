@@ -11,7 +11,7 @@ for (const create of ['SADD a x', 'HSET a f v', 'RPUSH a x', 'ZADD a 1 x', 'XGRO
     const { server, connect } = await startInProcess(t, dir)
     const client = await connect()
     await client.lines([create, 'SAVE'])
-    while (server.durability.checkpointRunning) await client.text('PING')
+    while (server.durability.checkpoints.running) await client.text('PING')
     server.keyspace.unloadAll()
     await client.text('RENAME', 'a', 'b')
     server.keyspace.rows.cache.shed(Infinity)

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { FakeClock } from '../../../src/base/clock.js'
-import { hashSlot, hashSlotOfBytes } from '../../../src/base/hash-slot.js'
+import { FakeClock } from 'millrace-client/shared/clock'
+import { hashSlot, hashSlotOfBytes } from 'millrace-client/shared/hash-slot'
 import { DirectoryMemory } from '../../../src/keyspace/directory-memory.js'
 import { KeyDirectory } from '../../../src/keyspace/key-directory.js'
 import { hashName } from '../../../src/keyspace/key-hash.js'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock } from '../../../src/base/clock.js'
+import { FakeClock } from 'millrace-client/shared/clock'
 import { CorruptionError } from '../../../src/base/errors.js'
 import { ID_MIN, idOf } from '../../../src/base/stream-id.js'
 import { MemoryRows } from '../../support/memory-rows.js'
@@ -12,6 +12,7 @@ import { seeded } from '../../support/seeded.js'
 import type { Seeded } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { append } from '../types/stream/stream-fixture.js'
+import { deliver } from '../../support/deliver.js'
 
 const NOW_MS = 1_700_000_000_000
 
@@ -276,7 +277,7 @@ function manyGroups(rows: MemoryRows, groups: number, consumers: number): Stream
   for (let g = 0; g < groups; g++) {
     const group = stream.createGroup(`g${g}`, ID_MIN, 0)
     for (let c = 0; c < (g === 0 ? consumers : 1); c++) {
-      group.deliver(group.ensureConsumer(`c${c}`, 1).consumer, 1, 1, false)
+      deliver(group, group.ensureConsumer(`c${c}`, 1).consumer, 1, 1, false)
     }
   }
   return stream

@@ -1,5 +1,6 @@
+import { Float64Histogram } from 'hdr-histogram-js'
 import t from 'tap'
-import { LatencyHistogram } from '../../../src/metrics/latency-histogram.js'
+import { COUNTERS, LatencyHistogram } from '../../../src/metrics/latency-histogram.js'
 import { seeded } from '../../support/seeded.js'
 
 t.test('percentiles keep two significant digits', async t => {
@@ -36,7 +37,25 @@ t.test('what is below the range or above it is counted at its ends', async t => 
   histogram.record(0)
   t.equal(histogram.percentile(100), 0.001)
   histogram.record(3_600_000_000)
-  t.equal(histogram.calls, 2)
+  t.equal(histogram.totalCount, 2)
   t.ok(histogram.percentile(100)! >= 1_000_000)
   t.ok(histogram.percentile(100)! <= 1_010_000)
+})
+
+t.test('a counter goes beyond 32 bits', async t => {
+  const histogram = new LatencyHistogram()
+  histogram.recordValueWithCount(1000, 2 ** 32)
+  histogram.record(1)
+  t.same(histogram.buckets(), [[1, 2 ** 32 + 1]])
+  t.equal(histogram.percentile(99), 1.003)
+})
+
+t.test('both ends of every counter have the index that the library gives them', async t => {
+  const [histogram, library] = [new LatencyHistogram(), new Float64Histogram(1, 1e9, 2)]
+  const lowest = Array.from({ length: COUNTERS }, (_, i) => library.valueFromIndex(i))
+  const ends = lowest.flatMap(ns => [ns, library.highestEquivalentValue(ns)])
+  t.same(
+    ends.filter(ns => histogram.countsArrayIndex(ns) !== library.countsArrayIndex(ns)),
+    [],
+  )
 })

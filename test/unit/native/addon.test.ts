@@ -17,7 +17,7 @@ t.test('the addon imports no C++ symbol of V8 or Node, so one build loads on eve
 t.test('without the addon the server fails with one message, and clients work', SLOW, async t => {
   const cwd = tempDir(t)
   for (const name of ['dist', 'package.json']) cpSync(join(ROOT, name), join(cwd, name), { recursive: true })
-  for (const name of ['node_modules', 'lua']) symlinkSync(join(ROOT, name), join(cwd, name))
+  symlinkSync(join(ROOT, 'node_modules'), join(cwd, 'node_modules'))
   const node = (...args: string[]) => spawnSync(process.execPath, args, { cwd, encoding: 'utf8' })
   const refusal = { status: 1, stderr: /^millrace: The native addon cannot be loaded; run "npm install".*\n$/ }
   t.match(node('dist/millrace.js', '--port', '0'), refusal)
@@ -35,7 +35,7 @@ t.test('without the addon the server fails with one message, and clients work', 
   }
   t.has(node('dist/millrace.js', 'worker', '--help'), { status: 0, stderr: '' })
   const program = `
-    for (const name of ['queue', 'worker', 'mailbox']) await import('millrace/' + name)
+    for (const name of ['queue', 'worker', 'mailbox']) await import('millrace-client/' + name)
     const { startServer } = await import('millrace')
     await startServer({ port: 0 }).catch(error => console.log(error.message))`
   t.match(node('--input-type=module', '-e', program), { status: 0, stdout: /^The native addon cannot be loaded/ })

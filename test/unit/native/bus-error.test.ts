@@ -6,7 +6,6 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { findingText } from '../../../src/integrity/finding-text.js'
 import { checkDirectory } from '../../../src/cli/admin/directory-check.js'
-import { systemClock } from '../../../src/base/clock.js'
 import { addon } from '../../../src/native/addon.js'
 import { encodeCommand, RespClient } from '../../support/resp-client.js'
 import { SLOW } from '../../support/slow.js'
@@ -73,7 +72,7 @@ t.test(
     t.equal(await client.text('SAVE'), '+OK\r\n')
     t.match(await client.text('INFO', 'storage'), /last_checkpoint_ok:1\r/)
     t.equal(await server.stop(), 0)
-    const { store, journal } = await checkDirectory(dir, { out: () => undefined, err: () => undefined }, systemClock)
+    const { store, journal } = await checkDirectory(dir, { out: () => undefined, err: () => undefined })
     t.same([store.findings.map(findingText), journal.findings, store.keys], [[], [], KEYS + 2])
   },
 )

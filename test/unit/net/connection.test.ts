@@ -2,6 +2,7 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import { setImmediate as turn } from 'node:timers/promises'
 import t, { type Test } from 'tap'
+import { sweepPool } from '../../../src/base/buffer-pool.js'
 import type { ClientHandler, Transport } from '../../../src/exec/clients/transport.js'
 import { ServerStats } from '../../../src/metrics/stats.js'
 import { Listener, type ListenerOptions } from '../../../src/net/listener.js'
@@ -264,6 +265,8 @@ t.test('a command that there is no memory for ends its connection with the reaso
   const { client, listener } = await start(t)
   const other = await RespClient.connect(listener.port)
   t.teardown(() => other.close())
+  // The second sweep empties the pool, which would otherwise have a carry buffer.
+  for (let i = 0; i < 2; i++) sweepPool(() => undefined)
   const real = Buffer.allocUnsafeSlow
   t.teardown(() => (Buffer.allocUnsafeSlow = real))
   Buffer.allocUnsafeSlow = bytes => {

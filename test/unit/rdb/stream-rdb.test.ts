@@ -2,9 +2,10 @@ import t from 'tap'
 import type { Redis } from 'ioredis'
 import { idOf, ID_MAX, ID_MIN } from '../../../src/base/stream-id.js'
 import { MemoryRows } from '../../support/memory-rows.js'
-import { valueOf } from '../../../src/rdb/dump-payload.js'
+import { dumpOf, valueOf } from '../../../src/rdb/dump-payload.js'
 import { ListpackWriter } from '../../../src/rdb/listpack.js'
 import { PayloadError } from '../../../src/rdb/payload-error.js'
+import { OWN_DIALECT } from '../../../src/rdb/rdb-dialect.js'
 import { RdbWriter } from '../../../src/rdb/rdb-writer.js'
 import { digestOfId } from '../../../src/types/stream/idempotence.js'
 import type { Stream } from '../../../src/types/stream/stream.js'
@@ -24,6 +25,7 @@ import {
 } from '../types/stream/stream-fixture.js'
 import type { RedisTwin } from '../types/stream/stream-fixture.js'
 import { bodyOf, damages, dumped, PACKING, payloadOf, restored, rowCountOf } from './rdb-fixture.js'
+import { deliver } from '../../support/deliver.js'
 
 const needsRedis = { skip: findRedisServer() === undefined ? 'no redis-server on this machine' : false }
 
@@ -293,11 +295,12 @@ t.test('the oldest type that can tell it all is written', async t => {
   append(stream, idOf(1))
   append(stream, idOf(2))
   const group = stream.createGroup('g', ID_MIN, 0)
-  group.deliver(group.ensureConsumer('c', 5).consumer, 2, 7, false)
+  deliver(group, group.ensureConsumer('c', 5).consumer, 2, 7, false)
   t.same(typeOf(dumped(stream)), [19, 10])
   stream.idempotence.add('p', digestOfId(Buffer.from('id')), idOf(2), 2, { durationS: 5, sizeMax: 5 })
   t.same(typeOf(dumped(stream)), [26, 13])
-  const twin = restored(rows, dumped(stream)) as Stream
+  t.equal((restored(rows, dumped(stream)) as Stream).idempotence.producerCount, 0, 'Redis gets no digests')
+  const twin = restored(rows, dumpOf(stream, Infinity, OWN_DIALECT)) as Stream
   t.same(twin.idempotence.find('p', digestOfId(Buffer.from('id')), 100), idOf(2), 'digests come back as they went')
   group.release(idOf(2), 2n ** 63n - 1n)
   t.same(typeOf(dumped(stream)), [27, 14])

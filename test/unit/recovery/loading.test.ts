@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock } from '../../../src/base/clock.js'
+import { FakeClock } from 'millrace-client/shared/clock'
 import { UsageError } from '../../../src/base/errors.js'
 import { silentLog } from '../../../src/base/log.js'
 import { Loading } from '../../../src/recovery/loading.js'
@@ -39,7 +39,7 @@ t.test('progress is by bytes: of the directory by its rows, then of the journal'
   t.equal(loading.percent, 0)
   t.equal(loading.infoFields().loading_eta_seconds, 1, 'unknown yet')
   loading.keysLoaded(500)
-  t.equal(loading.loadedBytes, 2000)
+  t.equal(loading.infoFields().loading_loaded_bytes, 2000)
   loading.journalRead(1000)
   clock.advance(10_000)
   t.same(loading.infoFields(), {

@@ -4,7 +4,6 @@ import { cpSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
-import { systemClock } from '../../../src/base/clock.js'
 import { silentLog } from '../../../src/base/log.js'
 import { copyDirectory } from '../../../src/cli/admin/directory-copy.js'
 import { repairDirectory } from '../../../src/cli/admin/repair.js'
@@ -94,8 +93,8 @@ t.test('a crash after any checkpoint of a replay loses and repeats nothing', SLO
   t.equal(server.durability.figures().journalBytes, 0, 'the replayed segments are deleted')
   for (const copy of crashed) {
     const [backup, repaired] = [tempDir(t), tempDir(t)]
-    await copyDirectory(copy, backup, SILENT, systemClock)
-    await repairDirectory(copy, repaired, SILENT, systemClock)
+    await copyDirectory(copy, backup, SILENT)
+    await repairDirectory(copy, repaired, SILENT)
     t.same(await stateOf(t, copy), state)
     t.same(await stateOf(t, copy), state, 'after a second crash')
     t.same(await stateOf(t, backup), state, 'from a backup')

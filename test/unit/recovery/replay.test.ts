@@ -1,9 +1,7 @@
 import t from 'tap'
 import { ReplyError } from '../../../src/base/errors.js'
 import { Flag } from '../../../src/commands/table/spec.js'
-import { NO_TRANSPORT } from '../../../src/exec/clients/no-transport.js'
 import { Replay, viewCommand } from '../../../src/recovery/replay.js'
-import { ClientSession } from '../../../src/exec/clients/session.js'
 import { Request, requestOf } from '../../../src/resp/request.js'
 import { ExecHarness } from '../../support/exec-harness.js'
 import { command } from '../exec/command-fixture.js'
@@ -27,10 +25,7 @@ function setUp(t: { teardown(fn: () => void): void }) {
   ])
   t.teardown(() => harness.close())
   const { executor } = harness
-  const session = new ClientSession(0, NO_TRANSPORT, executor)
-  const replay = new Replay(executor.runner.context, harness.table, executor.keyspace, session, {
-    take: () => void seen.push('set aside'),
-  })
+  const replay = new Replay(executor, executor.runner.context, () => void seen.push('set aside'))
   const run = (...effects: [number, ...string[]][]) =>
     replay.run({
       sequence: 42,
@@ -49,7 +44,6 @@ t.test('effects run in their database with the clock of their record, and are no
   t.equal(harness.executor.runner.context.replaying, true)
   run([300, 'note', 'a'], [0, 'NOTE', 'b', 'c'])
   t.same(seen, ['777 300 a', '777 0 b c'])
-  t.equal(replay.effects, 2)
   t.same(harness.sink.records, [])
   replay.end()
   t.match(harness.executor.runner, { context: { replaying: false }, keyspace: { replaying: false } })

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { Holder, isPooled, PooledBuffer } from '../../../src/base/buffer-pool.js'
+import { Holder, pooledOf, PooledBuffer } from '../../../src/base/buffer-pool.js'
 import { BY_REFERENCE_BYTES } from '../../../src/resp/output-chunks.js'
 import { ReplyWriter } from '../../../src/resp/reply-writer.js'
 import { seeded } from '../../support/seeded.js'
@@ -196,7 +196,7 @@ t.test(
         sent[sent.push(Buffer.from(bytes.subarray(from, from + Math.floor((to - from) * share)))) - 1].length
       if (!writer.drainTo({ sendAtOnce })) sent.push(...writer.take())
     }
-    t.notOk(sent.some(isPooled))
+    t.notOk(sent.some(pooledOf))
     t.ok(Buffer.concat(sent).latin1Slice() === expected)
   },
 )

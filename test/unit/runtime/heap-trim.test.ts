@@ -78,7 +78,7 @@ t.test('passes beside a program that allocates do not make the address space gro
     trimHeapEnds()
     ${BLOCKS}
     const sizes = []
-    for (let pass = 0; pass < 8; pass++) {
+    for (let pass = 0; pass < 10; pass++) {
       let buffers = []
       for (let slices = 1; trimHeapSome(1e12, 0); slices++) {
         if (slices % 20 === 0) buffers.push(Buffer.allocUnsafeSlow(600_000))
@@ -92,7 +92,8 @@ t.test('passes beside a program that allocates do not make the address space gro
     console.log(JSON.stringify(sizes))`
   const args = ['--expose-gc', '--import', 'tsx', '--input-type=module', '-e', program]
   const sizes = JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' }))
-  t.ok(sizes.at(-1) < sizes[0] + 40e6, `bytes mapped after each pass: ${sizes}`)
+  // V8 frees buffers on another thread, so one sample may still have those of its pass. A grown heap stays grown.
+  t.ok(Math.min(...sizes.slice(-3)) < sizes[0] + 40e6, `bytes mapped after each pass: ${sizes}`)
 })
 
 t.test('a pass of another thread is its own', SLOW, async t => {

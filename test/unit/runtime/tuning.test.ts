@@ -46,6 +46,6 @@ t.test('the allocator is tuned by default, and no V8 flag is set', SLOW, async t
   t.same(calls, ['main trimHeapEnds'])
 })
 
-t.test('runtime-tuning no turns that off in every thread; the older directives are accepted', SLOW, async t => {
-  t.same(await tuningCalls(t, ['--runtime-tuning', 'no', '--heap-side-by-side', 'yes', '--huge-pages', 'yes']), [])
+t.test('runtime-tuning no turns that off in every thread', SLOW, async t => {
+  t.same(await tuningCalls(t, ['--runtime-tuning', 'no']), [])
 })

@@ -1,7 +1,7 @@
 import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { FakeClock } from '../../../src/base/clock.js'
+import { FakeClock } from 'millrace-client/shared/clock'
 import { CorruptionError } from '../../../src/base/errors.js'
 import { idKey, numberedKey, StoreObject, Table } from '../../../src/storage/row.js'
 import type { Store } from '../../../src/storage/store.js'
@@ -10,8 +10,8 @@ import { segmentsIn, temporaryFolder, until } from './wal/journal-fixture.js'
 import { committedTick, NumberRow, numberIn, openStore } from './store-fixture.js'
 
 /** A small checkpoint can begin and end between two polls of `until`. */
-async function checkpointBegins(store: { checkpointRunning: boolean }): Promise<void> {
-  while (!store.checkpointRunning) await new Promise(setImmediate)
+async function checkpointBegins(store: { checkpoints: { running: boolean } }): Promise<void> {
+  while (!store.checkpoints.running) await new Promise(setImmediate)
 }
 
 t.test('a checkpoint makes touched rows readable, after a restart as well, and deletes the journal', async t => {
@@ -26,7 +26,7 @@ t.test('a checkpoint makes touched rows readable, after a restart as well, and d
   store.sink.add(0, ['SET', 'a', '7'])
   store.sink.end()
   await committedTick(store)
-  t.equal(store.changesSinceCheckpoint, 1)
+  t.equal(store.figures().changesSinceCheckpoint, 1)
   await store.checkpoint()
   t.equal(numberIn(store.read(Table.Metadata, row.key)), 7)
   t.same(store.read(Table.Pages, page.key), page.encodeRow())
@@ -34,7 +34,7 @@ t.test('a checkpoint makes touched rows readable, after a restart as well, and d
   t.equal(row.dirtyEpoch, 0)
   t.same(segmentsIn(join(folder, 'journal')), [])
   t.match(store.figures(), { dirtyRows: 0, dirtyBytes: 0, journalSegments: 0, checkpoints: 1, lastCheckpointOk: 1 })
-  t.equal(store.changesSinceCheckpoint, 0)
+  t.equal(store.figures().changesSinceCheckpoint, 0)
   await store.close()
   const again = openStore(folder, { replay: false })
   t.equal(
@@ -158,14 +158,14 @@ t.test('a failed checkpoint loses nothing: rows stay dirty, the journal stays, t
   store.sink.end()
   await committedTick(store)
   await t.rejects(store.checkpoint(), /^The checkpoint failed: .*/)
-  t.equal(store.lastCheckpointOk, false)
+  t.equal(store.checkpoints.lastOk, false)
   t.equal(store.figures().dirtyRows, 41)
   t.equal(store.figures().journalSegments, 1)
   t.equal(rows[0].cleaned, 0)
   t.equal(store.read(Table.Metadata, idKey(1)), undefined)
   impossible.key = idKey(99)
   await store.checkpoint()
-  t.equal(store.lastCheckpointOk, true)
+  t.equal(store.checkpoints.lastOk, true)
   t.equal(store.figures().journalSegments, 0)
   t.equal(numberIn(store.read(Table.Metadata, idKey(40))), 39)
   t.equal(numberIn(store.read(Table.Metadata, idKey(99))), 1)
@@ -211,7 +211,7 @@ t.test('a wall clock that is set back puts no checkpoint off', async t => {
   clock.step(-86_400_000)
   clock.advance(1000)
   for (let i = 0; i < 61; i++) await recordChange(store, row)
-  await until(() => store.figures().checkpoints === 1 && !store.checkpointRunning)
+  await until(() => store.figures().checkpoints === 1 && !store.checkpoints.running)
   store.triggers.replayRecords = 0
   store.triggers.intervalMs = 5000
   clock.step(-86_400_000)
@@ -228,19 +228,19 @@ t.test('a checkpoint starts when replaying would cost much more than writing it'
   Object.assign(store.triggers, { intervalMs: 0, dirtyBytes: 0, journalBytes: 0, replayRecords: 90 })
   const rows = Array.from({ length: 4 }, (_, i) => new NumberRow(Table.Metadata, idKey(i + 1), undefined, i))
   for (let i = 0; i < 239; i++) await recordChange(store, rows[i % 4])
-  t.notOk(store.checkpointRunning, 'not enough records for so many rows')
+  t.notOk(store.checkpoints.running, 'not enough records for so many rows')
   await recordChange(store, rows[0])
-  t.notOk(store.checkpointRunning, 'too soon after the one before, which is the start')
+  t.notOk(store.checkpoints.running, 'too soon after the one before, which is the start')
   clock.advance(1000)
   await recordChange(store, rows[0])
-  await until(() => store.figures().checkpoints === 1 && !store.checkpointRunning)
-  t.equal(store.changesSinceCheckpoint, 0)
+  await until(() => store.figures().checkpoints === 1 && !store.checkpoints.running)
+  t.equal(store.figures().changesSinceCheckpoint, 0)
   clock.advance(1000)
   for (let i = 0; i < 89; i++) await recordChange(store, rows[0])
-  t.notOk(store.checkpointRunning, 'not enough records')
+  t.notOk(store.checkpoints.running, 'not enough records')
   store.triggers.replayRecords = 0
   for (let i = 0; i < 240; i++) await recordChange(store, rows[0])
-  t.notOk(store.checkpointRunning, 'never')
+  t.notOk(store.checkpoints.running, 'never')
 })
 
 t.test('rows that much is recorded for are written at a quarter of the bytes, small ones are not', async t => {
@@ -256,14 +256,14 @@ t.test('rows that much is recorded for are written at a quarter of the bytes, sm
   }
   const rows = Array.from({ length: 40 }, (_, i) => new NumberRow(Table.Metadata, idKey(i + 1), undefined, i))
   for (const row of rows) await change(row, 4000)
-  t.notOk(store.checkpointRunning, '160,000 bytes in rows that are likely to be written again')
+  t.notOk(store.checkpoints.running, '160,000 bytes in rows that are likely to be written again')
   await store.checkpoint()
-  await until(() => !store.checkpointRunning)
+  await until(() => !store.checkpoints.running)
   for (const row of rows.slice(0, 9)) await change(row, 10_000)
-  t.notOk(store.checkpointRunning, 'not a quarter yet')
+  t.notOk(store.checkpoints.running, 'not a quarter yet')
   for (const row of rows.slice(9, 11)) await change(row, 10_000)
   await until(() => store.figures().checkpoints === 2)
-  t.notOk(store.checkpointRunning)
+  t.notOk(store.checkpoints.running)
 })
 
 t.test('what rows grow by after their first touch counts as dirty', async t => {
@@ -272,11 +272,11 @@ t.test('what rows grow by after their first touch counts as dirty', async t => {
   Object.assign(store.triggers, { intervalMs: 0, dirtyBytes: 4000, journalBytes: 0 })
   const row = new NumberRow(Table.Metadata, idKey(1), undefined, 1)
   let records = 0
-  while (!store.checkpointRunning && records < 1000) {
+  while (!store.checkpoints.running && records < 1000) {
     await recordChange(store, row)
     records++
   }
   t.ok(records > 20 && records < 100, `after ${records} records of some 70 bytes`)
-  await until(() => !store.checkpointRunning)
+  await until(() => !store.checkpoints.running)
   t.equal(store.figures().checkpoints, 1)
 })

@@ -9,7 +9,7 @@ t.test('a long read shows the items of its moment, a page at a time', t => {
   for (let i = 0; i < 5000; i++) list.pushLast(Buffer.from(`element ${i}`))
   const read = list.longRead(10, 4990)!
   t.equal(read.fetch(), undefined, 'all is in memory')
-  t.ok(read.pinnedBytes > 0)
+  t.ok(read.cost.pinnedBytes > 0)
   const seen: string[] = []
   t.ok(read.next(value => seen.push(value.toString())))
   const first = seen.length
@@ -18,7 +18,7 @@ t.test('a long read shows the items of its moment, a page at a time', t => {
   list.replace(5, Buffer.from('changed'))
   while (read.next(value => seen.push(value.toString()))) continue
   t.equal(seen.join(), Array.from({ length: 4980 }, (_, i) => `element ${i + 10}`).join())
-  t.equal(read.pinnedBytes, 0)
+  t.equal(read.cost.pinnedBytes, 0)
   read.close()
   t.end()
 })

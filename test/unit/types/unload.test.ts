@@ -19,6 +19,7 @@ import { MemoryRows } from '../../support/memory-rows.js'
 import { seeded } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { append } from './stream/stream-fixture.js'
+import { deliver as deliverNext } from '../../support/deliver.js'
 
 const LIMITS = { entriesMax: 128, valueBytesMax: 64, memberBytesMax: 64 }
 const WINDOW = { durationS: 1, sizeMax: 3 }
@@ -51,7 +52,7 @@ function reloaded<V extends KeyValue>(rows: MemoryRows, value: V): V {
 
 function deliver(stream: Stream, name: string, consumer: string, nowMs = 5): void {
   const group = stream.group(name) ?? stream.createGroup(name, ID_MIN, 0)
-  group.deliver(group.ensureConsumer(consumer, nowMs).consumer, 1, nowMs, false)
+  deliverNext(group, group.ensureConsumer(consumer, nowMs).consumer, 1, nowMs, false)
 }
 
 function produce(stream: Stream, name: string, nowMs: number): void {

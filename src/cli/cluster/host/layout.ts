@@ -188,7 +188,7 @@ export class HostLayout {
     const admin = this.#admin
     if (!isUncreated(topology)) throw new UsageError(`etcd has lost a cluster of other hosts. ${this.#recoverAdvice}`)
     const libraries = Number((await admin.fields(first.address, ['INFO', 'memory'])).number_of_libraries)
-    const hasData = first.keys.length + (first.prefixes ?? 0) + libraries > 0
+    const hasData = first.keys.length + first.prefixes + libraries > 0
     await createCluster(admin, hasData ? [first.address] : admin.addresses, 0, hasData)
     this.#save({ balanced: hasData ? 1 : admin.addresses.length })
   }

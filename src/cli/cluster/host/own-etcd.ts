@@ -30,7 +30,7 @@ export class OwnEtcd extends SupervisedProcess {
   readonly #dir: string
 
   constructor(program: string, dir: string, log: Log, supervision: Supervision) {
-    const flags = etcdArguments(DATA, `unix://${CLIENT_SOCKET}`, [`unix://${PEER_SOCKET}`], 0)
+    const flags = etcdArguments(DATA, `unix://${CLIENT_SOCKET}`, `unix://${PEER_SOCKET}`)
     super('etcd', [program, ...flags, ...QUICK_ELECTION], ETCD_READY, {
       ...supervision,
       cwd: etcdHomeOf(dir),

@@ -1,6 +1,5 @@
 // What the configuration of `millrace cluster host` means for the supervisor and for each shard.
 
-import { statfsSync } from 'node:fs'
 import { join, parse, resolve } from 'node:path'
 import { UsageError } from '../../../base/errors.js'
 import type { NodeRecord } from '../../../cluster/records.js'
@@ -13,10 +12,12 @@ import { MEMORY_BUDGET_MIN } from '../../../config/config-options.js'
 import { Config } from '../../../config/config.js'
 import type { ConfigValues } from '../../../config/config.js'
 import { MIB, PORT_MAX } from '../../../config/option.js'
+import { beforeSecrets } from '../../../config/redaction.js'
 import { replicationTlsOptions, serverTlsOptions, tlsPath } from '../../../config/tls-options.js'
 import { utf8Bytes } from '../../../http/names.js'
 import { isLoopback, parseBindAddress } from '../../../net/bind-address.js'
 import { defaultReserve } from '../../../storage/disk/space-policy.js'
+import { volumeOf } from '../../../storage/disk/volume.js'
 import type { Settings } from '../../supervisor-channel.js'
 import { readHostRecord, shardName, SHARDS_MAX } from './directory.js'
 import type { HostRecord } from './directory.js'
@@ -172,9 +173,9 @@ export class HostSettings {
   #reserve(): Overrides {
     const { dir, diskReserveBytes, maxDiskBytes } = this.values
     if (diskReserveBytes !== 0 || maxDiskBytes !== 0) return {}
-    const { blocks, bsize } = statfsSync(dir)
-    const bytes = defaultReserve((blocks * bsize) / this.shards)
-    return bytes < defaultReserve(blocks * bsize) ? { 'disk-reserve-bytes': bytes } : {}
+    const { totalBytes } = volumeOf(dir)
+    const bytes = defaultReserve(totalBytes / this.shards)
+    return bytes < defaultReserve(totalBytes) ? { 'disk-reserve-bytes': bytes } : {}
   }
 
   #isGiven(name: string): boolean {
@@ -231,7 +232,9 @@ function ownValue(
   const directive = directives.findLast(one => one.name === name)
   const text = directive?.words.join(' ')
   if (text === undefined || isValid(text)) return text
-  throw new UsageError(`${directive!.where}: ${name} takes ${expected}, not '${text}'`)
+  throw new UsageError(
+    `${directive!.where}: ${name} takes ${expected}, not '${beforeSecrets(directive!.words).join(' ')}'`,
+  )
 }
 
 function share(bytes: number, parts: number, leastBytes = 1): number {

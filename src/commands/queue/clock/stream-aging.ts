@@ -1,54 +1,37 @@
-// Maintains age marks, which tell MAXAGE the age of entries whose IDs lie in the future after the clock stepped back.
+// Maintains the age marks, which tell MAXAGE when the entries arrived whose IDs are no plausible times.
 
-import { equalIds } from '../../../base/stream-id.js'
+import { compareIds } from '../../../base/stream-id.js'
 import { limitsOf, policyOf } from '../../../types/queue/accessors.js'
-import { ageMarkArguments, ageMarksOf, setAgeMarks, timeOf } from '../../../types/queue/policy/aging.js'
-import type { AgeMark } from '../../../types/queue/policy/aging.js'
+import { ageMarkArguments, setAgeMarks } from '../../../types/queue/policy/aging.js'
+import { marksOfStream, needsMark, thinned } from '../../../types/queue/policy/arrival.js'
 import { SKEW_MS } from '../../../types/queue/policy/clock-steps.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
-import { EFFECT_FRAMING_BYTES } from '../policy/policies.js'
-import { queuesOf } from '../queues-of.js'
+import { EFFECT_FRAMING_BYTES, ID_ARGUMENT_BYTES } from '../policy/policies.js'
 
-/**
- * Sets an age mark after the clock has stepped back. An ID later than any time that the clock has shown was chosen by a
- * client, and gets no mark.
- */
+/** After the clock has stepped back, which may have left IDs and marks in the future. */
 export function startAging(ctx: CommandContext, key: string, stream: StreamValue): void {
-  const { nowMs } = ctx
-  const { lastId } = stream
-  const lastMs = timeOf(lastId)
-  const marks = ageMarksOf(policyOf(stream)!)
-  const past = marks.filter(({ atMs }) => atMs <= nowMs + SKEW_MS)
-  const isAhead = lastMs > nowMs + SKEW_MS && lastMs <= queuesOf(ctx.keyspace).timers.latestMs + SKEW_MS
-  const isMarked = marks.length > 0 && timeOf(marks.at(-1)!.id) === lastMs
-  if (isAhead && !isMarked && limitsOf(stream)?.maxage !== undefined) {
-    store(ctx, key, stream, [...past.slice(-1), { id: lastId, atMs: nowMs }])
-  } else if (past.length < marks.length) store(ctx, key, stream, [...past, { id: marks.at(-1)!.id, atMs: nowMs }])
+  policyOf(stream)!.wakeAt(advanceAging(ctx, key, stream))
 }
 
-/** Updates a non-empty stream's age marks before a step of retention. Returns when to run again, in Unix ms. */
-export function advanceAging(ctx: CommandContext, key: string, stream: StreamValue, maxAgeMs: number): number {
+/** Marks the entries that need it, and removes the marks of entries that are gone. Returns when a new mark expires. */
+export function advanceAging(ctx: CommandContext, key: string, stream: StreamValue): number {
   const { nowMs } = ctx
-  const { lastId } = stream
-  const marks = ageMarksOf(policyOf(stream)!)
-  if (marks.length === 0) return Infinity
+  const maxAgeMs = stream.length === 0 ? undefined : limitsOf(stream)?.maxage
+  const stored = marksOfStream(stream)
+  const isNeeded = maxAgeMs !== undefined && needsMark(stream, maxAgeMs, nowMs)
+  if (!isNeeded && stored.length === 0) return Infinity
+  const isAhead = stored.some(({ atMs }) => atMs > nowMs + SKEW_MS)
+  const inUse = stream.length === 0 ? [] : stored.filter(({ id }) => compareIds(id, stream.firstId) >= 0)
+  if (!isNeeded && !isAhead && inUse.length === stored.length) return Infinity
   const { steps } = ctx.server.timers!
-  const dueMs = marks.map(({ atMs }) => steps.after(maxAgeMs, atMs) + 1).find(ms => ms > nowMs)
-  if (dueMs !== undefined) return dueMs
-  const latest = marks.at(-1)!
-  const markedMs = timeOf(latest.id)
-  if (steps.after(maxAgeMs, markedMs) < nowMs || timeOf(stream.firstId) > markedMs) store(ctx, key, stream, [])
-  else if (timeOf(lastId) === markedMs && !equalIds(lastId, latest.id)) {
-    store(ctx, key, stream, [latest, { id: lastId, atMs: nowMs }])
-    return nowMs + maxAgeMs + 1
-  }
-  return Infinity
-}
-
-function store(ctx: CommandContext, key: string, stream: StreamValue, marks: readonly AgeMark[]): void {
-  ctx.reserveEffects(2 * EFFECT_FRAMING_BYTES + key.length)
+  const past = inUse.map(({ id, atMs }) => ({ id, atMs: Math.min(atMs, nowMs) }))
+  const marks = isNeeded
+    ? thinned([...past, { id: stream.lastId, atMs: nowMs }], maxAgeMs, steps.before(maxAgeMs, nowMs))
+    : past
+  ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length + 2 * marks.length * ID_ARGUMENT_BYTES)
   ctx.keyspace.rows.misses.disarm()
   setAgeMarks(policyOf(stream)!, marks)
   ctx.effect('XCFGRESTORE', key, ageMarkArguments(marks))
+  return maxAgeMs !== undefined && (isNeeded || isAhead) ? nowMs + maxAgeMs + 1 : Infinity
 }

@@ -3,7 +3,7 @@
 import type { StreamId } from '../../../base/stream-id.js'
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
 import { Allowance } from '../../../types/queue/scheduler/allowance.js'
-import type { GroupConsumer, PelMatches, Pending } from '../../../types/stream/stream-api.js'
+import type { PelMatches, Pending } from '../../../types/stream/stream-api.js'
 import type { ClaimRules } from '../../stream/extension.js'
 import type { KeyedGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
@@ -22,7 +22,7 @@ export class PolicyClaim implements ClaimRules {
     private readonly ctx: CommandContext,
     private readonly target: KeyedGroup,
     private readonly delivery: GroupDelivery,
-    private readonly consumer: GroupConsumer,
+    private readonly consumer: string,
     private readonly justId: boolean,
   ) {}
 
@@ -34,7 +34,7 @@ export class PolicyClaim implements ClaimRules {
       return true
     }
     if (!this.delivery.mayClaim(row, this.ctx.nowMs)) return false
-    const renews = this.justId && row.owner?.number === this.consumer.number
+    const renews = this.justId && row.owner?.name === this.consumer
     const ends = marks.isCancelled(id) ? !renews : !this.justId && !setsCount && this.delivery.isExhausted(row)
     if (!ends) return this.#isAllowed(row)
     this.#exhausted.push(row)
@@ -52,7 +52,7 @@ export class PolicyClaim implements ClaimRules {
 
   /** An entry that is deleted in flight keeps its ORDERBY value busy, so its owner can still renew it. */
   renewsDeleted(row: Pending | undefined): boolean {
-    return this.justId && row?.owner?.number === this.consumer.number && this.delivery.scheduler.isOrdered(row.id)
+    return this.justId && row?.owner?.name === this.consumer && this.delivery.scheduler.isOrdered(row.id)
   }
 
   /** For the same reason, others remove it only once it is idle. */
@@ -74,7 +74,7 @@ export class PolicyClaim implements ClaimRules {
     }
   }
 
-  finish(): void {
+  after(): void {
     const { ctx, target, delivery } = this
     PolicyOutcome.record(ctx, target, outcome => {
       for (const id of this.#forced) outcome.setRoute(id, delivery.routeFor(target.group.entry(id), false))

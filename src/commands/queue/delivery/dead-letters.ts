@@ -1,4 +1,5 @@
-// Moves entries to a group's dead-letter stream, in the fields that millrace/worker uses, and reads such letters.
+// Moves entries to a group's dead-letter stream, in the fields that millrace-client/worker uses, and reads such
+// letters.
 
 import { bulkBytesMax, EncodedArguments, putBulk } from '../../../base/bulk.js'
 import type { BulkValue } from '../../../base/bulk.js'
@@ -15,7 +16,8 @@ import { entryLocation, LETTER } from '../../../types/queue/jobs/job-record.js'
 import { letterTargetOf } from '../../../types/queue/prefix/resolve.js'
 import { Stream } from '../../../types/stream/stream-api.js'
 import type { Count, WireSlice } from '../../../types/stream/stream-api.js'
-import { nodeLimits, pagedStream } from '../../stream/lookup.js'
+import { pagedStream } from '../../stream/forms.js'
+import { nodeLimits } from '../../stream/write/node-limits.js'
 import type { KeyedGroup } from '../../stream/target.js'
 import type { AttemptError, JobEvent } from '../jobs/job-events.js'
 import { adoptStream } from '../prefix/adoption.js'
@@ -26,6 +28,7 @@ import { queuesOf } from '../queues-of.js'
 import { letterRefusal } from './disk-limits.js'
 import { errorWords, HEADER, headersOf, originalWords, takeHeader } from './letter-header.js'
 import type { LetterHeader } from './letter-header.js'
+import { isNamesake } from './namesakes.js'
 import type { PolicyOutcome } from './policy-outcome.js'
 import { checkDeadLetterSlot } from '../../cluster/restrictions.js'
 
@@ -59,19 +62,19 @@ export function deathOf(failure: Failure, letter: string): JobEvent {
 }
 
 /**
- * Appends the letter and acknowledges the entry. Without a target, MAXDELIVER only acknowledges it.
+ * Appends the letter and acknowledges the entry. EXHAUSTED DISCARD only acknowledges it.
  * @returns false when the entry has to stay pending
  */
 export function deadLetter(outcome: PolicyOutcome, failure: Failure, entry: WireSlice): boolean {
   const { delivery, target } = outcome
-  const key = letterTargetOf(queuesOf(outcome.ctx.db), target.key, delivery.policy)
-  if (key === undefined && delivery.attemptsOf(failure.id) < Infinity) {
+  if (delivery.policy.exhausted === 'discard') {
     if (awaitsCheck(outcome.ctx, target.key)) return false
     outcome.ack(failure.id, 'discarded', deathOf(failure, LETTER.DISCARDED))
     return true
   }
   // A corrupt record must fail the command before the letter is written.
   jobsOfGroup(target.stream, target.group)?.openAt(entryLocation(failure.id))
+  const key = letterTargetOf(queuesOf(outcome.ctx.db), target.key, delivery.policy)
   let letterId: StreamId
   try {
     if (key === undefined) throw new ReplyError('ERR the group has no DEADLETTER stream')
@@ -108,6 +111,9 @@ function append(outcome: PolicyOutcome, key: string, failure: Failure, entry: Wi
   if (key === target.key) throw new ReplyError('ERR the stream is its own DEADLETTER target')
   checkDeadLetterSlot(ctx, target.key, key)
   const existing = pagedStream(ctx, key)
+  if (existing !== undefined && isNamesake(ctx, target, key, existing)) {
+    throw new ReplyError('ERR the default dead-letter stream is in use for other entries; set DEADLETTER')
+  }
   const sources = queuesOf(ctx.db).prefixes === undefined ? [] : [target.key, ...sourcesOf(headersOf(entry))]
   // It leaves the work queues first, so that their MAXBACKLOG does not refuse the letter.
   if (existing !== undefined && !adoptStream(ctx, key, ctx.db, sources)) {

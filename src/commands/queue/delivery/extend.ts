@@ -10,7 +10,9 @@ import type { Pending } from '../../../types/stream/pel/pending.js'
 import { preloadPending } from '../../../types/stream/preload.js'
 import type { Count } from '../../../types/stream/stream-api.js'
 import { diskReaches } from '../../shared/room.js'
-import { groupOf, noteSeen, streamToWrite, withRoom } from '../../stream/lookup.js'
+import { withRoom } from '../../stream/forms.js'
+import { noteSeen } from '../../stream/groups/consumers.js'
+import { groupOf, streamToWrite } from '../../stream/lookup.js'
 import type { KeyedGroup } from '../../stream/target.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
@@ -102,7 +104,6 @@ export const xextend = defineCommand<Extend>({
   name: 'xextend',
   arity: -7,
   flags: Flag.Write | Flag.Fast | Flag.Delivers,
-  categories: ['stream'],
   keys: keysAt(['RW', 'update'], 1),
   group: 'stream',
   since: '8.8.0',

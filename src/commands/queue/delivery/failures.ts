@@ -62,7 +62,7 @@ export function fail(outcome: PolicyOutcome, failure: Failure, failedMs: number,
   }
   if (reason === 'fatal' || delivery?.isExhausted(failure) === true) {
     const { ctx, target } = outcome
-    const discards = reason !== 'fatal' && delivery!.policy.deadLetter === undefined
+    const discards = reason !== 'fatal' && delivery!.policy.exhausted === 'discard'
     // The read that later finds this retry due decides again, under the prefix definitions of that time.
     if (discards && awaitsCheck(ctx, target.key)) return retry(ctx.nowMs, CHECK_POLL_MS)
     return giveUp(outcome, failure, entry ?? group.entry(id)!)

@@ -5,12 +5,14 @@ import { ReplyError } from '../../../base/errors.js'
 import { formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { deliveryOf } from '../../../types/queue/accessors.js'
+import { usesDefaultTarget } from '../../../types/queue/delivery/group-policy.js'
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
 import { inherit, letterTargetOf } from '../../../types/queue/prefix/resolve.js'
 import type { Stream, StreamGroup } from '../../../types/stream/stream-api.js'
 import { requireKeyAccess } from '../../acl/implied-access.js'
 import { checkDeadLetterSlot } from '../../cluster/restrictions.js'
-import { groupToWrite, pagedGroup } from '../../stream/lookup.js'
+import { pagedGroup } from '../../stream/forms.js'
+import { groupToWrite } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
 import { absentPolicyOf } from '../prefix/absent-streams.js'
 import { queuesOf } from '../queues-of.js'
@@ -25,6 +27,8 @@ export interface GroupLetters {
   readonly policy: GroupPolicy
   /** The key of the dead-letter stream. */
   readonly sourceKey: string
+  /** The default dead-letter streams of its former names. Access to them is not checked. */
+  readonly formerSourceKeys: readonly string[]
   /** The originHash() of the letters; undefined if the group's stream has had several names. */
   readonly origin: number | undefined
   isOwn(header: LetterHeader): boolean
@@ -51,6 +55,9 @@ export function lettersOfGroup(ctx: CommandContext, command: string, key: string
     group,
     policy,
     sourceKey,
+    formerSourceKeys: usesDefaultTarget(policy)
+      ? formerKeys.map(one => letterTargetOf(queuesOf(ctx.db), one, policy)!)
+      : [],
     origin: keys.length === 1 ? originHash(keys[0], groupName) : undefined,
     isOwn: header => groupName.equals(header.group) && keys.some(one => one.equals(header.stream)),
   }

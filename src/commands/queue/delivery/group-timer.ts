@@ -73,6 +73,9 @@ function reindex(outcome: PolicyOutcome, id: StreamId): void {
   const hold = delivery.scheduler.holdOf(id)
   if (hold?.queue === Queue.Dead) return
   const entry = target.group.entry(id)
+  const { purges } = delivery.scheduler
+  const isPurged = entry !== undefined && purges.coversByFormerField(id, entry.bytes, entry.from, entry.to)
+  if (isPurged && delivery.scheduler.isSetAside(id)) return outcome.ack(id)
   if (entry === undefined && hold === undefined) {
     outcome.setRoute(id, delivery.routeInFlight(delivery.scheduler.survivingRouteOf(id)))
   } else if (entry !== undefined && hold !== undefined && !delivery.router.accepts(entry)) outcome.ack(id, 'filtered')
@@ -128,7 +131,7 @@ function expireDeliveries(ctx: CommandContext, target: KeyedGroup): number {
 function retryDeadLetters(outcome: PolicyOutcome): number {
   const { ctx, delivery, target } = outcome
   const { scheduler, policy } = delivery
-  if ((policy.deadLetter ?? policy.maxDeliver) === undefined) return Infinity
+  if ((policy.deadLetter ?? policy.maxDeliver) === undefined && policy.exhausted !== 'discard') return Infinity
   for (let entries = 0, bytes = 0; entries < BATCH_ENTRIES && bytes < BATCH_BYTES; entries++) {
     const [id] = scheduler.due(Queue.Dead, 0)
     if (id === undefined) break

@@ -1,13 +1,15 @@
-// CONSUMERTTL: scans a group's consumers in bounded steps, and removes the idle ones.
+// Removes consumers under a policy, so that their deliveries fail. CONSUMERTTL finds the idle ones in bounded steps.
 
 import { ID_MAX, ID_MIN } from '../../../base/stream-id.js'
-import { deliveryOf } from '../../../types/queue/accessors.js'
+import { fitsInHeap } from '../../../base/working-memory.js'
+import { deliveryOf, jobsOfGroup } from '../../../types/queue/accessors.js'
 import { SKEW_MS, STEP_MS } from '../../../types/queue/policy/clock-steps.js'
-import type { GroupConsumer } from '../../../types/stream/stream-api.js'
+import type { GroupConsumer, Pending } from '../../../types/stream/stream-api.js'
+import { CHANGED_ROW_BYTES, requireItemsFit, stepEntries, takesSteps } from '../../stream/steps.js'
 import type { KeyedGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
 import { queuesOf } from '../queues-of.js'
-import { failuresThatFit, SPACE_POLL_MS } from './disk-limits.js'
+import { failuresThatFit, requireNackRoom, SPACE_POLL_MS } from './disk-limits.js'
 import { fail, failureOf } from './failures.js'
 import { PolicyOutcome } from './policy-outcome.js'
 import { BATCH_ENTRIES, batchOf } from './timer-batch.js'
@@ -77,7 +79,29 @@ function releaseBatch(ctx: CommandContext, target: KeyedGroup, consumer: GroupCo
   if (consumer.pendingCount === 0) return 0
   const { group } = target
   const owned = batchOf(target, group.pendingRange(ID_MIN, ID_MAX, consumer))
-  const rows = failuresThatFit(ctx, deliveryOf(group)!, owned, () => ctx.nowMs)
+  return failAll(
+    ctx,
+    target,
+    failuresThatFit(ctx, deliveryOf(group)!, owned, () => ctx.nowMs),
+  )
+}
+
+/** See CommandExtension.takeBack(). The failures are journaled before the command, so replay adds none. */
+export function takeBack(ctx: CommandContext, target: KeyedGroup, name: string): number {
+  const { stream, group } = target
+  const count = ctx.replaying ? 0 : (group.consumer(name)?.pendingCount ?? 0)
+  if (count === 0 || (deliveryOf(group)?.hasPolicy !== true && jobsOfGroup(stream, group) === undefined)) return 0
+  const nextBatch = (): Pending[] => batchOf(target, group.pendingRange(ID_MIN, ID_MAX, group.consumer(name)))
+  const bytesEach = CHANGED_ROW_BYTES + stream.entryBytes / Math.max(stream.length, 1)
+  if (ctx.progress === undefined) requireNackRoom(ctx, nextBatch)
+  const isLong = count > stepEntries(ctx) || !fitsInHeap(count * bytesEach)
+  if (isLong && takesSteps(ctx, count * bytesEach)) return failAll(ctx, target, nextBatch().slice(0, stepEntries(ctx)))
+  requireItemsFit(ctx, count, bytesEach)
+  for (let left = count; left > 0;) left -= failAll(ctx, target, nextBatch())
+  return count
+}
+
+function failAll(ctx: CommandContext, target: KeyedGroup, rows: readonly Pending[]): number {
   PolicyOutcome.record(ctx, target, outcome => {
     for (const row of rows) fail(outcome, failureOf(row, 'consumer-expired'), ctx.nowMs, 0)
   })

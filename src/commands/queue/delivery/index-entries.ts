@@ -50,7 +50,7 @@ function indexRange(
   const { router, scheduler } = delivery
   const lastPendingId = group.lastPendingId() ?? ID_MIN
   const entries: RoutedEntry[] = []
-  const [skipped, filtered]: StreamId[][] = [[], []]
+  const [skipped, filtered, purged]: StreamId[][] = [[], [], []]
   let lastId = range.afterId
   const count = stream.countFitting(nextId(lastId) ?? ID_MAX, max, BATCH_BYTES)
   const take = (id: StreamId, bytes: Buffer, from: number, to: number): boolean => {
@@ -62,6 +62,7 @@ function indexRange(
     } else if (!isSkipped) {
       const route = router.routeIfAccepted(bytes, from, to)
       if (route === undefined) filtered.push(id)
+      else if (scheduler.purges.coversByFormerField(id, bytes, from, to)) purged.push(id)
       else entries.push({ id, route })
     }
     if (isSkipped) skipped.push(id)
@@ -75,8 +76,9 @@ function indexRange(
   outcome.dropStaleSkips()
   if (scheduler.backlog.gap !== undefined) for (const id of skipped) outcome.unskip(id)
   outcome.count('filtered', filtered.length)
-  const jobs = filtered.length === 0 ? undefined : jobsToChange(outcome.ctx, target.key, stream, group)
-  if (jobs !== undefined) endRemovedAmong(outcome.ctx, jobs, filtered)
+  const ended = [...filtered, ...purged]
+  const jobs = ended.length === 0 ? undefined : jobsToChange(outcome.ctx, target.key, stream, group)
+  if (jobs !== undefined) endRemovedAmong(outcome.ctx, jobs, ended)
 }
 
 /** Until `visit` returns false. */
@@ -102,7 +104,7 @@ function eachEntry(
 export function reroute(outcome: PolicyOutcome, from: StreamId, max: number): void {
   const { delivery, target } = outcome
   const { stream } = target
-  const { backlog } = delivery.scheduler
+  const { backlog, purges } = delivery.scheduler
   const { lastId = ID_MAX } = backlog.gap ?? {}
   const ids = backlog.idsFrom(from, max + 1).filter(id => compareIds(id, lastId) <= 0)
   const [next = nextId(lastId)] = ids.splice(Math.min(max, stream.countFittingAmong(ids, BATCH_BYTES)))
@@ -113,7 +115,7 @@ export function reroute(outcome: PolicyOutcome, from: StreamId, max: number): vo
   for (const id of ids) {
     const entry = stream.get(id)
     const route = entry && delivery.router.routeIfAccepted(entry.bytes, entry.from, entry.to)
-    if (route === undefined) dropped.push(id)
+    if (route === undefined || purges.coversByFormerField(id, entry!.bytes, entry!.from, entry!.to)) dropped.push(id)
     else entries.push({ id, route })
     if (route === undefined && entry !== undefined) filtered++
   }

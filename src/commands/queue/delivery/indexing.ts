@@ -136,12 +136,13 @@ function indexRoom(ctx: CommandContext, { scheduler: { backlog } }: GroupDeliver
   return max === Infinity ? max : max - (backlog.count - backlog.unroutedCount)
 }
 
-/** A group whose policy no longer needs an index only empties it, unless that may take entries behind a busy lane. */
+/** A group whose policy no longer needs an index only empties it, unless a busy lane or a purge needs more. */
 function hasTail(group: StreamGroup): boolean {
   const { stream } = group
   const delivery = deliveryOf(group)!
   const { policy, scheduler } = delivery
-  const start = needsIndex(policy) || policy.orderBy !== undefined ? nextId(scheduler.backlog.reach) : undefined
+  const readsTail = needsIndex(policy) || (policy.orderBy ?? scheduler.purges.field) !== undefined
+  const start = readsTail ? nextId(scheduler.backlog.reach) : undefined
   if (start === undefined || compareIds(start, stream.lastId) > 0) return false
   const [first] = stream.range(start, ID_MAX, 1)
   return first !== undefined && !delivery.isShadowed(first.firstId, first)

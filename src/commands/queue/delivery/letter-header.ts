@@ -1,4 +1,4 @@
-// The fields that precede an entry's own in a dead letter. millrace/worker uses the same.
+// The fields that precede an entry's own in a dead letter. millrace-client/worker uses the same.
 
 import { wordsOf } from '../../../types/queue/delivery/entry-fields.js'
 import type { WireSlice } from '../../../types/stream/stream-api.js'

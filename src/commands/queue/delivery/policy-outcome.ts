@@ -12,13 +12,14 @@ import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
 import { encodeHold } from '../../../types/queue/scheduler/hold.js'
 import type { Hold } from '../../../types/queue/scheduler/hold.js'
 import type { Mark } from '../../../types/queue/scheduler/marks.js'
+import { PURGE_BY } from '../../../types/queue/scheduler/purges.js'
 import type { Purge } from '../../../types/queue/scheduler/purges.js'
 import type { Route } from '../../../types/queue/scheduler/route.js'
 import { encodeLimits } from '../../../types/queue/scheduler/tenant-limits.js'
 import type { OwnLimits } from '../../../types/queue/scheduler/tenant-limits.js'
 import { KEEPS_TURNS } from '../../../types/queue/scheduler/tenants.js'
 import type { Count } from '../../../types/stream/stream-api.js'
-import { pagedGroup } from '../../stream/lookup.js'
+import { pagedGroup } from '../../stream/forms.js'
 import type { KeyedGroup } from '../../stream/target.js'
 import { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
@@ -200,8 +201,9 @@ export class PolicyOutcome {
   }
 
   /** @param firstId none of the purged entries precedes it */
-  purge({ key, lastId }: Purge, firstId: StreamId): void {
+  purge({ key, lastId }: Purge, firstId: StreamId, field?: string): void {
     this.#add(['purge', key, encodeIds([firstId, lastId])], 0)
+    if (field !== undefined) this.setValue(PURGE_BY, field)
   }
 
   endPurges(): void {
@@ -326,7 +328,6 @@ export const xgroupstate = defineQueueCommand<GroupState>({
   name: 'xgroupstate',
   arity: 4,
   flags: Flag.Write | Flag.Internal,
-  categories: [],
   keys: UPDATES_KEY,
   summary: 'Applies what a delivery policy did to a group.',
   parse: parseGroupState,

@@ -1,4 +1,5 @@
-// `XREADGROUP … >` on a group with a delivery policy: carries out a read plan, and tells blocked readers when to look.
+// `XREADGROUP … >` on a group with a delivery policy: turns its choice into a plan, and tells blocked readers when to
+// look.
 
 import { deliveryOf, isQuiet } from '../../../types/queue/accessors.js'
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
@@ -8,12 +9,12 @@ import { HOLD_NEW, Queue } from '../../../types/queue/scheduler/hold.js'
 import { Allowance } from '../../../types/queue/scheduler/allowance.js'
 import { laneOf } from '../../../types/queue/scheduler/route.js'
 import type { Turns } from '../../../types/queue/scheduler/turns.js'
-import { mayBeCold, preloadEntries, preloadPending } from '../../../types/stream/preload.js'
+import { mayBeCold, preloadDelivery, preloadEntries, preloadPending } from '../../../types/stream/preload.js'
 import { preloadTurns } from '../../../types/queue/scheduler/preload-turns.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import type { GroupConsumer, StreamGroup } from '../../../types/stream/stream-api.js'
+import type { Stream, StreamGroup } from '../../../types/stream/stream-api.js'
 import type { ReadRules } from '../../stream/extension.js'
-import { pagedGroup } from '../../stream/lookup.js'
+import { pagedGroup } from '../../stream/forms.js'
 import { EntriesReply } from '../../stream/read/replies.js'
 import type { StreamReply } from '../../stream/read/replies.js'
 import type { FoundGroup, KeyedGroup, ReadTarget } from '../../stream/target.js'
@@ -26,7 +27,8 @@ import { jobsToChange } from '../jobs/job-store.js'
 import { endRemovedAmong } from '../jobs/removed-jobs.js'
 import { NumberedReply } from '../../stream/read/numbered-reply.js'
 import { DeliveriesReply } from '../../stream/groups/claim-read.js'
-import { ClaimOutcome, journalDelivery } from '../../stream/groups/outcomes.js'
+import { DeliveryPlan } from '../../stream/groups/delivery-plan.js'
+import { hasDelivered } from '../../stream/groups/read-steps.js'
 import type { ReadBudget } from '../../stream/read/budget.js'
 import { ID_NEW } from '../../stream/read/options.js'
 import type { ReadOptions } from '../../stream/read/options.js'
@@ -36,6 +38,7 @@ import { raiseLowWaterMark } from './low-water-mark.js'
 import { hasDelivery, PolicyOutcome } from './policy-outcome.js'
 import { idlePolicyFor, mayCutPlan, readPathOf } from './read-path.js'
 import { nextTurns, ReadPlan } from './read-plan.js'
+import type { Planned } from './read-plan.js'
 import { takeTurns } from './read-turns.js'
 
 /** An upper bound for what one entry adds to the journal. */
@@ -56,7 +59,7 @@ export const policyReads: ReadRules = {
   chooses: (ctx, { group, plan }: PlannedTarget, options) =>
     plan !== undefined || readPathOf(ctx, group, options) !== 'plain',
   canProgress,
-  read: readWithPolicy,
+  plan: planWithPolicy,
   nextPollMs,
   failSpent: failExhausted,
   growsByDraining,
@@ -93,7 +96,7 @@ export function prepareTargets(
   options: ReadOptions,
   targets: readonly ReadTarget[],
 ): readonly PlannedTarget[] | undefined {
-  if (ctx.progress !== undefined && targets.some(isDelivered)) return besideDelivered(ctx, targets)
+  if (targets.some(hasDelivered)) return besideDelivered(ctx, targets)
   const isSingle = targets.length === 1
   if (isSingle && targets[0].id === ID_NEW && idlePolicyFor(targets[0].group, options, ctx.nowMs) !== undefined) {
     return readPathOf(ctx, targets[0].group, options) === 'plain' ? undefined : targets
@@ -114,11 +117,6 @@ export function prepareTargets(
     if (isAlone) return [{ ...target, plan: new ReadPlan(ctx, target.group, options, undefined, decided) }]
   }
   return isSingle || options.noAck ? targets : takeTurns(ctx, options, targets)
-}
-
-/** Whether steps have delivered new entries of this stream. The reply must contain those. */
-function isDelivered({ id, covered }: ReadTarget): boolean {
-  return id === ID_NEW && covered !== undefined && covered.count > 0
 }
 
 /**
@@ -175,63 +173,66 @@ function policyPollMs(ctx: CommandContext, delivery: GroupDelivery, group: Strea
   return Math.min(Math.max(delivery.scheduler.firstDueMs(Queue.Retry) - ctx.nowMs, 1), nextRoomMs(ctx, group))
 }
 
-/** Undefined when there is nothing to deliver. */
-export function readWithPolicy(
+/** See ReadRules.plan(). @param cleanups the entries that earlier plans of this read have disposed of */
+export function planWithPolicy(
   ctx: CommandContext,
   options: ReadOptions,
   target: PlannedTarget,
-  consumer: GroupConsumer,
   budget: ReadBudget | undefined,
-): StreamReply | undefined {
-  // Removing an entry may unblock the next one in its lane.
-  for (let cleanups = 0; cleanups < CLEANUPS_MAX;) {
-    const plan = (cleanups === 0 ? target.plan : undefined) ?? new ReadPlan(ctx, target.group, options, budget)
-    if (plan.isEmpty) break
-    // The reply is built first, because it needs the entries' marks, which a read with NOACK removes.
-    const reply = plan.count > 0 ? replyOf(target, plan, options, ctx.nowMs) : undefined
-    carryOut(ctx, options, target, consumer, plan)
-    if (reply !== undefined || (options.sliceMs !== undefined && plan.blocked.length > 0)) return reply
-    cleanups += plan.cleanups
+  cleanups = 0,
+): DeliveryPlan {
+  const { key, stream, group } = target
+  const choice = (cleanups === 0 ? target.plan : undefined) ?? new ReadPlan(ctx, group, options, budget)
+  const plan = new DeliveryPlan(target, options)
+  if (choice.isEmpty) return plan
+  const { deliveries, usesIndex, advance } = choice
+  const fresh = usesIndex ? [] : deliveries.filter(({ row }) => row === undefined)
+  const skips = advance > fresh.length
+  plan.unread = usesIndex ? 0 : advance
+  plan.noAck ||= skips
+  if (!options.noAck) {
+    const assigned = usesIndex || skips ? deliveries : deliveries.filter(({ row }) => row !== undefined)
+    plan.claims = assigned.map(({ id, row }) => ({ id, deliveries: oneMore(row?.deliveries ?? 0) }))
   }
-  return undefined
+  if (mayBeCold(stream)) preloadCommit(stream, plan)
+  // All at once: entries that the group has moved past must become pending.
+  const entries = choice.count + choice.cleanups
+  const nameBytes = key.length + group.name.length + options.consumer.length
+  plan.extension = {
+    journalBytes: entries * ENTRY_JOURNAL_BYTES + Math.ceil(6 + entries / 512) * (nameBytes + 1024),
+    before() {
+      if (!usesIndex) return
+      PolicyOutcome.record(ctx, target, outcome => outcome.serve(deliveries, options.noAck))
+      if (mayBeCold(stream)) for (const { id } of deliveries) stream.entryCache.delete(id)
+    },
+    after: () => finish(ctx, options, target, choice, fresh),
+  }
+  plan.writesElsewhere = choice.exhausted.length > 0
+  const done = cleanups + choice.cleanups
+  if (choice.count > 0) plan.reply = replyOf(target, choice, options, ctx.nowMs)
+  // Removing an entry may unblock the next one in its lane.
+  else if (done < CLEANUPS_MAX && (options.sliceMs === undefined || choice.blocked.length === 0))
+    plan.next = () => planWithPolicy(ctx, options, target, budget, done)
+  return plan
 }
 
-function carryOut(
+/** Reads the pages of the PEL that the plan changes. */
+function preloadCommit(stream: Stream, { target: { group }, recipient, unread, noAck, claims }: DeliveryPlan): void {
+  const consumer = group.consumer(recipient.consumer)
+  if (unread > 0) preloadDelivery(stream, group, consumer, { count: unread, noAck })
+  const ids = claims.map(({ id }) => id)
+  preloadPending(group, ids, consumer)
+}
+
+/** What the policy changes once the entries are delivered. @param fresh the new entries among them */
+function finish(
   ctx: CommandContext,
   options: ReadOptions,
   target: KeyedGroup,
-  consumer: GroupConsumer,
   plan: ReadPlan,
+  fresh: readonly Planned[],
 ): void {
   const { key, stream, group } = target
-  const { nowMs } = ctx
-  // All at once: entries that the group has moved past must become pending.
-  const entries = plan.count + plan.cleanups
-  const nameBytes = key.length + group.name.length + consumer.name.length
-  ctx.reserveEffects(entries * ENTRY_JOURNAL_BYTES + Math.ceil(6 + entries / 512) * (nameBytes + 1024))
-  const claims = new ClaimOutcome(ctx, key, options, plan.count)
-  const fresh = plan.usesIndex ? [] : plan.deliveries.filter(({ row }) => row === undefined)
-  const skips = plan.advance > fresh.length
-  if (plan.usesIndex) {
-    PolicyOutcome.record(ctx, target, outcome => outcome.serve(plan.deliveries, options.noAck))
-    if (mayBeCold(stream)) for (const { id } of plan.deliveries) stream.entryCache.delete(id)
-  } else if (plan.advance > 0) {
-    const read = { group: group.name, consumer: consumer.name, noAck: options.noAck || skips }
-    group.deliverUnread(consumer, plan.advance, nowMs, read.noAck)
-    if (!read.noAck) consumer.setActive(nowMs)
-    journalDelivery(ctx, key, read, group, plan.advance)
-  }
-  if (!options.noAck && plan.count > 0) {
-    const assigned = plan.usesIndex || skips ? plan.deliveries : plan.deliveries.filter(({ row }) => row !== undefined)
-    for (const { id, row } of assigned) {
-      const deliveries = oneMore(row?.deliveries ?? 0)
-      group.setPending(id, consumer, nowMs, deliveries)
-      claims.assigned(id, deliveries)
-    }
-    group.settlePending()
-    consumer.setActive(nowMs)
-    claims.journal(nowMs, true)
-  }
   PolicyOutcome.record(ctx, target, outcome => {
     for (const { id, row } of plan.deliveries) if (options.noAck && row !== undefined) outcome.ack(id)
     for (const { id, route } of fresh) if (!options.noAck && laneOf(route) !== '') outcome.setRoute(id, route)

@@ -3,10 +3,12 @@
 import { compareIds, formatId, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Backlog } from '../../../types/queue/scheduler/backlog.js'
-import { PURGE_FROM } from '../../../types/queue/scheduler/purges.js'
+import { PURGE_BY, PURGE_FROM } from '../../../types/queue/scheduler/purges.js'
 import { subQueueOf, tenantOf } from '../../../types/queue/scheduler/route.js'
 import type { Scheduler } from '../../../types/queue/scheduler/scheduler.js'
 import type { PolicyOutcome } from './policy-outcome.js'
+
+export const PURGE_RUNS = 'TRYAGAIN The group has yet to remove the entries of an earlier XTENANT PURGE'
 
 /** Looking at an entry costs far less than removing it. */
 const SEEN_PER_REMOVED = 4
@@ -26,9 +28,10 @@ export function hasPurgeWork({ purges: { from }, backlog }: Scheduler): boolean 
 
 /** Removes up to `max` unread entries, and as many that ORDERBY has set aside. */
 export function purgeSome(outcome: PolicyOutcome, max: number): void {
-  const { scheduler } = outcome.delivery
+  const { scheduler, policy } = outcome.delivery
   if (!hasPurgeWork(scheduler)) return
   const { purges, backlog } = scheduler
+  if (purges.field === undefined && policy.fairBy !== undefined) outcome.setValue(PURGE_BY, policy.fairBy)
   const [from, to] = [purges.from!, purges.to!]
   let next = routedEnd(backlog)
   const select = <T>(items: Iterable<T>, idOf: (item: T) => StreamId, isPurged: (item: T) => boolean): StreamId[] => {

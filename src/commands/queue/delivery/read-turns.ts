@@ -3,7 +3,7 @@
 
 import { deliveryOf } from '../../../types/queue/accessors.js'
 import type { StreamGroup } from '../../../types/stream/stream-api.js'
-import { noteSeen } from '../../stream/lookup.js'
+import { noteSeen } from '../../stream/groups/consumers.js'
 import type { ReadTarget } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
 import { hasClaimable } from '../../stream/groups/claim-read.js'

@@ -10,7 +10,9 @@ import { sliceOfEntry, wordsOf } from '../../../types/queue/delivery/entry-field
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
 import { Router } from '../../../types/queue/scheduler/route.js'
 import type { Stream, StreamGroup, WireSlice } from '../../../types/stream/stream-api.js'
-import { inPages, pagedStream, streamToWrite } from '../../stream/lookup.js'
+import { requireKeyAccess } from '../../acl/implied-access.js'
+import { inPages, pagedStream } from '../../stream/forms.js'
+import { streamToWrite } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag, keysAt } from '../../table/spec.js'
 import { defineQueueCommand } from '../define.js'
@@ -116,7 +118,7 @@ function findLetters(ctx: CommandContext, letters: GroupLetters, source: Stream,
   }
   const { attempt, misses } = ctx.keyspace.rows
   // The commands of a transaction or script would share what is kept.
-  if (!ctx.mayBlock) misses.disarm()
+  if (!ctx.isTopLevel) misses.disarm()
   for (let kept = misses.armed ? attempt.kept : undefined; ; kept = undefined) {
     const isResumed = kept instanceof LetterSearch && kept.sourceId === source.object.id
     // Blocking reads, since a command that has missed too many pages may no longer yield.
@@ -142,7 +144,7 @@ function findLetters(ctx: CommandContext, letters: GroupLetters, source: Stream,
 export function lettersThatFit<T>(ctx: CommandContext, found: readonly T[], bytesOf: (letter: T) => number): T[] {
   const fitting = movesThatFit(ctx, found, bytesOf)
   // Moves wait for a running checkpoint sooner than producers do, and a client should not get an error for that.
-  const refusal = fitting === 0 ? ctx.server.durability.growthRefusal?.(bytesOf(found[0])) : undefined
+  const refusal = fitting === 0 ? ctx.server.durability.disk?.growthRefusal(bytesOf(found[0])) : undefined
   if (refusal !== undefined) throw new ReplyError(refusal)
   return found.slice(0, Math.max(fitting, 1))
 }
@@ -193,10 +195,14 @@ export function returnToGroup(outcome: PolicyOutcome, originals: readonly (Origi
 
 function runRedrive(ctx: CommandContext, { key, group, selection }: RedriveOptions): void {
   const own = lettersOfGroup(ctx, 'XREDRIVE', key, group)
-  const { sourceKey } = own
   if (selection.tenant !== undefined && own.policy.fairBy === undefined) throw new ReplyError(TENANT_NEEDS_FAIRBY)
-  const source = pagedStream(ctx, sourceKey)
-  const found = source === undefined ? [] : findLetters(ctx, own, source, selection)
+  let [sourceKey, found] = [own.sourceKey, [] as Letter[]]
+  for (sourceKey of [...own.formerSourceKeys, own.sourceKey]) {
+    const source = pagedStream(ctx, sourceKey)
+    if (source === undefined) continue
+    requireKeyAccess(ctx, 'XREDRIVE', sourceKey, 'RW')
+    if ((found = findLetters(ctx, own, source, selection)).length > 0) break
+  }
   if (found.length === 0) return ctx.reply.integer(0)
   const streamBytes = own.group === undefined ? STREAM_BYTES + key.length : 0
   const bytesOf = (letter: Letter): number =>

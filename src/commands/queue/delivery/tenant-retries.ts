@@ -1,6 +1,6 @@
 // Chooses the entries that XTENANT PURGE … RETRIES removes besides the undelivered ones.
 
-import { PURGED_RETRIES_MAX } from '../../../base/policy-options.js'
+import { PURGED_RETRIES_MAX } from 'millrace-client/shared/policy-options'
 import type { StreamId } from '../../../base/stream-id.js'
 import { Queue } from '../../../types/queue/scheduler/hold.js'
 import type { TenantSurvey } from '../../../types/queue/scheduler/tenant-survey.js'

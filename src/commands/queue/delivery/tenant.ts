@@ -1,16 +1,17 @@
 // XTENANT: sets the limits of one tenant of a group with FAIRBY, shows it, and purges it.
 
+import { fieldsOfOption, optionsIn, TENANT_OPTIONS } from 'millrace-client/shared/policy-options'
+import type { GroupLimit, TenantOptions } from 'millrace-client/shared/policy-options'
 import { ReplyError, replyErrors } from '../../../base/errors.js'
-import { fieldsOfOption, optionsIn, TENANT_OPTIONS } from '../../../base/policy-options.js'
-import type { GroupLimit, TenantOptions } from '../../../base/policy-options.js'
+import { ageOfId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { deliveryOf } from '../../../types/queue/accessors.js'
-import { timeOf } from '../../../types/queue/policy/aging.js'
 import { Allowance } from '../../../types/queue/scheduler/allowance.js'
 import { tenantKey } from '../../../types/queue/scheduler/route.js'
 import type { OwnLimits } from '../../../types/queue/scheduler/tenant-limits.js'
 import { TenantSurvey } from '../../../types/queue/scheduler/tenant-survey.js'
 import type { StreamGroup } from '../../../types/stream/stream-api.js'
+import { defineContainer } from '../../shared/container.js'
 import { helpRow } from '../../shared/help.js'
 import { groupAt } from '../../stream/lookup.js'
 import type { FoundGroup } from '../../stream/target.js'
@@ -20,6 +21,7 @@ import { Flag, keysAt } from '../../table/spec.js'
 import { defineQueueCommand } from '../define.js'
 import { advanceIndex, INDEXED_AT_ONCE } from './indexing.js'
 import { PolicyOutcome } from './policy-outcome.js'
+import { PURGE_RUNS } from './purging.js'
 import { RETRIES_LISTED, retriesToPurge } from './tenant-retries.js'
 import { parseTenantOptions, takeName } from '../policy/group-options.js'
 import { reindexPending } from './group-timer.js'
@@ -56,7 +58,7 @@ function isAbsent(ctx: CommandContext, key: string, group: string): boolean {
 function survey(ctx: CommandContext, group: StreamGroup, key: string, listedMax = 0): TenantSurvey {
   const { attempt, misses } = ctx.keyspace.rows
   // The commands of a transaction or script would share what is kept.
-  if (!ctx.mayBlock) misses.disarm()
+  if (!ctx.isTopLevel) misses.disarm()
   const kept = misses.armed ? attempt.kept : undefined
   const isResumed =
     kept instanceof TenantSurvey && kept.delivery === deliveryOf(group) && kept.field === kept.delivery.policy.fairBy
@@ -152,7 +154,7 @@ const get = defineQueueCommand({
     writeFields(ctx.reply, [
       ['backlog', inFlight + returning + undelivered],
       ['in-flight', inFlight],
-      ['oldest-ms', oldestId && Math.max(nowMs - timeOf(oldestId), 0)],
+      ['oldest-ms', oldestId && ageOfId(oldestId, nowMs)],
       ['limited-by', limitOf(figures, nowMs)],
       ...optionsIn(TENANT_OPTIONS).flatMap(([option, spec]) => fieldsOfOption(spec, shown[option])),
     ])
@@ -183,9 +185,10 @@ const purge = defineQueueCommand({
     } while (retries === undefined)
     const { undelivered, firstUndeliveredId } = figures
     if (firstUndeliveredId === undefined && retries.length === 0) return ctx.reply.integer(0)
+    if (figures.delivery.scheduler.purges.isByFormerField) throw new ReplyError(PURGE_RUNS)
     const purged = { key: tenantKey(value), lastId: target.stream.lastId }
     PolicyOutcome.record(ctx, target, outcome => {
-      if (firstUndeliveredId !== undefined) outcome.purge(purged, firstUndeliveredId)
+      if (firstUndeliveredId !== undefined) outcome.purge(purged, firstUndeliveredId, figures.field)
       for (const id of retries) outcome.ack(id)
     })
     ctx.signalModified(key)
@@ -195,29 +198,20 @@ const purge = defineQueueCommand({
   },
 })
 
-const help = helpRow(
-  'xtenant',
-  'stream',
-  ['stream'],
+const help = helpRow('xtenant', 'stream', [
+  ['GET <key> <group> <tenant>', 'The unfinished entries and the limits of the tenant.'],
+  ['PURGE <key> <group> <tenant> [RETRIES]', 'Counts its undelivered entries, and optionally its retries, as done.'],
   [
-    ['GET <key> <group> <tenant>', 'The unfinished entries and the limits of the tenant.'],
-    ['PURGE <key> <group> <tenant> [RETRIES]', 'Counts its undelivered entries, and optionally its retries, as done.'],
-    [
-      'SET <key> <group> <tenant> [PAUSE <ms>] [RATE <n> <ms>] [MAXPENDING <n>] [MAXBACKLOG <n>] [WEIGHT <n>]',
-      'Gives it limits of its own. NONE clears one.',
-    ],
+    'SET <key> <group> <tenant> [PAUSE <ms>] [RATE <n> <ms>] [MAXPENDING <n>] [MAXBACKLOG <n>] [WEIGHT <n>]',
+    'Gives it limits of its own. NONE clears one.',
   ],
-)
+])
 
-export const xtenant = defineQueueCommand<undefined>({
+export const xtenant = defineContainer({
   name: 'xtenant',
-  arity: -2,
-  flags: 0,
-  categories: [],
-  keys: [],
+  group: 'stream',
+  since: '8.8.0',
   summary: 'Controls one tenant of a group with FAIRBY.',
   complexity: 'By subcommand',
   subcommands: [get, help, purge, set],
-  parse: () => undefined,
-  run: () => undefined,
 })

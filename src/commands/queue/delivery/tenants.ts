@@ -1,8 +1,8 @@
 // XTENANTS: the largest or oldest tenants of a group with FAIRBY.
 
+import type { FieldValue } from 'millrace-client/shared/policy-options'
 import { ReplyError } from '../../../base/errors.js'
 import { formatId } from '../../../base/stream-id.js'
-import type { FieldValue } from '../../../base/policy-options.js'
 import { deliveryOf } from '../../../types/queue/accessors.js'
 import { fieldOf } from '../../../types/queue/delivery/entry-fields.js'
 import { rankTenants } from '../../../types/queue/scheduler/ranking.js'

@@ -9,7 +9,7 @@ import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery
 import { entryLocation } from '../../../types/queue/jobs/job-record.js'
 import { JOB_CLAIM_BYTES } from '../../../types/queue/jobs/job-records.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
-import { nodeLimits } from '../../stream/lookup.js'
+import { nodeLimits } from '../../stream/write/node-limits.js'
 import type { CommandContext } from '../../table/context.js'
 import { isDepleted } from '../../stream/groups/disk-limits.js'
 import { EFFECT_FRAMING_BYTES } from '../policy/policies.js'
@@ -59,7 +59,7 @@ function addRetriedJob(
   const words = Array.from(wordsOf(delivery.payloadOf(id)!))
   const fields = encodeWords(words)
   const bytes = fields.length + JOB_CLAIM_BYTES
-  if (ctx.server.durability.moveRefusal?.(bytes, plannedBytes) !== undefined) return 0
+  if (ctx.server.durability.disk?.moveRefusal(bytes, plannedBytes) !== undefined) return 0
   if (!ctx.reserveSideEffect(2 * (EFFECT_FRAMING_BYTES + key.length) + RECORD_BYTES + fields.length)) return 0
   changeJobs(ctx, target, [{ before, after: { ...before, location: entryLocation(newId) } }], () => {
     stream.append(newId, words.length / 2, fields, 0, fields.length, nodeLimits(ctx))

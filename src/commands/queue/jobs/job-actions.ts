@@ -1,9 +1,9 @@
 // XJOBRETRY, XJOBPROMOTE and XJOBREMOVE act on jobs by their IDs, or on one step of those that match a filter.
 // XJOBREVOKE withdraws the tokens of requests that may still be on their way.
 
+import { isFinalState, JOB_STATES } from 'millrace-client/shared/job-limits'
+import type { JobState } from 'millrace-client/shared/job-limits'
 import { ReplyError } from '../../../base/errors.js'
-import { isFinalState, JOB_STATES } from '../../../base/job-limits.js'
-import type { JobState } from '../../../base/job-limits.js'
 import type { Candidate } from '../../../types/queue/jobs/job-order.js'
 import { detached } from '../../../types/queue/jobs/job-record.js'
 import type { JobRecord } from '../../../types/queue/jobs/job-record.js'
@@ -71,7 +71,7 @@ function parseAction(a: Args, given?: Action['kind']): Action {
 function actOn(ctx: CommandContext, target: JobStream, { kind }: Action, list: readonly JobRecord[]): [number, number] {
   if (kind === 'promote') return [promoteJobs(ctx, target, list), list.length]
   // Transactions and scripts are judged before they begin.
-  if (kind === 'retry' && ctx.mayBlock && list.some(job => detached(job) !== undefined)) {
+  if (kind === 'retry' && ctx.isTopLevel && list.some(job => detached(job) !== undefined)) {
     requireMemoryRoom(ctx)
     requireDiskRoom(ctx)
   }

@@ -84,9 +84,9 @@ function addOne(ctx: CommandContext, target: JobStream, job: NewJob, id: string)
 
 /** Transactions and scripts are judged before they begin. @throws ReplyError */
 function requireRoom(ctx: CommandContext, jobs: number): void {
-  if (!ctx.mayBlock) return
+  if (!ctx.isTopLevel) return
   requireMemoryRoom(ctx)
-  const refusal = ctx.server.durability.growthRefusal?.(ctx.request.to - ctx.request.from + jobs * JOB_CLAIM_BYTES)
+  const refusal = ctx.server.durability.disk?.growthRefusal(ctx.request.to - ctx.request.from + jobs * JOB_CLAIM_BYTES)
   if (refusal !== undefined) throw new ReplyError(refusal)
 }
 

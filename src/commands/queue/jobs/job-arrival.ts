@@ -1,14 +1,14 @@
 // Gives new entries and scheduled entries their job records, and recognizes an ID that has one.
 
+import { isFinalState } from 'millrace-client/shared/job-limits'
+import { QUEUE_POLICY } from 'millrace-client/shared/queue-defaults'
 import type { BulkValue } from '../../../base/bulk.js'
 import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
-import { isFinalState } from '../../../base/job-limits.js'
-import { QUEUE_POLICY } from '../../../base/queue-defaults.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { parseOne } from '../../../resp/request-parser.js'
 import { Request } from '../../../resp/request.js'
-import { deliveryOf } from '../../../types/queue/accessors.js'
-import { encodeWords } from '../../../types/queue/delivery/entry-fields.js'
+import { deliveryOf, policyOf } from '../../../types/queue/accessors.js'
+import { encodeWords, fieldOf } from '../../../types/queue/delivery/entry-fields.js'
 import {
   detached,
   entryLocation,
@@ -22,9 +22,11 @@ import {
 import type { JobLabels, JobRecord } from '../../../types/queue/jobs/job-record.js'
 import { JOB_STATE } from '../../../types/queue/jobs/job-records.js'
 import type { JobRecords } from '../../../types/queue/jobs/job-records.js'
-import { findJob, isLive, jobStatusOf } from '../../../types/queue/jobs/job-status.js'
+import { entryOfJob, findJob, isLive, jobStatusOf, scheduledItemOf } from '../../../types/queue/jobs/job-status.js'
 import type { Item } from '../../../types/queue/policy/item-tree.js'
+import { findNamed } from '../../../types/queue/policy/named-schedules.js'
 import { dueMsOf, firstDueMsOf, scheduleKey, scheduleValue, sequenceOf } from '../../../types/queue/policy/schedule.js'
+import { scheduledFields } from '../../../types/queue/policy/schedule-data.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { changeState } from '../policy/policies.js'
@@ -88,14 +90,47 @@ export function requestedId(words: Request, jobs: JobRecords, { from, to }: JobR
   return at === undefined ? undefined : words.text(at)
 }
 
-/** @throws PageMiss */
+function tenantIn(target: JobStream, words: Request, from?: number, to?: number): string | undefined {
+  const at = valueIndex(words, tenantFieldOf(target), from, to)
+  return at === undefined ? undefined : words.text(at)
+}
+
+/** @param fields a RESP array */
+function tenantOfFields(target: JobStream, fields: Buffer): string | undefined {
+  const words = new Request()
+  return parseOne(fields, 0, words) === fields.length ? tenantIn(target, words) : undefined
+}
+
+/** A record without labels has a tenant only while the job's fields exist. @throws PageMiss */
+function tenantOfJob(target: JobStream, job: JobRecord): string | undefined {
+  if (job.labels !== undefined) return job.labels.tenant
+  const [entry, item] = [entryOfJob(target.stream, job), scheduledItemOf(target.stream, job)]
+  if (item !== undefined) return tenantOfFields(target, scheduledFields(policyOf(target.stream)!, item))
+  return entry && fieldOf(entry, tenantFieldOf(target))?.latin1Slice()
+}
+
+/** A named schedule gives its runs their IDs, so a second tenant must not replace it. @throws PageMiss, ReplyError */
+export function requireOwnSchedule(target: JobStream | undefined, name: Buffer, fields: Buffer): void {
+  if (target === undefined) return
+  const policy = policyOf(target.stream)!
+  const old = findNamed(policy, name)
+  const had = old && unlessCorrupt(() => tenantOfFields(target, scheduledFields(policy, old)), undefined)
+  const has = tenantOfFields(target, fields)
+  if (had !== undefined && has !== undefined && had !== has)
+    throw new ReplyError("ERR the schedule's name is in use with another tenant; put the tenant into the name")
+}
+
+/** Results go by ID alone, so an ID with a record serves no second tenant. @throws PageMiss, ReplyError */
 export function lookUpArrival(ctx: CommandContext, target: JobStream, request: JobRequest, id: string): JobArrival {
   const { stream, jobs } = target
   const stored = jobs.get(id)
-  const isFree =
-    stored === undefined ||
-    !isLive(stream, jobs, stored, ctx.nowMs) ||
-    (request.reuses && isFinalState(jobStatusOf(stream, jobs, stored).state))
+  const isRecorded = stored !== undefined && isLive(stream, jobs, stored, ctx.nowMs)
+  // A dead job outlasts its record, and actions by ID still reach it.
+  const dead = isRecorded || ctx.replaying ? undefined : jobs.detachedWith(id).next().value
+  const holder = isRecorded ? stored : dead?.labels && dead
+  if (holder !== undefined && tenantOfJob(target, holder) !== tenantIn(target, ctx.request, request.from, request.to))
+    throw new ReplyError('ERR the job ID is in use with another tenant; put the tenant into the ID')
+  const isFree = !isRecorded || (request.reuses && isFinalState(jobStatusOf(stream, jobs, stored).state))
   return { target, request, id, stored, known: isFree ? undefined : stored }
 }
 

@@ -1,7 +1,7 @@
 // XJOBSET and XJOBINFO: whether a stream keeps job records. Also the forms of XCFGRESTORE that store and remove them.
 
+import { KEEP_MS_DEFAULT } from 'millrace-client/shared/job-limits'
 import { quoting, ReplyError, unlessCorrupt } from '../../../base/errors.js'
-import { KEEP_MS_DEFAULT } from '../../../base/job-limits.js'
 import { jobsOf, limitsOf, policyOf } from '../../../types/queue/accessors.js'
 import { RESTORED_ENDING_MAX } from '../../../types/queue/jobs/job-record.js'
 import { BORN_CURRENT, JOB_COUNTERS, JOB_STATE, JobRecords } from '../../../types/queue/jobs/job-records.js'
@@ -12,7 +12,8 @@ import { SWEEP_BATCH, sweepIds } from '../../../types/queue/jobs/stale-ids.js'
 import { TIME_MS_MAX } from '../../../types/queue/policy/timer-index.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import { requireKeyAccess } from '../../acl/implied-access.js'
-import { groupOf, pagedStream, streamAt, streamToWrite } from '../../stream/lookup.js'
+import { pagedStream } from '../../stream/forms.js'
+import { groupOf, streamAt, streamToWrite } from '../../stream/lookup.js'
 import { streamNeeded } from '../../stream/write/idempotence.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'

@@ -1,7 +1,7 @@
 // Finds what a job's record does not hold: its fields, wherever they are now, and its failures.
 
+import { FILTER_TEXT_BYTES_MAX } from 'millrace-client/shared/job-limits'
 import { CorruptionError, unlessCorrupt } from '../../../base/errors.js'
-import { FILTER_TEXT_BYTES_MAX } from '../../../base/job-limits.js'
 import { parseOne } from '../../../resp/request-parser.js'
 import { Request } from '../../../resp/request.js'
 import { policyOf } from '../../../types/queue/accessors.js'

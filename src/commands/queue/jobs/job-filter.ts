@@ -1,9 +1,9 @@
 // The filter that lists and bulk actions share.
 
+import type { JobState } from 'millrace-client/shared/job-limits'
+import { FILTER_TEXT_BYTES_MAX, JOB_STATES } from 'millrace-client/shared/job-limits'
 import { causeOf } from '../../../base/error-cause.js'
 import { quoting, ReplyError } from '../../../base/errors.js'
-import type { JobState } from '../../../base/job-limits.js'
-import { FILTER_TEXT_BYTES_MAX, JOB_STATES } from '../../../base/job-limits.js'
 import type { JobRange } from '../../../types/queue/jobs/job-order.js'
 import type { JobLabels, JobRecord } from '../../../types/queue/jobs/job-record.js'
 import { TIME_MS_MAX } from '../../../types/queue/policy/timer-index.js'

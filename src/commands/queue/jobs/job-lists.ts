@@ -1,7 +1,7 @@
 // XJOBCOUNTS, XJOBHISTORY, XJOBSCAN and XJOBDETAILS: they count and list the jobs of a queue.
 
+import { isFinalState, JOB_STATES } from 'millrace-client/shared/job-limits'
 import { causeOf } from '../../../base/error-cause.js'
-import { isFinalState, JOB_STATES } from '../../../base/job-limits.js'
 import { formatId } from '../../../base/stream-id.js'
 import type { Reply } from '../../../resp/reply.js'
 import { countsOf } from '../../../types/queue/jobs/job-counts.js'

@@ -1,8 +1,8 @@
 // XJOBGET, XJOBFIELDS, XJOBWAIT and XJOBENDED: they read job records, and wait for jobs to end.
 
+import { isFinalState, JOBS_READ_MAX, RESULT_BYTES_MAX } from 'millrace-client/shared/job-limits'
+import type { FieldValue } from 'millrace-client/shared/policy-options'
 import { ReplyError } from '../../../base/errors.js'
-import { isFinalState, JOBS_READ_MAX, RESULT_BYTES_MAX } from '../../../base/job-limits.js'
-import type { FieldValue } from '../../../base/policy-options.js'
 import { formatId } from '../../../base/stream-id.js'
 import type { Reply } from '../../../resp/reply.js'
 import { entryIdOf } from '../../../types/queue/jobs/job-record.js'

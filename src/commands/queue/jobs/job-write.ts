@@ -1,7 +1,7 @@
 // XJOBDONE and XJOBCANCEL: the forms of XACK and XCANCEL that know about job records. They are journaled as those are.
 
+import { RESULT_BYTES_MAX } from 'millrace-client/shared/job-limits'
 import { ReplyError, replyErrors } from '../../../base/errors.js'
-import { RESULT_BYTES_MAX } from '../../../base/job-limits.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { deliveryOf } from '../../../types/queue/accessors.js'
 import { entryIdOf } from '../../../types/queue/jobs/job-record.js'

@@ -7,7 +7,6 @@ import { JOB_TREE } from '../../../types/queue/jobs/job-indexes.js'
 import { ownSettings } from '../../../types/queue/prefix/resolve.js'
 import type { CommandContext } from '../../table/context.js'
 import { EFFECT_FRAMING_BYTES } from '../policy/policies.js'
-import { queuesOf } from '../queues-of.js'
 import type { JobStream } from './job-store.js'
 import { QueueLetters } from './queue-letters.js'
 
@@ -34,9 +33,9 @@ export function keepLetterStream(ctx: CommandContext, target: JobStream | undefi
   attempt.changes.hasUnjournaled = hasUnjournaled
 }
 
-/** The DEADLETTER of a prefix can change at any time, and changes with the queue's name. */
+/** The DEADLETTER of a prefix can change at any time. Like the default, it changes with the queue's name. */
 export function keepInheritedLetterStream(ctx: CommandContext, target: JobStream | undefined): void {
-  if (target === undefined || queuesOf(ctx.db).prefixes === undefined) return
+  if (target === undefined) return
   const policy = deliveryOf(target.stream.group(target.jobs.group))?.policy
   if (!('deadLetter' in ownSettings(policy))) keepLetterStream(ctx, target)
 }

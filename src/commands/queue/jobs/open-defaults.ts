@@ -1,13 +1,12 @@
 // Tracks the open options of a queue: those that nobody has set or cleared, so that a set-up may give them their
 // defaults. The two retention limits stay open afterwards, because their defaults depend on KEEP and DROP.
 //
-// The list usually follows from the settings, and is stored only where they would mislead. For a queue from before
-// format version 15, the settings also have to tell whether it was set up. Layout: docs/format/jobs.md.
+// The list usually follows from the settings, and is stored only where they would mislead.
+// Layout: docs/format/jobs.md.
 
-import { isDeepStrictEqual } from 'node:util'
+import { GROUP_OPTIONS } from 'millrace-client/shared/policy-options'
+import { QUEUE_BYTES, QUEUE_POLICY } from 'millrace-client/shared/queue-defaults'
 import { unlessCorrupt } from '../../../base/errors.js'
-import { GROUP_OPTIONS } from '../../../base/policy-options.js'
-import { QUEUE_BYTES, QUEUE_POLICY } from '../../../base/queue-defaults.js'
 import { deliveryOf, jobsOf, limitsOf, policyOf, policyRecordOf } from '../../../types/queue/accessors.js'
 import { optionsOf } from '../../../types/queue/delivery/group-policy.js'
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
@@ -20,9 +19,6 @@ import { PolicyOutcome } from '../delivery/policy-outcome.js'
 
 /** In the state of the group's policy. */
 const OPEN_DEFAULTS = 'open-defaults'
-const TELLTALE_OPTIONS = ['consumerTtlMs', 'fairBy', 'priorityBy', 'orderBy'] as const
-/** A policy that was written by hand often has these defaults too. */
-const COMMON_OPTIONS = ['ackWaitMs', 'maxDeliver', 'backoff'] as const
 
 export const DEFAULTED_OPTIONS = [
   ...(Object.keys(QUEUE_POLICY) as (keyof typeof QUEUE_POLICY)[]),
@@ -56,14 +52,9 @@ function storedList(stream: StreamValue): string[] | undefined {
   return policyRecordOf(queueGroupOf(stream))?.value(OPEN_DEFAULTS)?.split(' ')
 }
 
-/** Whether a legacy queue has a combination of values that hardly anything but a set-up gives it. */
-function looksSetUp(stream: StreamValue): boolean {
-  if (!jobsOf(stream)!.isLegacy) return false
-  const options = optionsOf(ownSettings(deliveryOf(queueGroupOf(stream))?.policy))
-  const matches = TELLTALE_OPTIONS.filter(name => options[name] === QUEUE_POLICY[name]).length
-  const common = COMMON_OPTIONS.filter(name => isDeepStrictEqual(options[name], QUEUE_POLICY[name])).length
-  if (matches >= 2 && matches + common >= 4) return true
-  return limitsOf(stream)!.maxbytes === QUEUE_BYTES ? matches > 0 : matches >= 3 && options.consumerTtlMs !== null
+/** A queue from before format version 15 has no record of its set-up. Only one without a policy cannot have had any. */
+function countsAsSetUp(stream: StreamValue): boolean {
+  return jobsOf(stream)!.isLegacy && deliveryOf(queueGroupOf(stream))?.hasPolicy === true
 }
 
 /** The keywords of the open options of a stream that keeps records. @throws PageMiss */
@@ -74,7 +65,7 @@ export function openDefaultsOf(stream: StreamValue): string[] {
   const unset = [...unsetOptions(deliveryOf(group)?.policy), ...unsetLimits(limitsOf(stream))]
   const stored = storedList(stream)
   if (stored !== undefined) return [...unset, ...limits].filter(keyword => stored.includes(keyword))
-  if (looksSetUp(stream)) return limits
+  if (countsAsSetUp(stream)) return limits
   return limits.includes('MAXBYTES') ? [...unset, ...limits] : unset
 }
 
@@ -121,7 +112,7 @@ export function withChoices(
   const wasBare = deliveryOf(queueGroupOf(stream))?.hasPolicy !== true && storedList(stream) === undefined
   change(open)
   // A stream file gives a bare group its whole policy in one command.
-  if (wasBare && looksSetUp(stream)) return
+  if (wasBare && countsAsSetUp(stream)) return
   const left = open.filter(keyword => !keywords.includes(keyword))
   keepOpen(ctx, key, stream, left)
 }

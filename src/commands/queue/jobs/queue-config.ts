@@ -12,8 +12,10 @@ import { letterTargetOf } from '../../../types/queue/prefix/resolve.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import { requireKeyAccess } from '../../acl/implied-access.js'
 import { diskReaches, requireDiskRoom, requireMemoryRoom } from '../../shared/room.js'
-import { pagedGroup, streamToWrite, withRoom } from '../../stream/lookup.js'
+import { pagedGroup, withRoom } from '../../stream/forms.js'
+import { streamToWrite } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
+import { requireOrdinaryStream } from '../delivery/namesakes.js'
 import { PolicyOutcome } from '../delivery/policy-outcome.js'
 import { setGroupConfig } from '../policy/group-config.js'
 import { createMember, STREAM_BYTES } from '../prefix/absent-streams.js'
@@ -39,6 +41,7 @@ export function setQueueConfig(ctx: CommandContext, key: string, config: QueueCo
   const { settings } = plan
   requireRights(ctx, key, plan)
   const jobs = jobsOf(found)
+  if (jobs === undefined) requireOrdinaryStream(ctx, key, found)
   const keepDeadMs = config.keepDeadMs === (jobs?.keepDeadMs ?? 0) ? undefined : config.keepDeadMs
   if (keepDeadMs !== undefined) {
     const letterKey = letterTargetOf(queuesOf(ctx.db), key, deliveryOf(found?.group(settings.group))?.policy)

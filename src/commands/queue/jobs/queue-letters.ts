@@ -1,8 +1,8 @@
 // Finds a queue's letters. A record names its letter by ID alone, and the letter may be in the group's DEADLETTER
 // stream or in any that the queue has had before.
 
+import { hashSlot } from 'millrace-client/shared/hash-slot'
 import { unlessCorrupt } from '../../../base/errors.js'
-import { hashSlot } from '../../../base/hash-slot.js'
 import { equalIds } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { deliveryOf, jobsOf, policyOf } from '../../../types/queue/accessors.js'

@@ -1,9 +1,9 @@
 // Parses the options of `XCFGSET key QUEUE`.
 
+import { KEEP_MS_MAX, KEEP_MS_MIN } from 'millrace-client/shared/job-limits'
+import { GROUP_OPTIONS, STREAM_OPTIONS } from 'millrace-client/shared/policy-options'
+import { NOT_FOR_QUEUES } from 'millrace-client/shared/queue-defaults'
 import { quoting, ReplyError } from '../../../base/errors.js'
-import { KEEP_MS_MAX, KEEP_MS_MIN } from '../../../base/job-limits.js'
-import { GROUP_OPTIONS, STREAM_OPTIONS } from '../../../base/policy-options.js'
-import { NOT_FOR_QUEUES } from '../../../base/queue-defaults.js'
 import { takeInRange } from '../../stream/arguments.js'
 import type { Args } from '../../table/args.js'
 import { takeGroupOption } from '../policy/group-options.js'

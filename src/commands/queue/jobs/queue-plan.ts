@@ -1,16 +1,16 @@
 // Works out what `XCFGSET key QUEUE` has to change, and refuses options that cannot take effect. It changes nothing.
 
 import { isDeepStrictEqual } from 'node:util'
-import { quoting, ReplyError } from '../../../base/errors.js'
-import { KEEP_MS_DEFAULT } from '../../../base/job-limits.js'
-import { GROUP_OPTIONS } from '../../../base/policy-options.js'
+import { KEEP_MS_DEFAULT } from 'millrace-client/shared/job-limits'
+import { GROUP_OPTIONS } from 'millrace-client/shared/policy-options'
 import {
   deadLetterSuffix,
   QUEUE_BYTES,
   QUEUE_GROUP,
   QUEUE_ID_FIELD,
   QUEUE_POLICY,
-} from '../../../base/queue-defaults.js'
+} from 'millrace-client/shared/queue-defaults'
+import { quoting, ReplyError } from '../../../base/errors.js'
 import { isZeroId } from '../../../base/stream-id.js'
 import { deliveryOf, jobsOf, limitsOf, policyOf } from '../../../types/queue/accessors.js'
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
@@ -22,7 +22,7 @@ import { inherit, ownSettings } from '../../../types/queue/prefix/resolve.js'
 import { tenantKey } from '../../../types/queue/scheduler/route.js'
 import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
-import { OWN_TARGET } from '../policy/group-config.js'
+import { OWN_TARGET, requireDefaultTargetAccess } from '../policy/group-config.js'
 import { ownAfter } from '../policy/group-options.js'
 import type { GroupConfig } from '../policy/group-options.js'
 import { profileOf } from '../prefix/adoption.js'
@@ -99,7 +99,9 @@ function planGroup(ctx: CommandContext, found: Found, given: QueueConfig['ofGrou
   const names = DEFAULTED_OPTIONS.filter(name => wanted.includes(GROUP_OPTIONS[name].keyword))
   const changes = { ...Object.fromEntries(names.map(name => [name, values[name]])), ...given.changes }
   const config = { group: settings.group, changes, weights: given.weights }
-  const isSame = isDeepStrictEqual(ownAfter(own, inherited, config), own) && hasWeights(group, given.weights)
+  const after = ownAfter(own, inherited, config)
+  requireDefaultTargetAccess(ctx, key, deliveryOf(group)?.policy ?? inherited, inherit(after, inherited))
+  const isSame = isDeepStrictEqual(after, own) && hasWeights(group, given.weights)
   return isSame ? undefined : config
 }
 

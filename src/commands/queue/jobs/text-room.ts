@@ -26,7 +26,7 @@ export class TextRoom {
 
   constructor({ server: { durability } }: CommandContext) {
     this.#durability = durability
-    const { usableBytes, volumeLevel } = durability?.headroom ?? AMPLE_HEADROOM
+    const { usableBytes, volumeLevel } = durability?.disk?.headroom ?? AMPLE_HEADROOM
     this.#usableBytes = usableBytes
     this.#shortBytes = volumeLevel >= DiskLevel.Overdrawn ? 0 : SHORT_TEXT_BYTES
   }
@@ -37,14 +37,14 @@ export class TextRoom {
 
   /** As takes(), for what no job's claim covers. */
   takesUnclaimed({ length }: Buffer): boolean {
-    return (this.#durability?.headroom ?? AMPLE_HEADROOM).level < DiskLevel.Full && this.#takes(length, false)
+    return (this.#durability?.disk?.headroom ?? AMPLE_HEADROOM).level < DiskLevel.Full && this.#takes(length, false)
   }
 
   #takes(length: number, isShort: boolean): boolean {
     const bytes = this.#takenBytes + length
     // Long texts leave half of the room to the short ones that follow.
     if (bytes * (isShort ? 1 : 2) > this.#usableBytes * NEW_SHARE) return false
-    if (!isShort && this.#durability?.canSpare?.(bytes) === false) return false
+    if (!isShort && this.#durability?.disk?.canSpare(bytes) === false) return false
     this.#takenBytes = bytes
     return true
   }

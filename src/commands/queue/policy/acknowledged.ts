@@ -71,8 +71,8 @@ export function afterAcknowledgement(
  * script, or between the readers that one write has woken, so a trim must not happen there either.
  */
 function mayTrim(ctx: CommandContext, key: string): boolean {
-  const { db, server, mayBlock } = ctx
-  if (!mayBlock || server.timers?.mayRun !== true || !db.mayChange(key)) return false
+  const { db, server, isTopLevel } = ctx
+  if (!isTopLevel || server.timers?.mayRun !== true || !db.mayChange(key)) return false
   return !queuesOf(db).mayBeOutdated(key) && !awaitsCheck(ctx, key)
 }
 

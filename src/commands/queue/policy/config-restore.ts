@@ -8,7 +8,7 @@ import { JOB_STATE } from '../../../types/queue/jobs/job-records.js'
 import { Queue } from '../../../types/queue/scheduler/hold.js'
 import { encodeWords } from '../../../types/queue/delivery/entry-fields.js'
 import { reachOf } from '../../../types/stream/groups/unread.js'
-import { setAgeMarks } from '../../../types/queue/policy/aging.js'
+import { AGE_MARKS_MAX, setAgeMarks } from '../../../types/queue/policy/aging.js'
 import { markIdle } from '../../../types/queue/policy/idle.js'
 import { findNamed, isTokenInUse, moveScheduled, putScheduled } from '../../../types/queue/policy/named-schedules.js'
 import { decodeScheduled, encodeScheduled, scheduleKey, sequenceOf } from '../../../types/queue/policy/schedule.js'
@@ -21,7 +21,8 @@ import { isValueKey } from '../../../types/queue/scheduler/route.js'
 import { hasOwnSettings } from '../../../types/queue/prefix/resolve.js'
 import type { Mark } from '../../../types/queue/scheduler/marks.js'
 import type { Pending, StreamGroup } from '../../../types/stream/stream-api.js'
-import { pagedGroup, streamToWrite } from '../../stream/lookup.js'
+import { pagedGroup } from '../../stream/forms.js'
+import { streamToWrite } from '../../stream/lookup.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/spec.js'
@@ -112,7 +113,7 @@ function takeOptionalWaitMs(a: Args): number | undefined {
 }
 
 function parseAgeMarks(a: Args): Restore {
-  const marks = Array.from({ length: takeInRange(a, 'AGES', 0, 2) }, () => ({
+  const marks = Array.from({ length: takeInRange(a, 'AGES', 0, AGE_MARKS_MAX) }, () => ({
     id: takeId(a),
     atMs: takeInRange(a, 'the time', 0, TIME_MS_MAX),
   }))
@@ -237,7 +238,8 @@ function parseLimits(a: Args): GroupRestore {
 function parsePurged(a: Args): GroupRestore {
   const purge = { key: a.text(), lastId: takeId(a) }
   if (!isValueKey(purge.key)) throw new ReplyError('ERR the tenant key is malformed')
-  return outcome => outcome.purge(purge, ID_MIN)
+  const field = a.remaining > 0 ? takeTenant(a, 'PURGED') : undefined
+  return outcome => outcome.purge(purge, ID_MIN, field)
 }
 
 /** The group has looked at the entries up to an ID, and has yet to deliver those listed. */
@@ -302,7 +304,7 @@ export const xcfgrestore = defineQueueCommand({
     'NAMED token name rule field value [field value ...] | REPEAT token next-ms:integer [RUN run-id] | ' +
     'LIMITS tenant paused-until-ms:integer rate:integer period-ms:integer in-flight:integer backlog:integer ' +
     '[tenant-paused-ms:integer] | ' +
-    'PURGED tenant-key last-purged-id | ' +
+    'PURGED tenant-key last-purged-id [purged-field] | ' +
     'RECEIPT digest token expiry-ms:integer | FORGET receipts:integer | IDLE since-ms:integer | ' +
     'HELD id <RETRY | NEW | DEAD> unix-time-milliseconds consumer reason [delay-ms:integer] [error] | ' +
     'STARTED started-id started-ms:integer | JOBSETTINGS job-group job-field keep-ms:integer | ' +

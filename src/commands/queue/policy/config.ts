@@ -1,11 +1,14 @@
 // XCFGSET and XCFGGET: the settings of a stream, which are Redis' idempotence limits and the stream's policy.
 
+import { GROUP_OPTIONS } from 'millrace-client/shared/policy-options'
+import type { GroupOptions } from 'millrace-client/shared/policy-options'
 import { ReplyError, replyErrors } from '../../../base/errors.js'
-import { GROUP_OPTIONS } from '../../../base/policy-options.js'
-import type { GroupOptions } from '../../../base/policy-options.js'
+import { ownStateOf } from '../../../rdb/losses.js'
 import { policyOf } from '../../../types/queue/accessors.js'
 import { windowRoom } from '../../../types/stream/packed/packed-idempotence.js'
-import { streamAt, withRoom } from '../../stream/lookup.js'
+import type { StreamValue } from '../../../types/stream/stream-api.js'
+import { withRoom } from '../../stream/forms.js'
+import { groupAt, streamAt } from '../../stream/lookup.js'
 import { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/spec.js'
@@ -20,6 +23,7 @@ import { setQueueConfig } from '../jobs/queue-config.js'
 import { parseQueueConfig } from '../jobs/queue-options.js'
 import { tryParse, unwrap } from '../../stream/arguments.js'
 import { idempotenceDefaults } from '../../stream/write/idempotence.js'
+import { replyDigests } from './state-digest.js'
 import { parseStreamConfig, setPolicy } from './stream-options.js'
 import type { StreamConfig } from './stream-options.js'
 import { EFFECT_FRAMING_BYTES, policyStream, slowestGroup, STREAM_COUNTERS, writeFields } from './policies.js'
@@ -63,9 +67,7 @@ function setStreamConfig(ctx: CommandContext, key: string, parsed: StreamConfig 
   ctx.reply.ok()
 }
 
-function replyStreamConfig(ctx: CommandContext, key: string): void {
-  const stream = streamAt(ctx, key)
-  if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
+function replyStreamConfig(ctx: CommandContext, stream: StreamValue): void {
   const policy = policyOf(stream)
   const limits = policy?.limits ?? {}
   const idempotence = stream.idempotence.limits ?? idempotenceDefaults(ctx)
@@ -103,7 +105,7 @@ export const xcfgset = defineQueueCommand({
     'O(N) in the entries when QUEUE restores a group',
   syntax:
     'key [QUEUE] [KEEP keep-ms:integer] [KEEPDEAD <keep-dead-ms:integer | NONE>] ' +
-    '[IDMP-DURATION seconds] [IDMP-MAXSIZE count] [MAXAGE ms] [MAXLEN entries:integer] [MAXBYTES bytes:integer] ' +
+    '[IDMP-DURATION seconds] [IDMP-MAXSIZE count] [MAXAGE ms] [MAXLEN entries:integer] [MAXBYTES size] ' +
     '[DROP <ACKED | ANY>] [MAXBACKLOG backlog:integer] [FSYNC <ALWAYS | NONE>] [IDLETTL idle-ms:integer] ' +
     '[[ONCE token] GROUP group [ACKWAIT wait-ms:integer] [MAXDELIVER deliveries:integer] ' +
     '[BACKOFF min-ms:integer max-ms:integer] [DEADLETTER target:key] [MAXPENDING pending:integer] ' +
@@ -111,7 +113,7 @@ export const xcfgset = defineQueueCommand({
     '[WEIGHT value turns:integer] [PRIORITYBY priority-field] [MAXPENDINGPER in-flight:integer] ' +
     '[RATE rate:integer period-ms:integer] [RATEPER tenant-rate:integer tenant-period-ms:integer] ' +
     '[FILTER filter-field numvalues:integer accepted [accepted ...]] [PAUSE pause-ms:integer] ' +
-    '[MAXBACKLOGPER unfinished:integer]]',
+    '[MAXBACKLOGPER unfinished:integer] [EXHAUSTED <KEEP | DISCARD>]]',
   parse(a) {
     const key = a.key()
     if (a.take('QUEUE')) return { key, config: parseQueueConfig(a) }
@@ -137,16 +139,23 @@ export const xcfgget = defineQueueCommand({
   flags: Flag.ReadOnly,
   keys: READS_KEY,
   summary: 'The policy and counters of a stream or of one of its groups.',
-  complexity: 'O(G) in the groups of the stream; O(1) for one group',
-  syntax: 'key [GROUP group]',
+  complexity: 'O(G) in the groups of the stream; O(1) for one group; O(N) in the state for DIGEST, in steps',
+  syntax: 'key [STATE | [GROUP group] [DIGEST]]',
   parse(a) {
     const key = a.key()
     const group = a.take('GROUP') ? a.text() : undefined
+    const isState = group === undefined && a.take('STATE')
+    const isDigest = !isState && a.take('DIGEST')
     a.end()
-    return { key, group }
+    return { key, group, isState, isDigest }
   },
-  run(ctx, { key, group }) {
-    if (group === undefined) replyStreamConfig(ctx, key)
-    else replyGroupConfig(ctx, key, group)
+  run(ctx, { key, group, isState, isDigest }) {
+    if (group !== undefined && !isDigest) return replyGroupConfig(ctx, key, group)
+    const found = group === undefined ? undefined : groupAt(ctx, key, group)
+    const stream = found?.stream ?? streamAt(ctx, key)
+    if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
+    if (isDigest) replyDigests(ctx, stream, found?.group)
+    else if (isState) writeFields(ctx.reply, [...ownStateOf(stream, ctx.nowMs)])
+    else replyStreamConfig(ctx, stream)
   },
 })

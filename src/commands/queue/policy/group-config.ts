@@ -1,12 +1,17 @@
 // The GROUP forms of XCFGSET and XCFGGET.
 
+import { fieldsOfOption, GROUP_OPTIONS, optionsIn } from 'millrace-client/shared/policy-options'
+import type { FieldValue, GroupOptions } from 'millrace-client/shared/policy-options'
 import { ReplyError } from '../../../base/errors.js'
-import { fieldsOfOption, GROUP_OPTIONS, optionsIn } from '../../../base/policy-options.js'
-import type { FieldValue, GroupOptions } from '../../../base/policy-options.js'
 import { deliveryOf } from '../../../types/queue/accessors.js'
 import { PAUSED_UNTIL } from '../../../types/queue/delivery/group-delivery.js'
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
-import { LOOK_AHEAD_DEFAULT, needsIndex, optionsOf } from '../../../types/queue/delivery/group-policy.js'
+import {
+  LOOK_AHEAD_DEFAULT,
+  needsIndex,
+  optionsOf,
+  usesDefaultTarget,
+} from '../../../types/queue/delivery/group-policy.js'
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
 import { inherit, letterTargetOf, ownSettings } from '../../../types/queue/prefix/resolve.js'
 import { Queue } from '../../../types/queue/scheduler/hold.js'
@@ -31,9 +36,22 @@ import { policyGroup, writeFields } from './policies.js'
 export const OWN_TARGET = 'ERR DEADLETTER must name another stream'
 const WEIGHTS_LISTED_MAX = 1000
 const WEIGHT_BYTES_LISTED_MAX = 256 << 10
-/** Clients may know fields by their position, so XCFGGET lists the options in three runs, with counters between. */
+/** Clients may know fields by their position, so XCFGGET lists the options in four runs, with counters between. */
 const LEADING_OPTIONS = 8
 const MIDDLE_OPTIONS = 16
+const LATER_OPTIONS = 17
+
+/** Turning the default dead-letter stream on takes the rights that naming it would. @throws ReplyError */
+export function requireDefaultTargetAccess(
+  ctx: CommandContext,
+  key: string,
+  before: GroupPolicy | undefined,
+  after: GroupPolicy,
+): void {
+  if (!usesDefaultTarget(after) || usesDefaultTarget(before ?? {})) return
+  requireKeyAccess(ctx, 'XCFGSET', key, 'R')
+  requireKeyAccess(ctx, 'XCFGSET', letterTargetOf(queuesOf(ctx.db), key, after)!, 'W')
+}
 
 export function setGroupConfig(ctx: CommandContext, key: string, config: GroupConfig): void {
   const { deadLetter = null, pauseMs } = config.changes
@@ -43,7 +61,7 @@ export function setGroupConfig(ctx: CommandContext, key: string, config: GroupCo
   if (absent !== undefined) {
     // Options that are refused must not leave a stream behind.
     if (deadLetter === key) throw new ReplyError(OWN_TARGET)
-    ownAfter({}, absent, config)
+    requireDefaultTargetAccess(ctx, key, absent, inherit(ownAfter({}, absent, config), absent))
     createForPause(ctx, key, config.group)
   }
   const target = { key, ...policyGroup(ctx, key, config.group) }
@@ -51,10 +69,11 @@ export function setGroupConfig(ctx: CommandContext, key: string, config: GroupCo
   const defaults = profileOf(ctx, target.stream)?.groups.get(config.group)
   const delivery = deliveryOf(target.group)
   const policy: GroupPolicy = inherit(ownAfter(ownSettings(delivery?.policy), defaults, config), defaults)
+  requireDefaultTargetAccess(ctx, key, delivery?.policy, policy)
   const hadWeights = (delivery?.scheduler.weights.count() ?? 0) > 0
   const hadLimits = (delivery?.scheduler.limits.count ?? 0) > 0
   if (Object.keys(policy).length > 0 || delivery !== undefined || (pauseMs ?? 0) > 0) {
-    if (policy.deadLetter !== delivery?.policy.deadLetter)
+    if (letterTargetOf(queuesOf(ctx.db), key, policy) !== letterTargetOf(queuesOf(ctx.db), key, delivery?.policy))
       keepLetterStream(ctx, jobsToChange(ctx, key, target.stream, target.group))
     // What lag has counted as done must stay so under another filter.
     if (delivery?.policy.filter !== undefined) advanceIndex(ctx, target, STEP_ENTRIES)
@@ -107,9 +126,10 @@ export function replyGroupConfig(ctx: CommandContext, key: string, name: string)
     ['tenants-at-maxpendingper', scheduler?.tenants.limitedCount(Limit.InFlight) ?? 0],
     ['tenants-at-rateper', scheduler?.tenants.limitedCount(Limit.Rate) ?? 0],
     ['limited-by', delivery?.limitedBy(ctx.nowMs)],
-    ...options.slice(MIDDLE_OPTIONS).flat(),
+    ...options.slice(MIDDLE_OPTIONS, LATER_OPTIONS).flat(),
     ['tenants-with-limits', scheduler?.limits.count ?? 0],
     ['tenants-paused', scheduler?.tenants.limitedCount(Limit.Pause) ?? 0],
+    ...options.slice(LATER_OPTIONS).flat(),
   ]
   writeFields(ctx.reply, fields)
 }

@@ -1,8 +1,8 @@
 // Parses the options of `XCFGSET key GROUP group` and of XTENANT SET, and checks how they combine.
 
+import { GROUP_OPTIONS, optionsIn, TENANT_OPTIONS } from 'millrace-client/shared/policy-options'
+import type { GroupOptions, PolicyOption, TenantOptions } from 'millrace-client/shared/policy-options'
 import { quoting, ReplyError } from '../../../base/errors.js'
-import { GROUP_OPTIONS, optionsIn, TENANT_OPTIONS } from '../../../base/policy-options.js'
-import type { GroupOptions, PolicyOption, TenantOptions } from '../../../base/policy-options.js'
 import { optionsOf, policyFromOptions } from '../../../types/queue/delivery/group-policy.js'
 import type { GroupPolicy, SettingOptions } from '../../../types/queue/delivery/group-policy.js'
 import { inherit } from '../../../types/queue/prefix/resolve.js'
@@ -78,10 +78,16 @@ export function parseTenantOptions(a: Args): Partial<TenantOptions> {
   return changes
 }
 
-function takeValue(a: Args, { keyword, kind }: PolicyOption, keywords = KEYWORDS): unknown {
+function takeValue(a: Args, { keyword, kind, choices }: PolicyOption, keywords = KEYWORDS): unknown {
   if (kind === 'filter') return takeClear(a, keywords) ? null : takeFilter(a)
   if (a.take('NONE')) return null
   if (kind === 'name') return takeName(a, keyword)
+  if (choices !== undefined) {
+    const words = Object.keys(choices).map(value => value.toUpperCase())
+    const chosen = words.find(word => a.take(word))
+    if (chosen === undefined) throw new ReplyError(`ERR ${keyword} must be ${words.join(', ')} or NONE`)
+    return chosen.toLowerCase()
+  }
   if (kind === 'range') {
     if (a.remaining < 2) throw new ReplyError(`ERR ${keyword} needs a minimum and a maximum, or NONE`)
     const minMs = takePolicyNumber(a, `the ${keyword} minimum`, 0)

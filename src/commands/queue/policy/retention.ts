@@ -18,7 +18,7 @@ import type { StreamPolicy, StreamSettings } from '../../../types/queue/policy/s
 import { delaysSweep } from '../../../types/queue/policy/sweep-delay.js'
 import { mayBeCold, preloadDeletion } from '../../../types/stream/preload.js'
 import type { Stream, StreamGroup, StreamValue, Trim } from '../../../types/stream/stream-api.js'
-import { noteRemoval } from '../../stream/lookup.js'
+import { noteRemoval } from '../../stream/forms.js'
 import type { CommandContext } from '../../table/context.js'
 import { advanceAging } from '../clock/stream-aging.js'
 import { HeldEntries } from '../delivery/deleted-entries.js'
@@ -31,10 +31,8 @@ const GROUPS_PER_PAUSE_MS = 10
 
 /** Runs one step. Returns when to run again, in Unix ms. */
 export function runRetention(ctx: CommandContext, key: string, stream: StreamValue, policy: StreamPolicy): number {
-  if (!hasRetention(policy.limits) || stream.length === 0) return Infinity
-  const { maxage } = policy.limits
-  const marksMs = maxage === undefined ? Infinity : advanceAging(ctx, key, stream, maxage)
-  return Math.min(marksMs, trimSome(ctx, key, stream, policy))
+  const trimMs = hasRetention(policy.limits) && stream.length > 0 ? trimSome(ctx, key, stream, policy) : Infinity
+  return Math.min(trimMs, advanceAging(ctx, key, stream))
 }
 
 function trimSome(ctx: CommandContext, key: string, stream: StreamValue, policy: StreamPolicy): number {

@@ -1,7 +1,8 @@
 // Parses and applies the options of a stream's policy.
 
+import { GROUP_OPTIONS, STREAM_OPTIONS } from 'millrace-client/shared/policy-options'
 import { quoting, ReplyError, replyErrors } from '../../../base/errors.js'
-import { GROUP_OPTIONS, STREAM_OPTIONS } from '../../../base/policy-options.js'
+import { parseSize } from '../../../base/sizes.js'
 import { streamErrors } from '../../../base/stream-errors.js'
 import { policyOf } from '../../../types/queue/accessors.js'
 import type { Scalars } from '../../../types/queue/policy/policy-codec.js'
@@ -15,6 +16,7 @@ import { takeIdempotenceLimit } from '../../stream/write/idempotence.js'
 import { ensureStreamPolicy } from './policies.js'
 
 const OPTIONS = Object.values(STREAM_OPTIONS).map(({ keyword }) => keyword)
+const SIZE_BYTES_MAX = 32
 
 /** Undefined: not set. */
 type Value = number | string | undefined
@@ -64,7 +66,14 @@ function takeValue(a: Args, option: string): Value {
     if (a.take('ALWAYS')) return 'always'
     throw new ReplyError('ERR FSYNC must be ALWAYS or NONE')
   }
+  if (option === 'MAXBYTES') return takeSize(a)
   return takeInRange(a, option, option === 'MAXBACKLOG' || option === 'IDLETTL' ? 1 : 0, Number.MAX_SAFE_INTEGER)
+}
+
+function takeSize(a: Args): number {
+  const bytes = a.request.lengths[a.at] > SIZE_BYTES_MAX ? undefined : parseSize(a.text())
+  if (bytes === undefined) throw new ReplyError('ERR MAXBYTES must be a number of bytes, or a size such as 10mb')
+  return bytes
 }
 
 export function withChanges(present: Scalars, changes: StreamConfig['changes']): Scalars {

@@ -5,7 +5,8 @@ import { ReplyError } from '../../../base/errors.js'
 import { ID_MIN } from '../../../base/stream-id.js'
 import { KEY_BYTES_MAX } from '../../../keyspace/key-directory.js'
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
-import { putStream, streamToWrite } from '../../stream/lookup.js'
+import { putStream } from '../../stream/forms.js'
+import { streamToWrite } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
 import { queuesOf } from '../queues-of.js'
 import { adoptStream } from './adoption.js'
@@ -32,7 +33,7 @@ export function createMember(ctx: CommandContext, key: string, group: string): v
 /** As createMember(), but checks for room itself, since a pause is admitted on a full server. @throws ReplyError */
 export function createForPause(ctx: CommandContext, key: string, group: string): void {
   // Transactions and scripts are checked for disk space before they begin.
-  const refusal = ctx.mayBlock ? ctx.server.durability.growthRefusal?.(STREAM_BYTES + key.length) : undefined
+  const refusal = ctx.isTopLevel ? ctx.server.durability.disk?.growthRefusal(STREAM_BYTES + key.length) : undefined
   if (refusal !== undefined) throw new ReplyError(refusal)
   if (!ctx.keyspace.directoryMemory.hasRoomFor(KEY_BYTES_MAX + key.length)) {
     throw new ReplyError('OOM no memory is left for the stream')

@@ -3,13 +3,14 @@
 import { DiskLevel } from '../../../base/disk-headroom.js'
 import { unlessCorrupt } from '../../../base/errors.js'
 import { deliveryOf, isQuiet, membershipOf } from '../../../types/queue/accessors.js'
-import type { Pass, PrefixSpace } from '../../../types/queue/prefix/prefix-space.js'
+import type { Pass } from '../../../types/queue/prefix/adoption-state.js'
+import type { PrefixSpace } from '../../../types/queue/prefix/prefix-space.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import { diskReaches } from '../../shared/room.js'
 import type { CommandContext } from '../../table/context.js'
 import type { Server } from '../../table/server.js'
 import { queuesOf } from '../queues-of.js'
-import { adoptStream, carryOut, nextPolicyOf, planAdoption, profileOf } from './adoption.js'
+import { adoptStream, carryOut, nextPolicyOf, orRevisit, planAdoption, profileOf } from './adoption.js'
 import type { Adoption } from './adoption.js'
 import { NAMES_PER_STREAM, recheckIfSmall } from './retuning.js'
 
@@ -18,9 +19,10 @@ export const ADOPTED_COMMAND = 'XPREFIXADOPTED'
 export const UPDATE_ARGUMENT = 'UPDATE'
 
 /** Whether adoptSome() has work that it may do. */
-export function mayAdopt(server: Server, space: PrefixSpace): boolean {
-  if (!space.isAdopting || space.isStalled || space.awaitsOtherDatabases) return false
-  return !(space.needsRoom && diskReaches(server, DiskLevel.Exhausted))
+export function mayAdopt(server: Server, { adoption: state }: PrefixSpace): boolean {
+  if (!state.isAdopting || state.isStalled || state.awaitsOtherDatabases) return false
+  if (state.unadopted.size === 0 && state.passPause.lasts(server.clock.nowMs())) return false
+  return !(state.needsRoom && diskReaches(server, DiskLevel.Exhausted))
 }
 
 /**
@@ -37,39 +39,52 @@ function needsRoom({ entry, profile, missing }: Adoption): boolean {
 export function adoptSome(ctx: CommandContext, max: number): void {
   const queues = queuesOf(ctx.db)
   const space = queues.prefixes!
+  const state = space.adoption
   let left = max
-  for (const key of space.unadopted) {
+  for (const key of state.unadopted) {
     if (left === 0) return
     if (!ifReadable(ctx, key, () => adoptStream(ctx, key))) continue
-    space.removeUnadopted(key)
+    state.removeUnadopted(key)
     left--
   }
-  if (space.needsPass) continuePass(ctx, space, left)
-  else space.isStalled = space.unadopted.size > 0 && ctx.keyspace.scope !== undefined
+  if (state.needsPass && !state.passPause.lasts(ctx.nowMs)) continuePass(ctx, space, left)
+  else state.isStalled = state.unadopted.size > 0 && ctx.keyspace.scope !== undefined
   queues.prefixRegistry.dropUnused()
 }
 
 function continuePass(ctx: CommandContext, space: PrefixSpace, max: number): void {
-  const pass = (space.pass ??= { cursor: 0n, hasSkipped: false, lacksRoom: false, changed: [], hasLostTrack: false })
+  const state = space.adoption
+  const pass = (state.pass ??= {
+    cursor: 0n,
+    hasSkipped: false,
+    lacksRoom: false,
+    hasUnreadable: false,
+    changed: [],
+    hasLostTrack: false,
+  })
   let names = max * NAMES_PER_STREAM
   do {
     const found = ctx.db.scanner.scanAll(pass.cursor, NAMES_PER_STREAM)
     pass.cursor = found.cursor
     names -= Math.max(found.entries.length, 1)
     for (const { name, type } of found.entries) {
-      if (type !== 'stream' || !space.needsVisit(name)) continue
+      if (type !== 'stream' || !state.needsVisit(name)) continue
       names -= NAMES_PER_STREAM
       if (!ifReadable(ctx, name, () => visit(ctx, pass, name))) pass.hasSkipped = true
     }
   } while (pass.cursor !== 0n && names > 0)
   // Corruption may have started it over.
-  if (pass.cursor !== 0n || space.pass !== pass) return
-  space.pass = undefined
+  if (pass.cursor !== 0n || state.pass !== pass) return
+  state.pass = undefined
   const isCurrent = pass.changed.length === 0 && !pass.hasLostTrack
-  space.needsRoom = isCurrent && pass.lacksRoom
-  space.isStalled = isCurrent && !pass.lacksRoom && pass.hasSkipped && ctx.keyspace.scope !== undefined
-  if (pass.hasSkipped || pass.lacksRoom || !space.completePass(pass) || space.awaitsOtherDatabases) return
-  const hasUpdated = space.updateAfterPass()
+  state.needsRoom = isCurrent && pass.lacksRoom
+  state.isStalled = isCurrent && !pass.lacksRoom && pass.hasSkipped && ctx.keyspace.scope !== undefined
+  // The streams that were left alone must not wait for an unreadable one, so one more full pass adopts them.
+  const repeats = pass.hasUnreadable && !state.passPause.hasBegun
+  if (pass.hasUnreadable) state.passPause.begin(ctx.nowMs)
+  if (repeats || pass.hasSkipped || pass.lacksRoom) return
+  if (!state.completePass(pass) || state.awaitsOtherDatabases) return
+  const hasUpdated = space.profiles.updateAfterPass()
   space.endPass(true)
   ctx.sideEffect(ctx.db.index, hasUpdated ? [ADOPTED_COMMAND, UPDATE_ARGUMENT] : [ADOPTED_COMMAND])
   if (hasUpdated) recheckIfSmall(ctx)
@@ -86,11 +101,12 @@ function visit(ctx: CommandContext, pass: Pass, key: string): boolean {
 
 /** Whether the stream can keep its profile, which gets the new values when the pass ends. */
 function mayStay(ctx: CommandContext, { entry, profile, missing, origins }: Adoption): boolean {
-  const space = queuesOf(ctx.db).prefixes!
+  const { adoption: state, profiles } = queuesOf(ctx.db).prefixes!
   const stream = entry.value as StreamValue
   const present = membershipOf(stream)?.isCounted === true ? profileOf(ctx, stream) : undefined
   if (present === undefined || profile === undefined || missing.length > 0 || origins !== undefined) return false
-  if (space.unadopted.has(entry.name) || space.contentAfterPass(present) !== profile.content) return false
+  if (state.passPause.hasBegun || state.unadopted.has(entry.name)) return false
+  if (profiles.contentAfterPass(present) !== profile.content) return false
   return [...profile.groups.keys()].every(name => {
     const group = stream.group(name)!
     if (isQuiet(stream) && group.pendingCount === 0) return true
@@ -98,21 +114,20 @@ function mayStay(ctx: CommandContext, { entry, profile, missing, origins }: Adop
   })
 }
 
-/** A corrupt stream is adopted after its repair. */
 function ifReadable(ctx: CommandContext, key: string, adopt: () => boolean): boolean {
-  const packAndAdopt = (): boolean => {
-    if (ctx.db.mayChange(key) && !diskReaches(ctx.server, DiskLevel.Exhausted)) ctx.db.pack(key)
-    return adopt()
-  }
-  return ctx.keyspace.rows.misses.blocking(() => unlessCorrupt(packAndAdopt, true))
+  const { db, server } = ctx
+  return ctx.keyspace.rows.misses.blocking(() => {
+    if (db.mayChange(key) && !diskReaches(server, DiskLevel.Exhausted)) unlessCorrupt(() => db.pack(key), false)
+    return orRevisit(db, key, adopt)
+  })
 }
 
 /** Keys that could not be changed may be now: they are served and adopted again. */
 export function scopeChanged(ctx: CommandContext): void {
-  for (const [index, space] of queuesOf(ctx.keyspace).prefixes.spaces) {
-    space.isStalled = space.needsRoom = false
-    if (space.pass?.hasSkipped === true) space.pass = undefined
-    for (const queue of space.queues) {
+  for (const [index, { adoption: state, queues }] of queuesOf(ctx.keyspace).prefixes.spaces) {
+    state.isStalled = state.needsRoom = false
+    if (state.pass?.hasSkipped === true) state.pass = undefined
+    for (const queue of queues) {
       queue.unpark()
       ctx.wake(queue.waitKey, ctx.keyspace.database(index))
     }

@@ -1,6 +1,7 @@
 // Brings streams in line with the prefix definitions. Only a primary decides to, and journals it as XPREFIXAPPLY.
 
 import { assert } from '../../../base/assert.js'
+import { unlessCorrupt } from '../../../base/errors.js'
 import { ID_MIN } from '../../../base/stream-id.js'
 import type { Database, KeyEntry } from '../../../keyspace/keyspace.js'
 import {
@@ -20,7 +21,7 @@ import { enter, enterAlone, leave, recount } from '../../../types/queue/prefix/c
 import type { LetterOrigins } from '../../../types/queue/prefix/letter-origins.js'
 import { membershipBytes, NO_PROFILE } from '../../../types/queue/prefix/membership.js'
 import type { Profile } from '../../../types/queue/prefix/membership.js'
-import type { CountedProfile } from '../../../types/queue/prefix/prefix-space.js'
+import type { CountedProfile } from '../../../types/queue/prefix/profiles.js'
 import { inherit, INHERITED, ownSettings } from '../../../types/queue/prefix/resolve.js'
 import { PackedStream } from '../../../types/stream/stream-api.js'
 import type { Stream, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
@@ -41,14 +42,14 @@ export function profileOf(ctx: CommandContext, stream: StreamValue): CountedProf
 /** The settings under which the group's next delivery will be made, also if its stream has yet to be adopted. */
 export function nextPolicyOf(ctx: CommandContext, key: string, stream: StreamValue, group: StreamGroup): GroupPolicy {
   const policy = deliveryOf(group)?.policy
-  if (policy === undefined || queuesOf(ctx.db).prefixes?.awaitsPass(key) !== true) return policy ?? {}
+  if (policy === undefined || queuesOf(ctx.db).prefixes?.adoption.awaitsPass(key) !== true) return policy ?? {}
   return inherit(ownSettings(policy), prefixPolicyOf(ctx, key, group.name, stream))
 }
 
 /** The group's settings from the key's prefixes, even if the stream is not adopted yet or IDLETTL has deleted it. */
 export function prefixPolicyOf({ db }: CommandContext, key: string, group: string, stream?: StreamValue) {
   const { prefixes } = queuesOf(db)
-  return prefixes?.profileOf(key, stream && letterOriginsOf(stream))?.groups.get(group)
+  return prefixes?.profiles.of(key, stream && letterOriginsOf(stream))?.groups.get(group)
 }
 
 export interface Adoption {
@@ -71,6 +72,14 @@ export function adoptStream(ctx: CommandContext, key: string, db = ctx.db, sourc
   return adoption === undefined || carryOut(ctx, db, adoption)
 }
 
+/** As `adopt`, or true if it leaves an unreadable stream to a later pass, or a quarantined one to its repair. */
+export function orRevisit(db: Database, key: string, adopt: () => boolean): boolean {
+  const isDone = unlessCorrupt<boolean | undefined>(adopt, undefined)
+  if (isDone === undefined && db.findEvenExpired(key)?.quarantined === false)
+    queuesOf(db).prefixes?.adoption.revisit(key)
+  return isDone ?? true
+}
+
 /** Undefined if there is nothing to do. @throws PageMiss, CorruptionError */
 export function planAdoption(
   ctx: CommandContext,
@@ -83,13 +92,13 @@ export function planAdoption(
   if (space === undefined || entry?.type !== 'stream') return undefined
   const stream = entry.value as StreamValue
   const planFor = (origins: LetterOrigins | undefined): Adoption => {
-    const profile = space.profileOf(key, origins ?? letterOriginsOf(stream))
+    const profile = space.profiles.of(key, origins ?? letterOriginsOf(stream))
     const missing = [...(profile?.groups.keys() ?? [])].filter(name => stream.group(name) === undefined)
     return { entry, profile, missing, origins }
   }
   const plan = planFor(newOrigins(space, key, stream, sources))
   // A replica has the same strays, and needs the effect even if it changes nothing.
-  const isUnadopted = space.unadopted.has(key)
+  const isUnadopted = space.adoption.unadopted.has(key)
   if (plan.origins === undefined && plan.missing.length === 0 && isBound(ctx, stream, plan.profile) && !isUnadopted) {
     return undefined
   }
@@ -128,7 +137,7 @@ export function applyProfile(ctx: CommandContext, db: Database, entry: KeyEntry,
   const queues = queuesOf(db)
   const key = entry.name
   let stream = entry.value as StreamValue
-  const profile = queues.prefixes?.profileOf(key, letterOriginsOf(stream))
+  const profile = queues.prefixes?.profiles.of(key, letterOriginsOf(stream))
   if (stream instanceof PackedStream && !fits(stream, profile, groups)) stream = db.promote(entry) as Stream
   leave(queues, key, stream)
   for (const name of groups) {
@@ -144,7 +153,7 @@ export function applyProfile(ctx: CommandContext, db: Database, entry: KeyEntry,
     queues.countOwnPolicy(1)
   }
   stream = savePolicies(db, entry)
-  queues.prefixes?.removeUnadopted(key)
+  queues.prefixes?.adoption.removeUnadopted(key)
   ctx.wake(key, db)
   if (profile !== undefined) enter(queues, stream, profile.number)
   else if (stream instanceof PackedStream && hasOwnPolicy(stream)) enterAlone(stream)

@@ -3,6 +3,7 @@
 import type { KeyEntry } from '../../../keyspace/keyspace.js'
 import { deliveryOf, isQuiet, membershipOf, policyOf } from '../../../types/queue/accessors.js'
 import { hasRetention } from '../../../types/queue/policy/retention.js'
+import { firstItems } from '../../../types/queue/policy/schedule.js'
 import { RETENTION_DELAY_MS } from '../../../types/queue/policy/stream-policy.js'
 import type { Timer } from '../../../types/queue/policy/timer-index.js'
 import type { PackedGroup } from '../../../types/stream/packed/packed-group.js'
@@ -15,6 +16,7 @@ import { deleteIfIdle, noteIfIdle } from '../policy/idle.js'
 import { backlogRoom } from '../policy/policies.js'
 import { runRetention } from '../policy/retention.js'
 import { queuesOf } from '../queues-of.js'
+import { dateDigestOf } from '../schedule/dates.js'
 import { addDueEntries } from '../schedule/due.js'
 import { settleMember } from './settling.js'
 
@@ -28,7 +30,7 @@ export function runPackedTimer(ctx: CommandContext, entry: KeyEntry, timer: Time
   const stream = entry.value as PackedStream
   const membership = membershipOf(stream)
   if (membership?.timer !== timer.groupId || deleteIfIdle(ctx, key, stream)) return undefined
-  if (!isQuiet(stream) && !hasRoomForSchedule(stream)) {
+  if (!isQuiet(stream) && !hasRoomForSchedule(stream, ctx.nowMs)) {
     ctx.db.promote(entry)
     settleMember(ctx, entry)
     return undefined
@@ -81,7 +83,10 @@ function runGroup(ctx: CommandContext, key: string, stream: PackedStream, group:
   return deliveryOf(group) === undefined ? Infinity : runGroupTimer(ctx, { key, stream, group })
 }
 
-function hasRoomForSchedule(stream: PackedStream): boolean {
-  const { count, bytes } = policyOf(stream)!.schedule
+/** Receipts exist only in pages. */
+function hasRoomForSchedule(stream: PackedStream, nowMs: number): boolean {
+  const { schedule } = policyOf(stream)!
+  const { count, bytes } = schedule
+  if (firstItems(schedule.from(), count, Infinity, nowMs).some(dateDigestOf)) return false
   return count === 0 || stream.makeRoom(2 * bytes + count * ENTRY_BYTES)
 }

@@ -1,9 +1,9 @@
 // XPREFIXSET, XPREFIXGET, XPREFIXDEL and XPREFIXLIST.
 
+import { fieldsOfOption, GROUP_OPTIONS, optionsIn, STREAM_OPTIONS } from 'millrace-client/shared/policy-options'
+import type { GroupOptions } from 'millrace-client/shared/policy-options'
 import { familyOf } from '../../../base/dead-letter-key.js'
 import { quoting, ReplyError, replyErrors } from '../../../base/errors.js'
-import { fieldsOfOption, GROUP_OPTIONS, optionsIn, STREAM_OPTIONS } from '../../../base/policy-options.js'
-import type { GroupOptions } from '../../../base/policy-options.js'
 import type { Reply } from '../../../resp/reply.js'
 import { optionsOf, weightsOf } from '../../../types/queue/delivery/group-policy.js'
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
@@ -102,7 +102,7 @@ function changeCatalog(
   ctx.journalRequest()
   const { prefixes } = queuesOf(db)
   if (prefixes === undefined || !mayAdopt(ctx.server, prefixes)) return
-  prefixes.pass = undefined
+  prefixes.adoption.pass = undefined
   ctx.keyspace.rows.attempt.changes.exempt('prefix-state', () => adoptSome(ctx, Infinity))
 }
 
@@ -113,7 +113,7 @@ function changeCatalog(
 function requireDefinitionRoom(ctx: CommandContext, prefix: string, group: string | undefined): void {
   const space = queuesOf(ctx.db).prefixes
   const exists = (group === undefined ? space?.definition(prefix) : space?.queue(prefix, group)) !== undefined
-  const refusal = exists || ctx.replaying || !ctx.mayBlock ? undefined : ctx.server.durability.growthRefusal?.(0)
+  const refusal = exists || !ctx.isTopLevel ? undefined : ctx.server.durability.disk?.growthRefusal(0)
   if (refusal !== undefined) throw new ReplyError(refusal)
 }
 
@@ -135,7 +135,7 @@ export const xprefixset = defineQueueCommand({
   summary: 'Sets default options, or a group, for every stream whose key begins with a prefix.',
   complexity: 'O(D) in the definitions; present streams are adopted in the background',
   syntax:
-    'prefix [MAXAGE ms] [MAXLEN entries:integer] [MAXBYTES bytes:integer] [DROP <ACKED | ANY>] ' +
+    'prefix [MAXAGE ms] [MAXLEN entries:integer] [MAXBYTES size] [DROP <ACKED | ANY>] ' +
     '[MAXBACKLOG backlog:integer] [FSYNC <ALWAYS | NONE>] [IDLETTL idle-ms:integer] ' +
     '[GROUP group [option value [option value ...]]]',
   parse: parseSet,
@@ -187,8 +187,8 @@ function replyPrefix(ctx: CommandContext, prefix: string): void {
   writeFields(ctx.reply, [
     ...names.map(name => [name, definition.settings[name]] as const),
     ['groups', definition.groups.map(({ name }) => name)],
-    ['streams', space.streamCount(prefix)],
-    ['adopting', Number(space.isAdoptingUnder(prefix))],
+    ['streams', space.profiles.streamCount(prefix)],
+    ['adopting', Number(space.adoption.isAdoptingUnder(prefix))],
   ])
 }
 
@@ -209,7 +209,7 @@ function replyGroup(ctx: CommandContext, queue: ReadyQueue): void {
     ['lag', queue.lag],
     ['pending', queue.pending],
     ['oldest-ready-ms', queue.oldestReadyMs(nowMs)],
-    ['adopting', Number(queuesOf(ctx.db).prefixes!.isAdoptingUnder(queue.prefix))],
+    ['adopting', Number(queuesOf(ctx.db).prefixes!.adoption.isAdoptingUnder(queue.prefix))],
   ])
 }
 

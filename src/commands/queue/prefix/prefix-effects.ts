@@ -26,7 +26,7 @@ export function loadCatalog(ctx: CommandContext, catalog: Catalog): void {
   prefixRegistry.dropUnused()
 }
 
-const INTERNAL = { flags: Flag.Write | Flag.Internal, categories: [] } as const
+const INTERNAL = { flags: Flag.Write | Flag.Internal } as const
 
 const load = defineQueueCommand({
   ...INTERNAL,
@@ -65,7 +65,7 @@ const adopted = defineQueueCommand({
   },
   run(ctx, updates) {
     const { prefixes, prefixRegistry } = queuesOf(ctx.db)
-    if (updates) prefixes?.updateAfterPass()
+    if (updates) prefixes?.profiles.updateAfterPass()
     prefixes?.endPass(false)
     if (updates) recheckIfSmall(ctx)
     prefixRegistry.dropUnused()

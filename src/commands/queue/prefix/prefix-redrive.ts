@@ -1,8 +1,9 @@
 // XREDRIVEPREFIX: reads the dead-letter streams of a prefix group once, and returns each letter to its stream.
 
+import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { isDefaultTargetUnder } from 'millrace-client/shared/queue-defaults'
 import { familyOf, isDeadLetterKey } from '../../../base/dead-letter-key.js'
 import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
-import { hashSlot } from '../../../base/hash-slot.js'
 import { formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { deliveryOf } from '../../../types/queue/accessors.js'
@@ -39,6 +40,8 @@ interface PrefixLetter extends Letter {
 export interface Targets {
   readonly keys: readonly string[]
   readonly families: readonly string[]
+  /** The prefix, if streams under it may use their default dead-letter streams. */
+  readonly defaultsUnder: string | undefined
 }
 
 /** A place in one walk over all letters. */
@@ -58,7 +61,7 @@ class Walk {
     readonly purpose: string,
   ) {
     this.sources = targets.keys.toReversed()
-    this.keyCursor = targets.families.length > 0 ? 0n : undefined
+    this.keyCursor = needsScan(targets) ? 0n : undefined
   }
 }
 
@@ -73,7 +76,17 @@ export function targetsOf({ definitions, stamp }: Catalog, { prefix, group }: Re
   const inEffect = named.filter(one => prefix.startsWith(one.prefix)).slice(-1)
   const all = new Set([...inEffect, ...named.filter(one => one.prefix.startsWith(prefix))].map(one => one.deadLetter))
   const families = [...all].filter(name => stamp > 0 && familyOf(name) !== undefined)
-  return { keys: [...all].filter(name => !families.includes(name)), families }
+  const overlapping = definitions.filter(one => prefix.startsWith(one.prefix) || one.prefix.startsWith(prefix))
+  const hasLimit = overlapping.some(({ groups }) =>
+    groups.some(({ name, settings }) => name === group && settings.maxDeliver !== undefined && !settings.deadLetter),
+  )
+  const defaultsUnder = hasLimit && inEffect.length === 0 ? prefix : undefined
+  return { keys: [...all].filter(name => !families.includes(name)), families, defaultsUnder }
+}
+
+/** Whether only a scan of the keys finds all of them. */
+export function needsScan({ families, defaultsUnder }: Targets): boolean {
+  return families.length > 0 || defaultsUnder !== undefined
 }
 
 /** Whether a definition that applies to some stream of the prefix group has FAIRBY. */
@@ -154,8 +167,10 @@ class PrefixSearch {
 
   #findSources({ db }: CommandContext, keyCursor: bigint): void {
     const { cursor, entries } = db.scanner.scanAll(keyCursor, NAMES_AT_ONCE)
+    const { families, defaultsUnder } = this.targets
     for (const { name } of entries) {
-      if (this.targets.families.some(target => isDeadLetterKey(target, name))) this.walk.sources.push(name)
+      const isDefault = defaultsUnder !== undefined && isDefaultTargetUnder(defaultsUnder, name)
+      if (isDefault || families.some(target => isDeadLetterKey(target, name))) this.walk.sources.push(name)
     }
     this.walk.keyCursor = cursor === 0n ? undefined : cursor
     this.walk.passed += entries.length
@@ -202,7 +217,7 @@ function findLetters(
 ): PrefixLetter[] {
   const { attempt, misses } = ctx.keyspace.rows
   // The commands of a transaction or script would share what is kept.
-  if (!ctx.mayBlock) misses.disarm()
+  if (!ctx.isTopLevel) misses.disarm()
   for (let kept = misses.armed ? attempt.kept : undefined; ; kept = undefined) {
     const search =
       kept instanceof PrefixSearch && kept.queue === queue ? kept : new PrefixSearch(queue, targets, selection)
@@ -242,15 +257,14 @@ export const xredriveprefix = defineQueueCommand({
   prefix: 'RW',
   servesOwnSlots: true,
   summary: 'Returns the dead letters of a prefix group to their streams, and replies with their number.',
-  complexity: 'O(N) in the letters, over all calls; in a cluster also in the keys',
+  complexity: 'O(N) in the letters, over all calls; in a cluster or without DEADLETTER also in the keys',
   syntax: 'prefix group [COUNT count] [TENANT tenant] [IDS numids:integer id [id ...]]',
   parse: a => ({ prefix: takeName(a, 'prefix'), group: takeName(a, 'group'), selection: takeSelection(a, false) }),
   run(ctx, { prefix, group, selection }) {
     const queue = queueNeeded(ctx, prefix, group)
     const { catalog } = queuesOf(ctx.db).prefixes!
     const targets = targetsOf(catalog, queue)
-    if (targets.keys.length + targets.families.length === 0)
-      throw new ReplyError('ERR the group has no DEADLETTER stream')
+    if (targets.keys.length === 0 && !needsScan(targets)) throw new ReplyError('ERR the group has no DEADLETTER stream')
     for (const key of targets.keys) requireKeyAccess(ctx, 'XREDRIVEPREFIX', key, 'RW')
     for (const target of targets.families) requirePrefixAccess(ctx, 'XREDRIVEPREFIX', familyOf(target)!, 'RW')
     if (selection.tenant !== undefined && !hasTenants(catalog, queue)) throw new ReplyError(TENANT_NEEDS_FAIRBY)

@@ -8,26 +8,26 @@ import { profileInEffect, rebuildIfCorrupt } from '../../../types/queue/prefix/c
 import type { Mark } from '../../../types/queue/prefix/membership.js'
 import { isPlain } from '../../../types/queue/prefix/readiness.js'
 import type { ReadyQueue, Ticket } from '../../../types/queue/prefix/ready-queue.js'
-import { hasChunks, mayBeCold, preloadDelivery } from '../../../types/stream/preload.js'
-import { ConsumerGroup } from '../../../types/stream/stream-api.js'
 import type { StreamGroup, StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
-import { streamIfAny, useConsumer, withRoom } from '../../stream/lookup.js'
+import { withRoom } from '../../stream/forms.js'
+import { commit, commitAll } from '../../stream/groups/commit.js'
+import { DeliveryPlan } from '../../stream/groups/delivery-plan.js'
+import { streamIfAny } from '../../stream/lookup.js'
 import { EntriesReply, writeStreamReplies } from '../../stream/read/replies.js'
 import type { KeyedGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
 import { newEntriesMax, requireConsumerRoom } from '../../stream/groups/disk-limits.js'
 import { SPACE_POLL_MS } from '../delivery/disk-limits.js'
-import { nextPollMs, prepareTargets, readWithPolicy } from '../delivery/policy-read.js'
+import { nextPollMs, planWithPolicy, prepareTargets } from '../delivery/policy-read.js'
 import { hasPendingAhead, readPathOf } from '../delivery/read-path.js'
 import { ReadPlan } from '../delivery/read-plan.js'
 import { NumberedReply } from '../../stream/read/numbered-reply.js'
 import type { Attempt } from '../../stream/read/numbered-reply.js'
 import { afterAcknowledgement } from '../policy/acknowledged.js'
-import { journalDelivery, reserveOutcomes } from '../../stream/groups/outcomes.js'
 import { ReadBudget } from '../../stream/read/budget.js'
 import { ID_NEW } from '../../stream/read/options.js'
 import type { ReadOptions } from '../../stream/read/options.js'
-import { upcoming } from '../../stream/groups/read-group.js'
+import { upcoming } from '../../stream/groups/read-plans.js'
 import { queuesOf } from '../queues-of.js'
 import { profileOf } from './adoption.js'
 import { preloadStreams, readAhead, turnSize } from './prefix-preload.js'
@@ -216,7 +216,7 @@ export class PrefixTurns {
   #take(target: KeyedGroup, share: number): readonly WireSlice[] | undefined {
     const ctx = this.#ctx
     const options = this.#options
-    const { key, stream, group } = target
+    const { stream, group } = target
     // A turn that the end of the reply cut short could hit the same streams in every round.
     if (share > this.#entriesLeft && turnSize(ctx, target, share) > this.#entriesLeft)
       return void (this.#idleTurnsLeft = 0)
@@ -224,7 +224,6 @@ export class PrefixTurns {
     const fitting = Math.ceil((this.#bytesLeft * stream.length) / (stream.entryBytes + 1))
     options.count = Math.max(Math.min(share, this.#entriesLeft, fitting), 1)
     requireConsumerRoom(ctx, group, options.consumer)
-    reserveOutcomes(ctx, key, options, 0)
     const policy = profileInEffect(queuesOf(ctx.keyspace).prefixes, stream)!.groups.get(group.name)!
     const { timer, timerMs } = membershipOf(stream)!
     // A due timer may have a retry to put first.
@@ -238,9 +237,7 @@ export class PrefixTurns {
     const next = ReadPlan.probe(ctx, group, options)
     if (next.isEmpty) return NOTHING
     if (next.isLastAttempt && !options.noAck && this.#replies.size > 0) return void (this.#idleTurnsLeft = 0)
-    const { consumer, created } = useConsumer(ctx, key, group, options.consumer)
-    if (created) ctx.effect('XGROUP', 'CREATECONSUMER', key, group.name, options.consumer)
-    const reply = readWithPolicy(ctx, options, prepared, consumer, undefined) as EntriesReply | undefined
+    const reply = commitAll(ctx, planWithPolicy(ctx, options, prepared, undefined)).reply as EntriesReply | undefined
     if (reply === undefined) return NOTHING
     if (reply instanceof NumberedReply) {
       for (const [slice, attempt] of reply.attempts) (this.#attempts ??= new Map()).set(slice, attempt)
@@ -251,27 +248,19 @@ export class PrefixTurns {
     return reply.slices
   }
 
-  #takeNew({ key, stream, group }: KeyedGroup, count: number): readonly WireSlice[] {
+  #takeNew(target: KeyedGroup, count: number): readonly WireSlice[] {
+    const { stream, group } = target
     const ctx = this.#ctx
     const options = this.#options
     let max = Math.min(count, newEntriesMax(ctx, group, options))
     if (max <= 0 || !group.hasNew()) return NOTHING
     // The count comes from the average size of the stream's entries, and the next entries may be far larger.
-    if (stream.entryBytes > this.#bytesLeft) max = upcoming(group, max, new ReadBudget(max, this.#bytesLeft), 0)
-    // Corruption must show before a consumer is made, since only the delivery journals that.
-    if (hasChunks(stream) && group.consumer(options.consumer) === undefined) stream.group(group.name)!.preloadNext(max)
-    if (mayBeCold(stream) && group instanceof ConsumerGroup && group.consumer(options.consumer) === undefined) {
-      preloadDelivery(stream, group, undefined, { count: max, noAck: options.noAck })
-    }
-    const { consumer, created } = useConsumer(ctx, key, group, options.consumer)
-    // Otherwise the delivery creates it, on a Redis replica too.
-    if (created && options.noAck) ctx.effect('XGROUP', 'CREATECONSUMER', key, group.name, options.consumer)
-    const slices = group.deliver(consumer, max, ctx.nowMs, options.noAck)
-    if (!options.noAck) consumer.setActive(ctx.nowMs)
-    let entries = 0
-    for (const slice of slices) entries += slice.entries
-    journalDelivery(ctx, key, options, group, entries)
-    return slices
+    if (stream.entryBytes > this.#bytesLeft) max = upcoming(target, max, new ReadBudget(max, this.#bytesLeft), 0)
+    const plan = new DeliveryPlan(target, options).takeUnread(max)
+    // A Redis replica creates no consumer for a read with NOACK.
+    plan.impliesConsumer = !options.noAck
+    commit(ctx, plan)
+    return plan.runs
   }
 
   #add(key: string, slices: readonly WireSlice[]): void {

@@ -8,10 +8,13 @@ import type { PolicyRecord } from '../../../types/queue/policy/policy-record.js'
 import type { Scalars } from '../../../types/queue/policy/policy-codec.js'
 import { differ } from '../../../types/queue/prefix/catalog.js'
 import type { Profile } from '../../../types/queue/prefix/membership.js'
+import { withPrefix } from '../../../types/queue/prefix/adoption-state.js'
+import type { PrefixSpace } from '../../../types/queue/prefix/prefix-space.js'
 import { inherit, ownSettings } from '../../../types/queue/prefix/resolve.js'
 import { Stream } from '../../../types/stream/stream-api.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
+import type { Server } from '../../table/server.js'
 import { queuesOf } from '../queues-of.js'
 import { profileOf } from './adoption.js'
 import { settleMember } from './settling.js'
@@ -21,10 +24,14 @@ export const ADOPTED_AT_ONCE = 1000
 /** Looking at a name costs far less than looking at a stream. */
 export const NAMES_PER_STREAM = 8
 
+export function mayRecheck({ clock }: Server, space: PrefixSpace): boolean {
+  return space.adoption.unchecked.length > 0 && !space.adoption.recheckPause.lasts(clock.nowMs())
+}
+
 export function recheckIfSmall(ctx: CommandContext): void {
   const space = queuesOf(ctx.db).prefixes
   if (space === undefined || ctx.db.size > ADOPTED_AT_ONCE) return
-  space.recheck = undefined
+  space.adoption.recheck = undefined
   recheckSome(ctx, Infinity)
 }
 
@@ -32,8 +39,8 @@ export function recheckIfSmall(ctx: CommandContext): void {
 export function recheckSome(ctx: CommandContext, max: number): void {
   const { db, keyspace } = ctx
   const space = queuesOf(db).prefixes
-  if (space === undefined || space.unchecked.length === 0) return
-  const pass = (space.recheck ??= { cursor: 0n, prefixes: space.unchecked })
+  if (space === undefined || space.adoption.unchecked.length === 0) return
+  const pass = (space.adoption.recheck ??= { cursor: 0n, prefixes: space.adoption.unchecked, unreadable: [] })
   let names = max * NAMES_PER_STREAM
   do {
     const found = db.scanner.scanAll(pass.cursor, NAMES_PER_STREAM)
@@ -42,10 +49,11 @@ export function recheckSome(ctx: CommandContext, max: number): void {
     for (const { name, type } of found.entries) {
       if (type !== 'stream' || !pass.prefixes.some(prefix => name.startsWith(prefix))) continue
       names -= NAMES_PER_STREAM
-      keyspace.rows.misses.blocking(() => unlessCorrupt(() => recheck(ctx, name), undefined))
+      const isRead = keyspace.rows.misses.blocking(() => unlessCorrupt(() => (recheck(ctx, name), true), false))
+      if (!isRead) pass.unreadable = withPrefix(pass.unreadable, name)
     }
   } while (pass.cursor !== 0n && names > 0)
-  if (pass.cursor === 0n) space.endRecheck(pass)
+  if (pass.cursor === 0n) space.adoption.endRecheck(pass, ctx.nowMs)
 }
 
 function recheck(ctx: CommandContext, key: string): void {
@@ -55,7 +63,7 @@ function recheck(ctx: CommandContext, key: string): void {
   const profile = membershipOf(stream)?.isCounted === true ? profileOf(ctx, stream) : undefined
   if (profile === undefined) return
   if (stream instanceof Stream) {
-    if (!followsProfile(stream, profile)) return queuesOf(ctx.db).prefixes!.addUnadopted(key)
+    if (!followsProfile(stream, profile)) return queuesOf(ctx.db).prefixes!.adoption.addUnadopted(key)
     lowerTimers(stream, profile, ctx.nowMs)
   }
   for (const name of isQuiet(stream) ? [] : profile.groups.keys()) {

@@ -1,8 +1,8 @@
 // Adds the scheduled entries that are due, and moves those that repeat to their next time.
 
+import { JOB_ID_BYTES_MAX } from 'millrace-client/shared/job-limits'
 import { DiskLevel } from '../../../base/disk-headroom.js'
 import { CorruptionError } from '../../../base/errors.js'
-import { JOB_ID_BYTES_MAX } from '../../../base/job-limits.js'
 import { formatId } from '../../../base/stream-id.js'
 import { parseOne } from '../../../resp/request-parser.js'
 import { Request } from '../../../resp/request.js'
@@ -21,16 +21,18 @@ import {
 import type { ScheduledHeader } from '../../../types/queue/policy/schedule.js'
 import { scheduledBytes, scheduledFields, withinBytes } from '../../../types/queue/policy/schedule-data.js'
 import { prefetchFields } from '../../../types/queue/policy/schedule-preload.js'
+import { ScheduleReceipts } from '../../../types/queue/policy/schedule-receipts.js'
 import type { StreamPolicy } from '../../../types/queue/policy/stream-policy.js'
 import { TIME_MS_MAX } from '../../../types/queue/policy/timer-index.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import { diskReaches } from '../../shared/room.js'
-import { nodeLimits } from '../../stream/lookup.js'
+import { nodeLimits } from '../../stream/write/node-limits.js'
 import type { CommandContext } from '../../table/context.js'
 import { movesThatFit, SPACE_POLL_MS } from '../delivery/disk-limits.js'
 import { admitDue, dueJobOf, fieldsOfRun, isKnownRun } from '../jobs/job-arrival.js'
 import { inJobBatch, jobsToChange } from '../jobs/job-store.js'
 import { addToCounter, backlogRoom, EFFECT_FRAMING_BYTES } from '../policy/policies.js'
+import { dateDigestOf, noteRun } from './dates.js'
 import { isRunOpen, jobIdIn } from './overlap.js'
 import { repeatMs } from './rules.js'
 
@@ -45,6 +47,8 @@ const RETRY_MS = 1000
 
 interface Due extends ScheduledHeader {
   readonly item: Item
+  /** For the receipt of a named schedule's date. */
+  readonly digest: Buffer | undefined
   /** Until readBatch(), perhaps only a reference to them. */
   fields: Buffer
   /** With NOOVERLAP, the job ID of the run that was added. */
@@ -94,7 +98,7 @@ function dueEntries(policy: StreamPolicy, nowMs: number, effectBytes: number, is
     const { lastRun, name, rule, body } = decodeScheduled(item.value)
     if (isFull && rule !== undefined) break
     if (rule?.cron !== undefined && cronRules.add(rule.zone + rule.cron).size > BATCH_CRON_RULES) break
-    due.push({ item, lastRun, name, rule, fields: body })
+    due.push({ item, digest: name && dateDigestOf(item), lastRun, name, rule, fields: body })
   }
   return due
 }
@@ -115,6 +119,7 @@ function readBatch(ctx: CommandContext, stream: StreamValue, policy: StreamPolic
     const due = batch[i]
     due.fields = scheduledFields(policy, due.item)
     planNamed(policy, due, ctx.nowMs)
+    if (due.digest !== undefined) new ScheduleReceipts(policy).preload(due.digest)
     void isRunOpen(stream, due.lastRun, ctx.nowMs)
   })
 }
@@ -134,8 +139,8 @@ function addBatch(
   policy.scheduleBlocked = allowed.length < due.length
   // A write to the stream sets the timer of a blocked schedule.
   if (allowed.length === 0) return policy.scheduleBlocked ? Infinity : nextDueMs(policy, from)
-  const bytesOf = ({ item, lastRun }: Due): number =>
-    effectBytes + scheduledBytes(item) + (lastRun === undefined ? 0 : JOB_ID_BYTES_MAX)
+  const bytesOf = ({ item, digest, lastRun }: Due): number =>
+    (digest === undefined ? 1 : 2) * effectBytes + scheduledBytes(item) + (lastRun === undefined ? 0 : JOB_ID_BYTES_MAX)
   const batch = allowed.slice(0, movesThatFit(ctx, allowed, bytesOf))
   if (batch.length === 0) return nowMs + SPACE_POLL_MS
   readBatch(ctx, stream, policy, batch)
@@ -144,12 +149,16 @@ function addBatch(
     ctx.keyspace.rows.misses.readFirst(batch.length, i => void (batch[i].job = dueJobOf(jobs, batch[i].item)))
   ctx.reserveEffects(batch.reduce((sum, one) => sum + bytesOf(one), effectBytes))
   const words = new Request()
+  const journal = ({ digest, item }: Due, outcome: string[]): void => {
+    ctx.effect(outcome)
+    if (digest !== undefined) noteRun(ctx, key, policy, digest, item.key)
+  }
   let [added, skipped] = [0, 0]
   for (const one of batch) {
     const isRun = jobs !== undefined && one.name !== undefined
     if (isRun && (isRunOpen(stream, one.lastRun, nowMs) || isKnownRun(ctx, jobs, one.fields, dueMsOf(one.item.key)))) {
       ctx.keyspace.rows.misses.disarm()
-      ctx.effect(advance(ctx, key, policy, one, from === undefined))
+      journal(one, advance(ctx, key, policy, one, from === undefined))
       skipped++
       continue
     }
@@ -166,7 +175,7 @@ function addBatch(
     }
     const outcome = jobs === undefined ? move() : admitDue(ctx, jobs, { job: one.job, words, id }, move)
     ctx.effect('XADD', key, formatId(id), words.encoded())
-    ctx.effect(outcome)
+    journal(one, outcome)
     ctx.notify('t', 'xadd', key)
     added++
   }

@@ -28,18 +28,28 @@ import type { StreamPolicy } from '../../../types/queue/policy/stream-policy.js'
 import { TIME_MS_MAX } from '../../../types/queue/policy/timer-index.js'
 import type { Stream, StreamValue } from '../../../types/stream/stream-api.js'
 import { requireDiskRoom, requireMemoryRoom } from '../../shared/room.js'
-import { inPages, putStream, streamToWrite } from '../../stream/lookup.js'
+import { inPages, putStream } from '../../stream/forms.js'
+import { streamToWrite } from '../../stream/lookup.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag, keysAt } from '../../table/spec.js'
 import { defineQueueCommand, UPDATES_KEY } from '../define.js'
+import { requireOrdinaryStream } from '../delivery/namesakes.js'
 import { takeOnceToken } from '../jobs/job-arguments.js'
-import { admitJob, arrivalOf, cancelScheduled, countDuplicates, isKnownRun } from '../jobs/job-arrival.js'
+import {
+  admitJob,
+  arrivalOf,
+  cancelScheduled,
+  countDuplicates,
+  isKnownRun,
+  requireOwnSchedule,
+} from '../jobs/job-arrival.js'
 import type { JobArrival } from '../jobs/job-arrival.js'
 import { FOREIGN_TOKEN, onceAt } from '../jobs/job-once.js'
 import { jobsToChange } from '../jobs/job-store.js'
 import { takeInRange } from '../../stream/arguments.js'
 import { EFFECT_FRAMING_BYTES, ensureStreamPolicy, policyStream } from '../policy/policies.js'
+import { hasRunAt } from './dates.js'
 import { FULL_BATCH_BYTES } from './due.js'
 import { lastRunToKeep } from './overlap.js'
 import { findReceipt, newReceipt, storeReceipt, takeIdempotentId } from './receipts.js'
@@ -178,18 +188,20 @@ function isUnchanged(old: Item, { lastRun, rule, fields }: ScheduleOptions, dueM
   return stored.body.equals(fields) && storedMs !== TIME_MS_MAX && !isTooFar(rule, storedMs, dueMs, nowMs)
 }
 
-/** Returns the token. A schedule that is unchanged, or whose only run has a record, is not stored and needs no room. */
+/** Returns the token. A schedule that is unchanged, or whose date has run, is not stored and needs no room. */
 function setNamed(ctx: CommandContext, asked: ScheduleOptions, name: Buffer): string {
   const { key, time, fields } = asked
   const dueMs = dueMsFor(ctx, asked)
   const stream = streamToWrite(ctx, key)
+  requireOwnSchedule(jobsToChange(ctx, key, stream), name, fields)
   const options = asked.lastRun === undefined ? asked : { ...asked, lastRun: lastRunToKeep(stream, name, fields) }
   const policy = time?.relative === true ? undefined : policyOf(stream)
   if (policy !== undefined) {
     const old = findNamed(policy, name)
     const target = time && jobsToChange(ctx, key, stream)
     const isSame = old !== undefined && isUnchanged(old, options, dueMs, ctx.nowMs)
-    if (isSame || (target !== undefined && isKnownRun(ctx, target, fields, dueMs))) {
+    const hasRecord = !isSame && target !== undefined && isKnownRun(ctx, target, fields, dueMs)
+    if (isSame || hasRecord || (time !== undefined && hasRunAt(policy, name, dueMs, ctx.nowMs))) {
       if (old !== undefined && !isSame) {
         ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
         unscheduleEntry(ctx, key, stream!, old)
@@ -200,7 +212,7 @@ function setNamed(ctx: CommandContext, asked: ScheduleOptions, name: Buffer): st
     }
   }
   // Transactions and scripts are judged before they begin.
-  if (ctx.mayBlock) {
+  if (ctx.isTopLevel) {
     requireMemoryRoom(ctx)
     requireDiskRoom(ctx)
   }
@@ -215,6 +227,7 @@ export function scheduleEntry(ctx: CommandContext, options: ScheduleOptions, due
   // Receipts exist only in pages.
   const bytes = digest === undefined ? value.length : Infinity
   const stream = streamToSchedule(ctx, key, bytes)
+  requireOrdinaryStream(ctx, key, stream, fieldsAt)
   const effectBytes = 2 * EFFECT_FRAMING_BYTES + key.length + (lastRun?.length ?? 0)
   if ((digest ?? name ?? wait) !== undefined) ctx.reserveEffects(effectBytes)
   const known = digest && findReceipt(ctx, stream as Stream | undefined, digest)
@@ -236,7 +249,7 @@ export function scheduleEntry(ctx: CommandContext, options: ScheduleOptions, due
   if (kept !== undefined && wait !== undefined) value = encodeScheduled({ ...options, wait })
   const item = { key: kept?.key ?? newKey(policyOf(stream), dueMs), value }
   const isLarge = value.length > FULL_BATCH_BYTES
-  const refusal = isLarge ? ctx.server.durability.keepRoomForMove?.(value.length) : undefined
+  const refusal = isLarge ? ctx.server.durability.disk?.keepRoomForMove(value.length) : undefined
   if (refusal !== undefined && !ctx.replaying) throw new ReplyError(refusal)
   const target = stream ?? createStream(ctx, key, bytes)
   const policy = ensureStreamPolicy(ctx, key, target)

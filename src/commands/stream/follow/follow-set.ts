@@ -45,6 +45,9 @@ export abstract class Follow {
 
   /** A full sync has replaced all data, probably with a later state of the same keys. */
   abstract onResynced(): void
+
+  /** It was idle, and is about to be ready. Must not read the store. */
+  onReady(): void {}
 }
 
 class FollowList {
@@ -70,6 +73,8 @@ class FollowList {
 export class FollowSet {
   size = 0
   nameBytes = 0
+  /** It has had a key. */
+  hasFollowed = false
   /** The database of all its keys. It can change while the set is empty. */
   database = 0
   /** What a blocked reader of the set waits on, in place of its keys. */
@@ -101,6 +106,7 @@ export class FollowSet {
   add(follow: Follow): void {
     assert(follow.set === this, 'a follow joins its own set')
     this.#listOf(follow).push(follow)
+    this.hasFollowed = true
     this.size++
     this.nameBytes += follow.nameBytes
   }
@@ -114,7 +120,9 @@ export class FollowSet {
 
   /** One that is ready already keeps its turn. It wakes no reader. */
   makeReady(follow: Follow): void {
-    if ((follow.state & State.Ready) === 0) this.requeue(follow, true)
+    if ((follow.state & State.Ready) !== 0) return
+    follow.onReady()
+    this.requeue(follow, true)
   }
 
   /** Puts it behind all that are ready, or among the idle ones. */

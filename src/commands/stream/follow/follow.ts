@@ -11,8 +11,8 @@ import type { CommandContext } from '../../table/context.js'
 import type { Session } from '../../table/session.js'
 import { defineCommand, Flag } from '../../table/spec.js'
 import { ID_DOLLAR, ID_LAST, ID_MALFORMED, ID_NEW, takeReadId } from '../read/options.js'
-import { stepEntries, stepRows } from '../steps.js'
-import { FollowSet } from './follow-set.js'
+import { cutOffText, stepEntries, stepRows } from '../steps.js'
+import { FollowSet, State } from './follow-set.js'
 import { preloadAfter, StreamFollow } from './stream-follow.js'
 
 const NO_CLIENT = 'ERR no other connection of this user has that ID'
@@ -20,7 +20,7 @@ const UNBALANCED = "ERR Unbalanced 'xfollow' list of streams: for each stream ke
 /** Admission visits the declared keys at every step and retry, so the command checks access to further keys itself. */
 const DECLARED_KEYS_MAX = 1024
 
-export const COMMON = { categories: ['stream'], group: 'stream', since: '8.8.0', servesOwnSlots: true } as const
+export const COMMON = { group: 'stream', since: '8.8.0', servesOwnSlots: true } as const
 
 /** The keys are the arguments from `keysAt` on. They are read only when needed, since a step uses few of them. */
 interface Change {
@@ -66,7 +66,7 @@ export function ownerOf({ server, session }: CommandContext, clientId: number | 
   return other
 }
 
-export function setOf(session: Session): FollowSet {
+function setOf(session: Session): FollowSet {
   return (session.followSet ??= new FollowSet(session))
 }
 
@@ -108,13 +108,7 @@ function check(ctx: CommandContext, owner: Session, change: Change, from: number
 }
 
 /** New follows of the keys [from, to). They are in no set yet. @throws PageMiss, CorruptionError */
-function followsOf(
-  ctx: CommandContext,
-  set: FollowSet,
-  change: Change,
-  from: number,
-  to: number,
-): Iterable<StreamFollow> {
+function followsOf(ctx: CommandContext, set: FollowSet, change: Change, from: number, to: number): StreamFollow[] {
   const { db, request, keyspace, server } = ctx
   const { misses } = keyspace.rows
   const keyAt = (i: number): string => request.text(change.keysAt + i)
@@ -129,7 +123,21 @@ function followsOf(
     else follows.set(key, StreamFollow.at(set, db, key, id))
     keyspace.releaseCursors()
   }
-  return follows.values()
+  return [...follows.values()]
+}
+
+/** Other commands have run since the keys were checked. A read reports those that have become unreadable. */
+function checkAgain({ server, session }: CommandContext, set: FollowSet, follows: readonly StreamFollow[]): void {
+  const added = follows.filter(({ key }) => server.followers.find(set, key) === undefined)
+  const nameBytes = added.reduce((sum, { key }) => sum + key.length, 0)
+  try {
+    server.followers.requireRoom(set, added.length, nameBytes)
+  } catch (error) {
+    throw error instanceof ReplyError ? new ReplyError(cutOffText(error.message)) : error
+  }
+  // A key whose slot has moved gets no further signal.
+  for (const follow of follows)
+    if (server.cluster?.router.keyRefusal(session, follow.key) !== undefined) follow.state |= State.Ready
 }
 
 /** A long request works in steps. It checks all keys before it follows any, so that a bad request changes nothing. */
@@ -141,13 +149,12 @@ function runFollow(ctx: CommandContext, change: Change): void {
   if (progress.checked < count) {
     const checked = Math.min(count, progress.checked + stepEntries(ctx))
     const growth = check(ctx, owner, change, progress.checked, checked, progress.growth)
-    if (count > stepRows(ctx)) return ctx.continueWith({ checked, growth, followed: 0 } satisfies Progress)
+    if (count > stepRows(ctx)) return ctx.continueWith({ checked, growth, followed: 0 } satisfies Progress, false)
   }
   const set = setToExtend(ctx, owner)
   const followed = Math.min(count, progress.followed + stepRows(ctx))
   const follows = followsOf(ctx, set, change, progress.followed, followed)
-  // Other commands have run since these keys were checked.
-  if (progress !== NO_PROGRESS) check(ctx, owner, change, progress.followed, followed, NO_PROGRESS.growth)
+  if (progress !== NO_PROGRESS) checkAgain(ctx, set, follows)
   for (const follow of follows) followers.add(follow)
   followers.settle(set)
   if (followed < count) ctx.continueWith({ ...progress, followed } satisfies Progress)

@@ -12,7 +12,7 @@ import { defineCommand, Flag } from '../../table/spec.js'
 import { COUNT_ALL, takeCount } from '../arguments.js'
 import { ReadBudget } from '../read/budget.js'
 import { BLOCK_NOT, takeTimeoutMs } from '../read/options.js'
-import { COMMON, setOf } from './follow.js'
+import { COMMON } from './follow.js'
 import type { Follow, FollowSet } from './follow-set.js'
 import type { Followers } from './followers.js'
 import type { Source, Turn } from './turn.js'
@@ -22,6 +22,7 @@ const SIZE_DEFAULT = 1 << 20
 /** The reply is not streamed, so it is in memory whole. */
 const SIZE_MAX = 64 << 20
 const TOO_LARGE = `ERR MAXSIZE must be at most ${SIZE_MAX}`
+const NEVER_FOLLOWED = 'NOFOLLOW This connection has never followed a stream. After reconnecting, follow again.'
 /** The keys of one reply. More could not be fetched within the retries of one command. */
 const TURNS_MAX = 1000
 /** How many keys with nothing to report one step visits. A flush or a full sync makes all keys ready. */
@@ -221,9 +222,10 @@ export const xreadfollowed = defineCommand<Options>({
   tips: ['nondeterministic_output'],
   parse: parseOptions,
   run(ctx, options) {
-    const set = setOf(ctx.session)
+    const set = ctx.session.followSet
+    if (set?.hasFollowed !== true) throw new ReplyError(NEVER_FOLLOWED)
     if (answer(ctx, set, options, ctx.mayContinue)) return
-    if (set.firstReady !== undefined) ctx.continueWith(options)
+    if (set.firstReady !== undefined) ctx.continueWith(options, false)
     else if (options.blockMs === BLOCK_NOT || !ctx.mayBlock) ctx.reply.nullArray()
     else ctx.block(new SetWait(ctx.server.followers, set, options))
   },

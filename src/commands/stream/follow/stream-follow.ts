@@ -9,7 +9,7 @@ import type { Database, KeyEntry } from '../../../keyspace/keyspace.js'
 import type { Reply } from '../../../resp/reply.js'
 import { addCounts, subtractCounts } from '../../../types/stream/count.js'
 import type { Count } from '../../../types/stream/count.js'
-import { firstIdOf } from '../../../types/stream/entries/entry-run.js'
+import { firstIdOf, lastIdOf } from '../../../types/stream/entries/entry-run.js'
 import { preloadRange } from '../../../types/stream/preload.js'
 import type { StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
@@ -104,7 +104,7 @@ export class StreamFollow extends Source {
     if (!equalIds(position, this.position)) this.state &= ~AHEAD
     this.#moveTo(position, passed)
     this.state = hasGapAhead ? this.state | GAP : this.state & ~GAP
-    if (isAtEnd) this.state &= ~State.Behind
+    this.state = isAtEnd ? this.state & ~State.Behind : this.state | State.Behind
   }
 }
 
@@ -122,9 +122,7 @@ class StreamTurn implements Turn {
   read(count: number, budget: ReadBudget): void {
     const { stream, follow } = this
     if (this.available === 0) return void budget.takes(0)
-    const start = nextId(follow.position)!
-    const max = Math.max(stream!.countFitting(start, count, budget.bytesMax), 1)
-    this.#slices = budget.fitting(stream!.range(start, ID_MAX, max))
+    this.#slices = budget.read(stream!, nextId(follow.position)!, Math.min(count, this.available))
   }
 
   write(reply: Reply): void {
@@ -150,10 +148,6 @@ class StreamTurn implements Turn {
     follow.advance(compareIds(lastId, position) > 0 ? lastId : position, passed, false, true)
     return false
   }
-}
-
-function lastIdOf(slice: WireSlice): StreamId {
-  return firstIdOf({ bytes: slice.bytes, from: slice.from + slice.bytesOf(slice.entries - 1), to: slice.to })
 }
 
 /** A key of another type counts as missing, as it does for a blocked XREAD. */

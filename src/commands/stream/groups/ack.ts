@@ -44,7 +44,6 @@ export const xack = defineCommand<AckOptions>({
   name: 'xack',
   arity: -4,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
-  categories: ['stream'],
   keys: keysAt(['RW', 'update'], 1),
   group: 'stream',
   since: '5.0.0',

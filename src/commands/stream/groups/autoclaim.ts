@@ -24,7 +24,8 @@ import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
 import { extensionOf } from '../extension.js'
-import { groupOf, streamAt, useConsumer, withRoom } from '../lookup.js'
+import { withRoom } from '../forms.js'
+import { groupOf, streamAt } from '../lookup.js'
 import type { FoundGroup } from '../target.js'
 import { requireConsumerRoom } from './disk-limits.js'
 import {
@@ -37,7 +38,8 @@ import {
 } from '../read/entries-by-id.js'
 import { CHANGED_ROW_BYTES, identityOf, prefersSteps, stepEntries, stepRows } from '../steps.js'
 import { startAt } from '../arguments.js'
-import { ClaimOutcome } from './outcomes.js'
+import { commit } from './commit.js'
+import { DeliveryPlan } from './delivery-plan.js'
 import { openGroup } from './preload.js'
 
 interface AutoClaimOptions {
@@ -165,7 +167,7 @@ function firstIds(rows: Iterable<Pending>, max: number): StreamId[] {
   return ids
 }
 
-/** Carries out and journals what a search has found. Returns what the group's extension has left of that. */
+/** Commits what the group's extension leaves of a search, and returns that. */
 function carryOut(
   ctx: CommandContext,
   found: FoundGroup,
@@ -174,28 +176,19 @@ function carryOut(
   hasEarlier = false,
 ): PelMatches {
   const { key, justId } = options
-  const { group } = found
-  const outcome = new ClaimOutcome(ctx, key, options, look.claims.length + look.deletedIds.length)
-  requireConsumerRoom(ctx, group, options.consumer)
-  const { consumer, created } = useConsumer(ctx, key, group, options.consumer)
-  ctx.keyspace.rows.misses.disarm()
-  const rules = extensionOf(found.stream)?.claimRules(ctx, { key, ...found }, consumer, justId)
+  const target = { key, ...found }
+  requireConsumerRoom(ctx, found.group, options.consumer)
+  const rules = extensionOf(found.stream)?.claimRules(ctx, target, options.consumer, justId)
   const done = rules?.filter(look, options.minIdleMs, hasEarlier) ?? look
-  // Before anything is removed: what was found has its place.
-  for (const claim of done.claims) {
-    const deliveries = justId ? claim.row.deliveries : oneMore(claim.row.deliveries)
-    group.setLocated(claim, consumer, ctx.nowMs, deliveries)
-    outcome.assigned(claim.row.id, deliveries)
-  }
-  group.settlePending()
-  for (const id of done.deletedIds) {
-    group.ack(id)
-    outcome.removed(id)
-  }
-  if (done.claims.length > 0) consumer.setActive(ctx.nowMs)
-  const journaled = outcome.journal(ctx.nowMs, done.claims.length > 0)
-  if (created && !journaled) ctx.effect('XGROUP', 'CREATECONSUMER', key, options.group, options.consumer)
-  rules?.finish()
+  const plan = new DeliveryPlan(target, options)
+  plan.claims = done.claims.map(found => {
+    const { id, deliveries } = found.row
+    return { id, deliveries: justId ? deliveries : oneMore(deliveries), found }
+  })
+  plan.removed = done.deletedIds
+  plan.impliesConsumer = true
+  plan.extension = rules
+  commit(ctx, plan)
   return done
 }
 
@@ -267,8 +260,6 @@ function runStep(ctx: CommandContext, found: FoundGroup, options: AutoClaimOptio
     progress.isCut = isLast || done.next !== look.next
     return ctx.continueWith(progress)
   }
-  // The reply waits until fewer replies are being streamed.
-  if (!ctx.mayStream) return ctx.continueWith(progress)
   ctx.keyspace.rows.misses.disarm()
   const ids = options.justId || removedFrom(found.stream) === progress.removed ? claimed : existing(found, claimed)
   writeHead(ctx.reply, progress.next, ids.count)
@@ -306,7 +297,6 @@ export const xautoclaim = defineCommand<AutoClaimOptions>({
   name: 'xautoclaim',
   arity: -6,
   flags: Flag.Write | Flag.Fast | Flag.Delivers,
-  categories: ['stream'],
   keys: keysAt(['RW', 'delete'], 1),
   group: 'stream',
   since: '6.2.0',

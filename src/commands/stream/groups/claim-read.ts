@@ -4,12 +4,10 @@
 
 import { buffersFit, UNCHECKED_BYTES } from '../../../base/working-memory.js'
 import type { Reply } from '../../../resp/reply.js'
-import { oneMore } from '../../../types/stream/count.js'
 import { STORED_HEAD_BYTES } from '../../../types/stream/entries/entry-run.js'
-import type { Claimable, GroupConsumer, StreamGroup, StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
+import type { Claimable, StreamGroup, StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import type { StreamReply } from '../read/replies.js'
-import type { ClaimOutcome } from './outcomes.js'
 import type { ReadBudget } from '../read/budget.js'
 
 /** ':0' and CR, LF, twice: the least that the two numbers behind an entry take. */
@@ -20,10 +18,7 @@ const RETRY_MS_MIN = 10
 /** A pending entry as it was before it was claimed, and its entry in the stream. */
 type Claimed = Claimable<WireSlice>
 
-/**
- * At most `max` entries that are idle long enough, those that waited longest first. They are still pending where they
- * were: claim() moves them.
- */
+/** At most `max` entries that are idle long enough, those that waited longest first. */
 export function claimable(
   group: StreamGroup,
   query: { nowMs: number; idleMsMin: number; max: number },
@@ -57,22 +52,6 @@ export class MemoryBudget {
     this.#bytes += bytes
     return !this.isFull && this.budget?.takes(bytes) !== false
   }
-}
-
-/** Makes `consumer` the owner of what claimable() found. */
-export function claim(
-  group: StreamGroup,
-  consumer: GroupConsumer,
-  claimed: readonly Claimed[],
-  nowMs: number,
-  outcome: ClaimOutcome,
-): void {
-  for (const { row } of claimed) {
-    const deliveries = oneMore(row.deliveries)
-    group.setPending(row.id, consumer, nowMs, deliveries)
-    outcome.assigned(row.id, deliveries)
-  }
-  group.settlePending()
 }
 
 /**

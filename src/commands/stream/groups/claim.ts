@@ -2,7 +2,7 @@
 
 import { ReplyError } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
-import { compareIds, ID_MIN } from '../../../base/stream-id.js'
+import { compareIds, formatId, ID_MIN } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { oneMore } from '../../../types/stream/count.js'
 import { listedIds } from '../../../types/stream/id-source.js'
@@ -12,12 +12,15 @@ import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
 import { extensionOf } from '../extension.js'
-import { groupOf, streamAt, useConsumer, withRoom } from '../lookup.js'
-import type { FoundGroup } from '../target.js'
+import { withRoom } from '../forms.js'
+import { groupOf, streamAt } from '../lookup.js'
+import type { FoundGroup, KeyedGroup } from '../target.js'
 import { requireConsumerRoom } from './disk-limits.js'
 import { areStreamed, entryToSend, requireEntriesFit, streamedEntries, writeAllFound } from '../read/entries-by-id.js'
 import { tryParse, unwrap, idAt, takeId } from '../arguments.js'
-import { ClaimOutcome } from './outcomes.js'
+import { commit } from './commit.js'
+import { DeliveryPlan } from './delivery-plan.js'
+import type { Claim as PlannedClaim } from './delivery-plan.js'
 import { preloadPipeline } from './pipeline-preload.js'
 import type { PipelinedClaim } from './pipeline-preload.js'
 import { openGroup } from './preload.js'
@@ -104,54 +107,78 @@ function pipelined({ key, group, consumer, claim }: ClaimOptions): PipelinedClai
   return [{ key, group, consumer, ids: claim.ids, minIdleMs: claim.minIdleMs, justId: claim.justId }]
 }
 
-function runClaim(ctx: CommandContext, options: ClaimOptions): void {
-  const { key } = options
-  const target = groupOf(withRoom(ctx, key, streamAt(ctx, key), options.consumer.length), key, options.group)
-  const { stream, group } = target
+/** The plan for some IDs, none of which is named twice. */
+function planClaim(ctx: CommandContext, target: KeyedGroup, options: ClaimOptions, ids: StreamId[]): DeliveryPlan {
+  const { group } = target
   const claim = unwrap(options.claim)
-  const sent = preloadClaim(target, options, ctx.nowMs)
-  const isStreamed = sent.every((id, i) => i === 0 || compareIds(sent[i - 1], id) < 0) && areStreamed(ctx, target, sent)
-  if (!isStreamed) requireEntriesFit(ctx, target, sent)
-  requireEntries(stream, sent)
-  const outcome = new ClaimOutcome(ctx, key, options, claim.ids.length)
-  const lastIdMoves = compareIds(claim.lastId, group.lastDeliveredId) > 0
-  requireConsumerRoom(ctx, group, options.consumer)
-  if (lastIdMoves) group.raiseLastDeliveredId(claim.lastId)
-  const { consumer, created } = useConsumer(ctx, key, group, options.consumer)
-  const deliveredMs = deliveryTimeMs(claim, ctx.nowMs)
-  const claimed: StreamId[] = []
-  const entries: (WireSlice | undefined)[] = []
-  const rules = extensionOf(stream)?.claimRules(ctx, { key, stream, group }, consumer, claim.justId)
-  for (const id of claim.ids) {
+  const rules = extensionOf(target.stream)?.claimRules(ctx, target, options.consumer, claim.justId)
+  const [claims, removed]: [PlannedClaim[], StreamId[]] = [[], []]
+  for (const id of ids) {
     const found = group.locatePending(id)
     if (found === undefined && !claim.force) continue
     if (!group.hasEntry(id) && rules?.renewsDeleted(found?.row) !== true) {
-      if (found === undefined || rules?.keepsDeleted(id, claim.minIdleMs) === true) continue
-      group.ack(id)
-      outcome.removed(id)
+      if (found !== undefined && rules?.keepsDeleted(id, claim.minIdleMs) !== true) removed.push(id)
       continue
     }
     if (found !== undefined && !found.row.isIdle(ctx.nowMs, claim.minIdleMs)) continue
     if (rules?.admits(id, found?.row, claim.deliveries !== undefined) === false) continue
     // A row that FORCE makes has been delivered once already in Redis' eyes.
     const before = found === undefined ? 1 : found.row.deliveries
-    const deliveries = claim.deliveries ?? (claim.justId ? before : oneMore(before))
-    if (found === undefined) group.setPending(id, consumer, deliveredMs, deliveries)
-    else group.setLocated(found, consumer, deliveredMs, deliveries)
-    outcome.assigned(id, deliveries)
-    claimed.push(id)
-    if (!claim.justId && !isStreamed) entries.push(entryToSend(target, id))
+    claims.push({ id, deliveries: claim.deliveries ?? (claim.justId ? before : oneMore(before)), found })
   }
-  group.settlePending()
-  if (claimed.length > 0) consumer.setActive(ctx.nowMs)
-  // Those who wait for entries that are idle long enough may find some earlier than they thought.
-  if (claimed.length > 0 && deliveredMs < ctx.nowMs) ctx.wake(key)
-  const journaled = outcome.journal(deliveredMs, claimed.length > 0, lastIdMoves ? claim.lastId : undefined)
-  if (created && !journaled) ctx.effect('XGROUP', 'CREATECONSUMER', key, options.group, options.consumer)
-  rules?.finish()
+  const plan = new DeliveryPlan(target, options)
+  plan.claims = claims
+  plan.removed = removed
+  plan.claimedMs = deliveryTimeMs(claim, ctx.nowMs)
+  if (compareIds(claim.lastId, group.lastDeliveredId) > 0) plan.lastId = claim.lastId
+  plan.impliesConsumer = true
+  plan.extension = rules
+  return plan
+}
+
+/** Cuts the list before each ID that is named again, because that is claimed as its first claim leaves it. */
+function withoutRepeats(ids: StreamId[]): StreamId[][] {
+  if (ascend(ids)) return [ids]
+  const parts: StreamId[][] = [[]]
+  const named = new Set<string>()
+  for (const id of ids) {
+    if (named.has(formatId(id))) {
+      named.clear()
+      parts.push([])
+    }
+    named.add(formatId(id))
+    parts.at(-1)!.push(id)
+  }
+  return parts
+}
+
+function ascend(ids: readonly StreamId[]): boolean {
+  return ids.every((id, i) => i === 0 || compareIds(ids[i - 1], id) < 0)
+}
+
+function runClaim(ctx: CommandContext, options: ClaimOptions): void {
+  const { key } = options
+  const { stream, group } = groupOf(withRoom(ctx, key, streamAt(ctx, key), options.consumer.length), key, options.group)
+  const target = { key, stream, group }
+  const { ids, justId } = unwrap(options.claim)
+  const sent = preloadClaim(target, options, ctx.nowMs)
+  const isStreamed = ascend(sent) && areStreamed(ctx, target, sent)
+  if (!isStreamed) requireEntriesFit(ctx, target, sent)
+  requireEntries(stream, sent)
+  requireConsumerRoom(ctx, group, options.consumer)
+  const claimed: StreamId[] = []
+  const entries: (WireSlice | undefined)[] = []
+  for (const part of withoutRepeats(ids)) {
+    const plan = planClaim(ctx, target, options, part)
+    for (const { id } of plan.claims) {
+      claimed.push(id)
+      if (!justId && !isStreamed) entries.push(entryToSend(target, id))
+    }
+    commit(ctx, plan)
+  }
   ctx.reply.array(claimed.length)
   if (isStreamed) return ctx.stream(streamedEntries(target, listedIds(claimed)))
-  if (claim.justId) for (const id of claimed) ctx.reply.streamId(id)
+  if (justId) for (const id of claimed) ctx.reply.streamId(id)
   else writeAllFound(ctx.reply, claimed, entries)
 }
 
@@ -159,7 +186,6 @@ export const xclaim = defineCommand<ClaimOptions>({
   name: 'xclaim',
   arity: -6,
   flags: Flag.Write | Flag.Fast | Flag.Delivers,
-  categories: ['stream'],
   keys: keysAt(['RW', 'update'], 1),
   group: 'stream',
   since: '5.0.0',

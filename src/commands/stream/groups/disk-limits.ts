@@ -15,7 +15,7 @@ const PENDING_BYTES = 64
 export const HELD_BYTES = 160
 const NEW_CONSUMER_INTERVAL_MS = 1000
 export function headroomOf(ctx: CommandContext): Headroom {
-  return ctx.replaying ? AMPLE_HEADROOM : (ctx.server.durability?.headroom ?? AMPLE_HEADROOM)
+  return ctx.replaying ? AMPLE_HEADROOM : (ctx.server.durability?.disk?.headroom ?? AMPLE_HEADROOM)
 }
 
 export function reserveRefusal(advice: string): ReplyError {
@@ -70,5 +70,5 @@ export function requireConsumerRoom(ctx: CommandContext, group: StreamGroup, nam
 
 /** Transactions and scripts are judged before they begin. @throws ReplyError */
 export function requireGroupRoom(ctx: CommandContext): void {
-  if (ctx.mayBlock && isOverdrawn(ctx)) throw reserveRefusal('acknowledge, trim or delete before creating a group')
+  if (ctx.isTopLevel && isOverdrawn(ctx)) throw reserveRefusal('acknowledge, trim or delete before creating a group')
 }

@@ -9,10 +9,13 @@ import { preloadAcks } from '../../../types/stream/preload.js'
 import type { Count, GroupConsumer, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
+import { defineContainer } from '../../shared/container.js'
 import { helpRow } from '../../shared/help.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
 import { extensionOf } from '../extension.js'
-import { noteSeen, putStream, streamToWrite, withRoom } from '../lookup.js'
+import { putStream, withRoom } from '../forms.js'
+import { noteSeen } from './consumers.js'
+import { streamToWrite } from '../lookup.js'
 import type { KeyedGroup } from '../target.js'
 import { isOverdrawn, requireConsumerRoom, requireGroupRoom } from './disk-limits.js'
 import { PAGED_ROW_BYTES, stepEntries, takesSteps } from '../steps.js'
@@ -109,7 +112,6 @@ const create = defineCommand<GroupOptions>({
   name: 'xgroup|create',
   arity: -5,
   flags: Flag.Write | Flag.DenyOom | Flag.UsesReserve | Flag.SetsUp,
-  categories: ['stream'],
   keys: keysAt(['RW', 'insert'], 2),
   group: 'stream',
   since: '5.0.0',
@@ -123,7 +125,6 @@ const setId = defineCommand<GroupOptions>({
   name: 'xgroup|setid',
   arity: -5,
   flags: Flag.Write | Flag.Delivers,
-  categories: ['stream'],
   keys: keysAt(['RW', 'update'], 2),
   group: 'stream',
   since: '5.0.0',
@@ -146,7 +147,7 @@ const setId = defineCommand<GroupOptions>({
     }
     const extension = extensionOf(stream)
     if (extension === undefined) move()
-    else extension.moveGroup(ctx, { key, stream, group }, move)
+    else extension.moveGroup(ctx, { key, stream, group }, id, move)
   },
 })
 
@@ -159,7 +160,6 @@ const destroy = defineCommand<DestroyOptions>({
   name: 'xgroup|destroy',
   arity: 4,
   flags: Flag.Write | Flag.Frees,
-  categories: ['stream'],
   keys: keysAt(['RW', 'delete'], 2),
   group: 'stream',
   since: '5.0.0',
@@ -193,7 +193,6 @@ const createConsumer = defineCommand<ConsumerOptions>({
   name: 'xgroup|createconsumer',
   arity: 5,
   flags: Flag.Write | Flag.DenyOom | Flag.UsesReserve | Flag.SetsUp,
-  categories: ['stream'],
   keys: keysAt(['RW', 'insert'], 2),
   group: 'stream',
   since: '6.2.0',
@@ -248,57 +247,46 @@ const deleteConsumer = defineCommand<ConsumerOptions>({
   name: 'xgroup|delconsumer',
   arity: 5,
   flags: Flag.Write | Flag.Frees,
-  categories: ['stream'],
   keys: keysAt(['RW', 'delete'], 2),
   group: 'stream',
   since: '5.0.0',
-  summary: 'Deletes a consumer and its pending entries; returns how many those were.',
+  summary: 'Deletes a consumer and its pending entries, which a policy retries; returns how many those were.',
   complexity: 'O(N) in its pending entries',
   parse: parseConsumer,
   run(ctx, { key, group, consumer }) {
     const found = groupNeeded(ctx, key, group)
     const { dropped = 0 } = (ctx.progress ?? {}) as { dropped?: number }
     const target = { key, stream: found.stream as StreamValue, group: found }
-    const more = dropSome(ctx, target, consumer)
-    if (more > 0) return ctx.continueWith({ dropped: dropped + more })
     const extension = extensionOf(target.stream)
+    const taken = extension?.takeBack(ctx, target, consumer) || dropSome(ctx, target, consumer)
+    if (taken > 0 && found.consumer(consumer)!.pendingCount > 0) return ctx.continueWith({ dropped: dropped + taken })
     const ids = extension && firstOwned(found.consumer(consumer), REPORTED_IDS_MAX)
     const pending = found.deleteConsumer(consumer)
-    ctx.reply.integer(dropped + (pending ?? 0))
+    ctx.reply.integer(dropped + taken + (pending ?? 0))
     if (pending === undefined) return
-    ctx.changed()
+    if (taken > 0) ctx.effect('XGROUP', 'DELCONSUMER', key, group, consumer)
+    else ctx.changed()
     extension?.afterDrop(ctx, target, ids!)
     ctx.notify('t', 'xgroup-delconsumer', key)
   },
 })
 
-const help = helpRow(
-  'xgroup',
-  'stream',
-  ['stream'],
+const help = helpRow('xgroup', 'stream', [
   [
-    [
-      'CREATE <key> <group> <id|$> [MKSTREAM] [ENTRIESREAD <count>]',
-      'A new group that has read up to the ID; MKSTREAM makes the stream if need be.',
-    ],
-    ['CREATECONSUMER <key> <group> <consumer>', 'A new consumer of the group.'],
-    ['DELCONSUMER <key> <group> <consumer>', 'Deletes the consumer and what it has pending.'],
-    ['DESTROY <key> <group>', 'Removes the group.'],
-    ['SETID <key> <group> <id|$> [ENTRIESREAD <count>]', 'Sets up to where the group has read, and its counter.'],
+    'CREATE <key> <group> <id|$> [MKSTREAM] [ENTRIESREAD <count>]',
+    'A new group that has read up to the ID; MKSTREAM makes the stream if need be.',
   ],
-)
+  ['CREATECONSUMER <key> <group> <consumer>', 'A new consumer of the group.'],
+  ['DELCONSUMER <key> <group> <consumer>', 'Deletes the consumer and what it has pending.'],
+  ['DESTROY <key> <group>', 'Removes the group.'],
+  ['SETID <key> <group> <id|$> [ENTRIESREAD <count>]', 'Sets up to where the group has read, and its counter.'],
+])
 
-export const xgroup = defineCommand<undefined>({
+export const xgroup = defineContainer({
   name: 'xgroup',
-  arity: -2,
-  flags: 0,
-  categories: [],
-  keys: [],
   group: 'stream',
   since: '5.0.0',
   summary: 'Consumer groups of a stream.',
   complexity: 'By subcommand',
   subcommands: [create, createConsumer, deleteConsumer, destroy, help, setId],
-  parse: () => undefined,
-  run: () => undefined,
 })

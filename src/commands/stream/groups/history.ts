@@ -13,7 +13,7 @@ import { extensionOf } from '../extension.js'
 import { areStreamed, entryToSend, streamedEntries, writeAllFound } from '../read/entries-by-id.js'
 import type { StreamReply } from '../read/replies.js'
 import type { KeyedGroup, ReadTarget } from '../target.js'
-import { ClaimOutcome } from './outcomes.js'
+import { DeliveryPlan } from './delivery-plan.js'
 import type { ReadBudget } from '../read/budget.js'
 import type { ReadOptions } from '../read/options.js'
 
@@ -36,17 +36,14 @@ export interface History {
   readonly exhausted: Pending[]
   /** The last row that was looked at, if `rowsMax` has ended the search. */
   cutAt: StreamId | undefined
-  /** Those of `rows`, if they were read. */
-  entries?: readonly (WireSlice | undefined)[] | undefined
 }
 
-/** The rows are collected first, because delivering them changes them. */
-export function findHistory({ group }: KeyedGroup, consumer: GroupConsumer, query: HistoryQuery): History {
+export function findHistory({ group }: KeyedGroup, consumer: GroupConsumer | undefined, query: HistoryQuery): History {
   const { count, rowsMax, hasEarlier, budget } = query
   const history: History = { rows: [], exhausted: [], cutAt: undefined }
   const { rows, exhausted } = history
   const start = nextId(query.after)
-  if (start === undefined || consumer.pendingCount === 0) return history
+  if (start === undefined || consumer === undefined || consumer.pendingCount === 0) return history
   const { extension } = group
   for (const row of group.pendingRange(start, ID_MAX, consumer)) {
     if (extension?.isSpent(row) === true) exhausted.push(row)
@@ -64,52 +61,53 @@ export function findHistory({ group }: KeyedGroup, consumer: GroupConsumer, quer
   return history
 }
 
-/** Counts and journals the delivery of each entry that still exists. */
-export function redeliver(
+/** Counts a delivery of each entry that still exists. @param exists by the index of its row */
+function planOf(
   ctx: CommandContext,
   options: ReadOptions,
   target: KeyedGroup,
-  consumer: GroupConsumer,
-  { rows, exhausted, entries }: History,
-): void {
-  const { key, group } = target
-  const outcome = new ClaimOutcome(ctx, key, options, rows.length)
-  const existing = rows.filter(({ id }, i) => (entries === undefined ? group.hasEntry(id) : entries[i] !== undefined))
-  extensionOf(target.stream)?.reads.failSpent(ctx, target, exhausted)
-  for (const row of existing) {
-    const deliveries = oneMore(row.deliveries)
-    group.setPending(row.id, consumer, ctx.nowMs, deliveries)
-    outcome.assigned(row.id, deliveries)
-  }
-  group.settlePending()
-  outcome.journal(ctx.nowMs, false)
+  { rows, exhausted }: History,
+  exists: (index: number) => boolean,
+): DeliveryPlan {
+  const plan = new DeliveryPlan(target, options)
+  plan.isHistory = true
+  plan.claims = rows.filter((_, i) => exists(i)).map(({ id, deliveries }) => ({ id, deliveries: oneMore(deliveries) }))
+  plan.writesElsewhere = exhausted.length > 0
+  if (exhausted.length > 0)
+    plan.extension = { before: () => extensionOf(target.stream)?.reads.failSpent(ctx, target, exhausted) }
+  return plan
 }
 
-/** Before redeliver(), for a step that sends nothing yet. @throws PageMiss */
-export function preloadRedelivery({ stream }: KeyedGroup, { rows }: History): void {
-  preloadExistence(
-    stream,
-    rows.map(({ id }) => id),
-  )
+/** For a step that sends nothing yet. @throws PageMiss, CorruptionError */
+export function planRedelivery(
+  ctx: CommandContext,
+  options: ReadOptions,
+  target: KeyedGroup,
+  history: History,
+): DeliveryPlan {
+  const ids = history.rows.map(({ id }) => id)
+  preloadExistence(target.stream, ids)
+  return planOf(ctx, options, target, history, i => target.group.hasEntry(ids[i]))
 }
 
-/** A history read that ends in this run. */
-export function readHistory(
+/** A history read that ends in this run. @throws PageMiss, CorruptionError */
+export function planHistory(
   ctx: CommandContext,
   options: ReadOptions,
   target: ReadTarget,
-  consumer: GroupConsumer,
   budget: ReadBudget | undefined,
-): StreamReply {
-  const { key, stream, id: after } = target
+): DeliveryPlan {
+  const { key, stream, group, id: after } = target
   const query = { after, count: options.count, rowsMax: Infinity, hasEarlier: false, budget }
-  const history = findHistory(target, consumer, query)
+  const history = findHistory(target, group.consumer(options.consumer), query)
   const ids = history.rows.map(({ id }) => id)
   requireEntries(stream, ids)
   const entries = areStreamed(ctx, target, ids) ? undefined : ids.map(id => entryToSend(target, id))
-  redeliver(ctx, options, target, consumer, { ...history, entries })
-  if (entries === undefined) return new StreamedReply(key, ids.length, streamedEntries(target, listedIds(ids)))
-  return new HistoryReply(key, ids, entries)
+  const plan = planOf(ctx, options, target, history, i => (entries ? entries[i] !== undefined : group.hasEntry(ids[i])))
+  plan.reply = entries
+    ? new HistoryReply(key, ids, entries)
+    : () => new StreamedReply(key, ids.length, streamedEntries(target, listedIds(ids)))
+  return plan
 }
 
 class HistoryReply implements StreamReply {

@@ -7,7 +7,8 @@ import { preloadExistence, preloadPending } from '../../../types/stream/preload.
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
 import { tryParse, unwrap } from '../arguments.js'
 import { commandExtension, extensionOf } from '../extension.js'
-import { groupOf, groupToWrite, withRoom } from '../lookup.js'
+import { withRoom } from '../forms.js'
+import { groupOf, groupToWrite } from '../lookup.js'
 import type { FoundGroup } from '../target.js'
 import { parseNack } from './nack-request.js'
 import type { Nack } from './nack-request.js'
@@ -49,7 +50,6 @@ export const xnack = defineCommand<NackCall>({
   name: 'xnack',
   arity: -7,
   flags: Flag.Write | Flag.Fast | Flag.Delivers,
-  categories: ['stream'],
   keys: keysAt(['RW', 'update'], 1),
   group: 'stream',
   since: '8.8.0',

@@ -12,7 +12,9 @@ import { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
 import type { CommandSpec } from '../../table/spec.js'
-import { groupOf, streamToWrite, withRoom } from '../lookup.js'
+import { withRoom } from '../forms.js'
+import { groupOf, streamToWrite } from '../lookup.js'
+import type { KeyedGroup } from '../target.js'
 
 /** Offsets in the last argument of XDELIVERED. On disk, so frozen. */
 export const DELIVERED = { LAST_ID: 0, ENTRIES_READ: 16, COUNT: 24, NO_ACK: 32, BYTES: 33 } as const
@@ -46,16 +48,16 @@ const delivered = Buffer.alloc(DELIVERED.BYTES)
 /** Journals that the group has just delivered its next `count` entries. */
 export function journalDelivery(
   ctx: CommandContext,
-  key: string,
-  read: Names & { readonly noAck: boolean },
-  group: StreamGroup,
+  { key, group }: KeyedGroup,
+  consumer: string,
   count: number,
+  noAck: boolean,
 ): void {
   putId(delivered, DELIVERED.LAST_ID, group.lastDeliveredId)
   putCount(delivered, DELIVERED.ENTRIES_READ, group.position ?? UNKNOWN_ENTRIES_READ)
   putCount(delivered, DELIVERED.COUNT, count)
-  delivered[DELIVERED.NO_ACK] = read.noAck ? 1 : 0
-  ctx.effect('XDELIVERED', key, read.group, read.consumer, delivered)
+  delivered[DELIVERED.NO_ACK] = noAck ? 1 : 0
+  ctx.effect('XDELIVERED', key, group.name, consumer, delivered)
 }
 
 /** Collects the changes that one command makes to the pending entries of a group. */
@@ -153,7 +155,6 @@ function outcomeCommand(name: string, summary: string, apply: typeof applyClaim)
     name,
     arity: 5,
     flags: Flag.Write | Flag.Internal,
-    categories: [],
     keys: keysAt(['RW', 'update'], 1),
     group: 'stream',
     since: '7.0.0',

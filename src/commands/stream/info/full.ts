@@ -31,9 +31,10 @@ export function pinning({ object }: StreamValue, reply: LongReply): LongReply {
   return {
     fetch: () => reply.fetch(),
     write: out => reply.write(out),
-    get pinnedBytes() {
-      return reply.pinnedBytes
+    get cost() {
+      return reply.cost
     },
+    renew: () => reply.renew?.(),
     close() {
       reply.close()
       object.unpin()

@@ -8,6 +8,7 @@ import type { Reply } from '../../../resp/reply.js'
 import type { GroupConsumer, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
+import { defineContainer } from '../../shared/container.js'
 import { helpRow } from '../../shared/help.js'
 import { ListedReply } from '../../shared/long-reply.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
@@ -148,7 +149,6 @@ const stream = defineCommand<StreamOptions>({
   name: 'xinfo|stream',
   arity: -3,
   flags: Flag.ReadOnly,
-  categories: ['stream'],
   keys: keysAt(['RO', 'access'], 2),
   group: 'stream',
   since: '5.0.0',
@@ -167,7 +167,6 @@ const groups = defineCommand<string>({
   name: 'xinfo|groups',
   arity: 3,
   flags: Flag.ReadOnly,
-  categories: ['stream'],
   keys: keysAt(['RO', 'access'], 2),
   group: 'stream',
   since: '5.0.0',
@@ -207,7 +206,6 @@ const consumers = defineCommand<ConsumersOptions>({
   name: 'xinfo|consumers',
   arity: 4,
   flags: Flag.ReadOnly,
-  categories: ['stream'],
   keys: keysAt(['RO', 'access'], 2),
   group: 'stream',
   since: '5.0.0',
@@ -242,31 +240,20 @@ function writeConsumer(reply: Reply, consumer: GroupConsumer, nowMs: number): vo
   reply.integer(activeMs === undefined ? NEVER : Math.max(nowMs - activeMs, 0))
 }
 
-const help = helpRow(
-  'xinfo',
-  'stream',
-  ['stream'],
+const help = helpRow('xinfo', 'stream', [
+  ['CONSUMERS <key> <group>', 'The consumers of the group.'],
+  ['GROUPS <key>', 'The consumer groups of the stream.'],
   [
-    ['CONSUMERS <key> <group>', 'The consumers of the group.'],
-    ['GROUPS <key>', 'The consumer groups of the stream.'],
-    [
-      'STREAM <key> [FULL [COUNT <count>]]',
-      'Facts about the stream; FULL lists entries, groups and pending entries too.',
-    ],
+    'STREAM <key> [FULL [COUNT <count>]]',
+    'Facts about the stream; FULL lists entries, groups and pending entries too.',
   ],
-)
+])
 
-export const xinfo = defineCommand<undefined>({
+export const xinfo = defineContainer({
   name: 'xinfo',
-  arity: -2,
-  flags: 0,
-  categories: [],
-  keys: [],
   group: 'stream',
   since: '5.0.0',
   summary: 'Facts about streams, groups and consumers.',
   complexity: 'By subcommand',
   subcommands: [consumers, groups, help, stream],
-  parse: () => undefined,
-  run: () => undefined,
 })

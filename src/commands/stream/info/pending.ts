@@ -170,7 +170,6 @@ export const xpending = defineCommand<PendingOptions>({
   name: 'xpending',
   arity: -3,
   flags: Flag.ReadOnly,
-  categories: ['stream'],
   keys: keysAt(['RO', 'access'], 1),
   group: 'stream',
   since: '5.0.0',

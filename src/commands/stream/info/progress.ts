@@ -1,5 +1,6 @@
 // How far a group has read, as XINFO GROUPS and XINFO STREAM FULL tell it.
 
+import { ageOfId } from '../../../base/stream-id.js'
 import type { Reply } from '../../../resp/reply.js'
 import { subtractCounts } from '../../../types/stream/count.js'
 import type { StreamGroup, Count } from '../../../types/stream/stream-api.js'
@@ -7,7 +8,6 @@ import type { CommandContext } from '../../table/context.js'
 
 /** Of a consumer that was never active. */
 export const NEVER = -1
-const TWO_32 = 4294967296
 
 /** What parts of a reply need to know that are written when other commands run. */
 export interface InfoFacts {
@@ -37,10 +37,7 @@ export function writeAges(reply: Reply, group: StreamGroup, { nowMs }: InfoFacts
   reply.latin1('oldest-pending-age')
   writeCount(reply, pendingSinceMs === undefined ? undefined : Math.max(nowMs - pendingSinceMs, 0))
   reply.latin1('oldest-undelivered-age')
-  writeCount(
-    reply,
-    undelivered === undefined ? undefined : Math.max(nowMs - (undelivered.msHi * TWO_32 + undelivered.msLo), 0),
-  )
+  writeCount(reply, undelivered && ageOfId(undelivered, nowMs))
 }
 
 function oldestDeliveryMs(group: StreamGroup): number | undefined {

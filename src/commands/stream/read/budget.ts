@@ -1,7 +1,10 @@
 // What MAXCOUNT and MAXSIZE leave of a reply of XREAD or XREADGROUP, over all its streams. The size is a soft bound: it
 // is looked at before each entry but the first, which always fits.
 
-import type { WireSlice } from '../../../types/stream/stream-api.js'
+import { ID_MAX, nextId } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import { lastIdOf } from '../../../types/stream/entries/entry-run.js'
+import type { StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
 
 export class ReadBudget {
   #entriesLeft: number
@@ -46,6 +49,28 @@ export class ReadBudget {
       this.#add(entries, slice.bytesOf(entries) + entries * extraBytes)
       added.push(slice.head(entries))
       if (this.spent) break
+    }
+    return added
+  }
+
+  /** As fitting(), for at most `count` entries from `start` on. @throws PageMiss, CorruptionError */
+  read(stream: StreamValue, start: StreamId, count: number, extraBytes = 0): WireSlice[] {
+    const added: WireSlice[] = []
+    // Sizes are estimates, so one batch may leave room.
+    for (let from: StreamId | undefined = start, left = count; from !== undefined && left > 0 && !this.spent;) {
+      const wanted = Math.max(
+        stream.countFitting(from, Math.min(left, this.#entriesLeft), this.bytesMax - this.#used),
+        1,
+      )
+      const found = stream.readRange({ start: from, end: ID_MAX, count: wanted, reverse: false, bytesMax: Infinity })!
+      if (!Array.isArray(found)) throw found
+      let taken = 0
+      for (const slice of this.fitting(found, extraBytes)) {
+        added.push(slice)
+        taken += slice.entries
+      }
+      left -= taken
+      from = taken === wanted && left > 0 ? nextId(lastIdOf(added.at(-1)!)) : undefined
     }
     return added
   }

@@ -47,9 +47,11 @@ export class NumberedReply extends EntriesReply {
 
 /** As entriesReply(), for first attempts. */
 export function longNumberedReply(stream: Stream, { from, to }: RankRange): LongReply {
-  return new ReadReply(stream.longRead(from, to, false), reply => (bytes, at, end) => {
-    writeNumbered(reply, bytes, at, end)
-  })
+  return new ReadReply(
+    stream.longRead(from, to, false),
+    reply => run => writeNumbered(reply, run.bytes, run.from, run.to),
+    true,
+  )
 }
 
 /** A fast path of writeNumbered() for a run of new entries: copies the run once, and inserts the tails in place. */

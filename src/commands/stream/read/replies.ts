@@ -1,8 +1,11 @@
 // The replies of stream reads. Entries are stored as the RESP that a reader receives, so replies are slices of pages.
 
+import { pooledOf } from '../../../base/buffer-pool.js'
+import { NO_COST } from '../../../base/read-cost.js'
+import type { ReadCost } from '../../../base/read-cost.js'
 import type { Reply } from '../../../resp/reply.js'
 import type { Stream, WireSlice } from '../../../types/stream/stream-api.js'
-import { JoinedReply, ReadReply, ShortReply } from '../../shared/long-reply.js'
+import { JoinedReply, LONG_REPLY_BYTES, ReadReply, ShortReply } from '../../shared/long-reply.js'
 import type { LongReply } from '../../shared/long-reply.js'
 import type { CommandContext } from '../../table/context.js'
 
@@ -13,17 +16,68 @@ export interface RankRange {
 }
 
 export function entriesReply(stream: Stream, { from, to }: RankRange, reverse = false): LongReply {
-  const read = stream.longRead(from, to, reverse)
-  return new ReadReply(read, reply => (bytes, at, end) => reply.wire(bytes, at, end))
+  const write = reverse ? writeReversed : writeSlice
+  return new ReadReply(stream.longRead(from, to, reverse), reply => run => write(reply, run), true)
 }
 
-/** Writes an array of stored entries. */
-export function writeEntries(reply: Reply, slices: readonly WireSlice[]): void {
+const bytesIn = (slices: readonly WireSlice[]): number => slices.reduce((sum, { from, to }) => sum + to - from, 0)
+
+/** Entries that a command has read, and whose buffers it keeps until they are sent. */
+class HeldReply implements LongReply {
+  readonly usesWindows = true
+  readonly #slices: WireSlice[]
+
+  constructor(slices: readonly WireSlice[]) {
+    this.#slices = [...slices]
+    for (const { bytes } of slices) pooledOf(bytes)?.borrow()
+  }
+
+  get cost(): ReadCost {
+    return { ...NO_COST, ownBytes: bytesIn(this.#slices) }
+  }
+
+  fetch(): undefined {
+    return undefined
+  }
+
+  write(reply: Reply): boolean {
+    writeSlice(reply, this.#slices[0])
+    pooledOf(this.#slices.shift()!.bytes)?.giveBack()
+    return this.#slices.length > 0
+  }
+
+  close(): void {
+    for (const { bytes } of this.#slices.splice(0)) pooledOf(bytes)?.giveBack()
+  }
+}
+
+/** The reply of a range that was read forwards. A long one has a rest, which is sent as the client takes it. */
+export function rangeReply(ctx: CommandContext, key: string, slices: readonly WireSlice[]): EntriesReply {
+  const isLong = slices.length > 1 && bytesIn(slices) > LONG_REPLY_BYTES && ctx.mayStream
+  return new EntriesReply(key, slices, isLong ? new HeldReply(slices) : undefined)
+}
+
+/** Writes an array of stored entries. @param reverse the entries of each slice are written from the last */
+export function writeEntries(reply: Reply, slices: readonly WireSlice[], reverse = false): void {
   let entries = 0
   for (let i = 0; i < slices.length; i++) entries += slices[i].entries
   if (slices.length > 1) reply.expect?.(slices)
   reply.array(entries)
-  for (let i = 0; i < slices.length; i++) reply.wire(slices[i].bytes, slices[i].from, slices[i].to)
+  for (let i = 0; i < slices.length; i++) (reverse ? writeReversed : writeSlice)(reply, slices[i])
+}
+
+function writeSlice(reply: Reply, { bytes, from, to }: WireSlice): void {
+  reply.wire(bytes, from, to)
+}
+
+function writeReversed(reply: Reply, slice: WireSlice): void {
+  const { bytes, from, entries } = slice
+  if (entries > 1) reply.reserve?.(slice.to - from)
+  for (let i = entries - 1, end = slice.to; i >= 0; i--) {
+    const start = i === 0 ? from : from + slice.bytesOf(i)
+    reply.wire(bytes, start, end)
+    end = start
+  }
 }
 
 /** Writes a stored entry, or the bulk null for none. */
@@ -51,7 +105,12 @@ export function writeStreamReplies(ctx: CommandContext, replies: readonly Stream
   for (let i = 0; i < replies.length; i++) {
     const one = replies[i]
     if (rest.length === 0) writeStreamReply(reply, one)
-    else rest.push(new ShortReply(out => writeStreamReply(out, one)))
+    else {
+      // Its entries are written after the command's end.
+      if (one.rest === undefined) ctx.keyspace.rows.buffers.abandon()
+      const bytes = one.rest === undefined ? bytesIn(one.slices ?? []) : 0
+      rest.push(new ShortReply(out => writeStreamReply(out, one), bytes))
+    }
     if (one.rest !== undefined) rest.push(one.rest)
   }
   if (rest.length > 0) ctx.stream(new JoinedReply(rest))
@@ -72,6 +131,7 @@ export class EntriesReply implements StreamReply {
   constructor(
     readonly key: string,
     readonly slices: readonly WireSlice[],
+    readonly rest: LongReply | undefined = undefined,
   ) {}
 
   get count(): number {
@@ -81,7 +141,8 @@ export class EntriesReply implements StreamReply {
   }
 
   write(reply: Reply): void {
-    writeEntries(reply, this.slices)
+    if (this.rest === undefined) writeEntries(reply, this.slices)
+    else reply.array(this.count)
   }
 }
 

@@ -25,7 +25,25 @@ const SMALL_STREAM_BYTES = 256 << 10
 /** What a read with CLAIM takes if all that it asks for would not fit. */
 const CLAIMED_ENTRIES = 10_000
 
+/** The share of the replies' bound, and of the longest range in windows, up to which longer ranges are read at once. */
+const AT_ONCE_SHARE = 1 / 4
+
 type Source = { readonly stream: StreamValue | undefined; readonly after: StreamId } | ReadTarget
+
+/**
+ * A range of more bytes than this is read from a snapshot while it is sent. Reading it at once is faster, because the
+ * next range is read ahead, but its reader keeps all of it. @param streams how many the command reads
+ */
+export function atOnceBytesMax(ctx: CommandContext, streams: number): number {
+  if (!ctx.mayStream) return Infinity
+  if (streams * LONG_REPLY_BYTES >= UNCHECKED_BYTES) return LONG_REPLY_BYTES
+  const { bytes, bytesMax } = ctx.server.replyBudget
+  const roomBytes = Math.min(
+    bytesMax * AT_ONCE_SHARE - bytes,
+    (ctx.keyspace.rows.windows?.rangeBytesMax ?? 0) * AT_ONCE_SHARE,
+  )
+  return Math.max(Math.min(roomBytes, UNCHECKED_BYTES / streams), LONG_REPLY_BYTES)
+}
 
 /** @throws ReplyError OOM */
 export function requireRangeFits(
@@ -54,7 +72,7 @@ export function requireReadFits(ctx: CommandContext, options: ReadOptions, sourc
  */
 export function fittingRead(ctx: CommandContext, options: ReadOptions, sources: readonly ReadTarget[]): ReadOptions {
   if (readFits(ctx, options, sources)) return options
-  if (options.claimIdleMs === undefined || !ctx.mayBlock) throw new ReplyError(replyErrors.noMemory)
+  if (options.claimIdleMs === undefined || !ctx.isTopLevel) throw new ReplyError(replyErrors.noMemory)
   let count = Math.min(options.count, CLAIMED_ENTRIES)
   for (const { stream, group } of sources) {
     const share = UNCHECKED_BYTES / sources.length

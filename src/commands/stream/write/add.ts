@@ -20,10 +20,12 @@ import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
 import { idAt } from '../arguments.js'
-import { extensionOf } from '../extension.js'
+import { extensionToAdd } from '../extension.js'
 import type { CommandExtension } from '../extension.js'
-import { nodeLimits, putStream, streamToWrite, withRoom } from '../lookup.js'
-import { digestOfAdd, idempotenceDefaults, takeIdempotence } from './idempotence.js'
+import { putStream, withRoom } from '../forms.js'
+import { streamToWrite } from '../lookup.js'
+import { nodeLimits } from './node-limits.js'
+import { digestFromRedis, digestOfAdd, idempotenceDefaults, takeIdempotence } from './idempotence.js'
 import type { IdempotentAdd } from './idempotence.js'
 import { TrimClause } from './trim-clause.js'
 import { PlannedTrim } from './trim.js'
@@ -162,7 +164,7 @@ function runAdd(ctx: CommandContext, options: AddOptions): void {
   if (namesIdempotentId(options) && !ctx.replaying) throw new ReplyError(streamErrors.idempotenceNeedsStar)
   const stream = withRoom(ctx, key, streamToWrite(ctx, key), roomFor(ctx.request, options))
   if (stream === undefined && !options.makeStream) return ctx.reply.nullBulk()
-  const extension = extensionOf(stream)
+  const extension = extensionToAdd(key, stream)
   if ((extension ?? idempotence ?? options.trim) !== undefined) return runAddWith(ctx, options, stream, extension)
   const id = newId(options, stream, ctx.nowMs)
   requireFieldsFit(ctx, options)
@@ -188,8 +190,8 @@ function runAddWith(
   // This comes before any change, because with very many groups the command may yield and be retried.
   const trim = options.trim && new PlannedTrim(ctx, key, options.trim, present, 1)
   requireFieldsFit(ctx, options)
-  addition?.admit()
-  // The entry comes with the last step, so a command that is refused later has added nothing.
+  if (ctx.progress === undefined) addition?.admit()
+  // The entry comes with the last step, so a command that is cut off has added nothing.
   if (trim?.isStep === true) return trim.takeStep(present!)
   addition?.add(id, append.bind(undefined, ctx, options, present, id))
   const stream = addition === undefined ? append(ctx, options, present, id) : present!
@@ -222,6 +224,9 @@ function answersDuplicate(
 ): boolean {
   if (stream === undefined) return false
   let known = stream.idempotence.find(idempotence!.producer, digest, ctx.nowMs)
+  if (known === undefined && id === undefined && idempotence!.digest === undefined) {
+    known = stream.idempotence.find(idempotence!.producer, digestFromRedis(ctx.request, idIndex + 1), ctx.nowMs)
+  }
   // At replay the journaled ID decides: a version 1 journal may have recorded the window's limits too late.
   if (id !== undefined && (known === undefined || !equalIds(known, id))) {
     known = compareIds(id, stream.lastId) <= 0 ? id : undefined
@@ -237,7 +242,6 @@ export const xadd = defineCommand<AddOptions>({
   name: 'xadd',
   arity: -5,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
-  categories: ['stream'],
   keys: keysAt(['RW', 'update'], 1),
   group: 'stream',
   since: '5.0.0',

@@ -16,7 +16,8 @@ import { takeIds, tryParse, unwrap } from '../arguments.js'
 import { extensionOf } from '../extension.js'
 import { acknowledge } from '../groups/ack.js'
 import { openGroup } from '../groups/preload.js'
-import { noteRemoval, streamToWrite } from '../lookup.js'
+import { noteRemoval } from '../forms.js'
+import { streamToWrite } from '../lookup.js'
 import type { FoundGroup } from '../target.js'
 import { idsOfBlock, takeIdBlock, takePolicy } from './reference-policy.js'
 import type { IdBlock } from './reference-policy.js'
@@ -104,7 +105,6 @@ export const xdel = defineCommand<IdsOptions>({
   name: 'xdel',
   arity: -3,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
-  categories: ['stream'],
   keys: keysAt(['RW', 'delete'], 1),
   group: 'stream',
   since: '5.0.0',
@@ -133,7 +133,6 @@ export const xdelex = defineCommand<DeleteOptions>({
   name: 'xdelex',
   arity: -5,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
-  categories: ['stream'],
   keys: keysAt(['RW', 'delete'], 1),
   group: 'stream',
   since: '8.2.0',
@@ -162,7 +161,6 @@ export const xackdel = defineCommand<AckDeleteOptions>({
   name: 'xackdel',
   arity: -6,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
-  categories: ['stream'],
   keys: keysAt(['RW', 'update', 'delete'], 1),
   group: 'stream',
   since: '8.2.0',

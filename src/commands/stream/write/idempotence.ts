@@ -2,10 +2,12 @@
 // XADD is journaled with its options and the ID that it answered, also when it found a duplicate: replay finds the
 // same.
 
+import { TIMESTAMP_MIN_MS } from 'millrace-client/shared/clock'
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
-import { idOf, compareIds } from '../../../base/stream-id.js'
+import { compareIds, formatId, idOf } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { xxh3 } from '../../../base/xxh3.js'
 import type { Request } from '../../../resp/request.js'
 import { windowRoom } from '../../../types/stream/packed/packed-idempotence.js'
 import { digestOfId, digestOfPairs } from '../../../types/stream/stream-api.js'
@@ -14,7 +16,8 @@ import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
 import { takeId } from '../arguments.js'
-import { pagedStream, streamToWrite, withRoom } from '../lookup.js'
+import { inPages, pagedStream, withRoom } from '../forms.js'
+import { streamToWrite } from '../lookup.js'
 
 export interface IdempotentAdd {
   readonly producer: string
@@ -45,6 +48,24 @@ export function digestOfAdd(add: IdempotentAdd, request: Request, fieldsFrom: nu
   const pairs: Buffer[] = []
   for (let i = fieldsFrom; i < request.argc; i++) pairs.push(request.copy(i))
   return digestOfPairs(pairs)
+}
+
+/** As digestOfAdd() for IDMPAUTO, for an entry from Redis 8.8, which exports its own hash as an ordinary ID. */
+export function digestFromRedis(request: Request, fieldsFrom: number): string {
+  const [sums, xors] = [new BigUint64Array(2), new BigUint64Array(2)]
+  const bytes = Buffer.allocUnsafe(16)
+  for (let i = fieldsFrom; i < request.argc; i += 2) {
+    bytes.writeBigUInt64LE(BigInt(request.lengths[i]))
+    const hash = xxh3().xxh128(Buffer.concat([request.bytes(i), bytes.subarray(0, 8), request.bytes(i + 1)]))
+    for (const [half, word] of [hash, hash >> 64n].entries()) {
+      sums[half] += word
+      xors[half] ^= word
+    }
+  }
+  for (const [half, other] of xors.toReversed().entries()) {
+    bytes.writeBigUInt64LE(BigInt.asUintN(64, sums[half] ^ ((other << 1n) | (other >> 63n))), 8 * half)
+  }
+  return digestOfId(bytes)
 }
 
 /** The limits of a stream that has none of its own yet. */
@@ -105,8 +126,16 @@ function runRecord(ctx: CommandContext, { key, producer, idempotentId, id }: Rec
   if (known !== undefined && compareIds(known, id) !== 0) throw new ReplyError(streamErrors.recordDiffers)
   ctx.reply.ok()
   if (known !== undefined) return
-  stream.idempotence.add(producer, digest, id, addedMsOf(id, ctx.nowMs), idempotenceDefaults(ctx))
-  ctx.changed()
+  const addedMs = addedMsOf(id, ctx.nowMs)
+  const limits = stream.idempotence.limits ?? idempotenceDefaults(ctx)
+  if (addedMs >= TIMESTAMP_MIN_MS || ctx.replaying) {
+    stream.idempotence.add(producer, digest, id, addedMs, limits)
+    return ctx.changed()
+  }
+  // A counter tells no time, so the window begins now. Replay of the request itself would take it for one.
+  inPages(ctx, key, stream).idempotence.add(producer, digest, id, ctx.nowMs, limits)
+  ctx.effect('XCFGSET', key, 'IDMP-DURATION', limits.durationS, 'IDMP-MAXSIZE', limits.sizeMax)
+  ctx.effect('XIMPORT', key, 'PRODUCER', producer, digest, formatId(id), ctx.nowMs)
 }
 
 /** When an entry was added, as far as its ID tells: not later than now. */
@@ -119,7 +148,6 @@ export const xidmprecord = defineCommand<RecordOptions>({
   name: 'xidmprecord',
   arity: 5,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
-  categories: ['stream'],
   keys: keysAt(['RW', 'update'], 1),
   group: 'stream',
   since: '8.6.2',

@@ -9,6 +9,7 @@ import type { Args } from '../../table/args.js'
 import { Flag } from '../../table/metadata.js'
 import { defineCommand, keysAt } from '../../table/spec.js'
 import { takeId } from '../arguments.js'
+import { extensionOf } from '../extension.js'
 import { streamToWrite } from '../lookup.js'
 
 interface SetIdOptions {
@@ -40,7 +41,6 @@ export const xsetid = defineCommand<SetIdOptions>({
   name: 'xsetid',
   arity: -3,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
-  categories: ['stream'],
   keys: keysAt(['RW', 'update'], 1),
   group: 'stream',
   since: '5.0.0',
@@ -50,8 +50,8 @@ export const xsetid = defineCommand<SetIdOptions>({
   run(ctx, { key, id, entriesAdded, maxDeletedId }) {
     const stream = streamToWrite(ctx, key)
     if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
-    // The mailbox library of 0.1.0 lowers both IDs in one call. Old journals and Redis 7.0 lower only the last ID.
-    if (!ctx.replaying && compareIds(id, maxDeletedId ?? stream.maxDeletedId) < 0) {
+    // Old journals and a Redis 7.0 primary may go below a deleted ID.
+    if (!ctx.replaying && compareIds(id, stream.maxDeletedId) < 0) {
       throw new ReplyError(streamErrors.setIdBelowTombstone)
     }
     if (stream.length > 0) {
@@ -67,7 +67,9 @@ export const xsetid = defineCommand<SetIdOptions>({
       compareIds(id, stream.lastId) < 0 ||
       (maxDeletedId !== undefined && compareIds(maxDeletedId, stream.maxDeletedId) < 0)
     if (hidesRemovals) ctx.keyspace.hooks.onRemovingStream?.(ctx.db, ctx.db.findEvenExpired(key)!)
+    const isLower = compareIds(id, stream.lastId) < 0
     stream.setId(id, entriesAdded, maxDeletedId)
+    if (isLower) extensionOf(stream)?.afterLowering(stream)
     ctx.reply.ok()
     ctx.changed()
     ctx.notify('t', 'xsetid', key)

@@ -13,7 +13,9 @@ import { Flag } from '../../table/metadata.js'
 import { defineCommand, keysAt } from '../../table/spec.js'
 import { extensionOf } from '../extension.js'
 import type { RemovalObserver } from '../extension.js'
-import { nodeLimits, noteRemoval, streamToWrite } from '../lookup.js'
+import { noteRemoval } from '../forms.js'
+import { streamToWrite } from '../lookup.js'
+import { nodeLimits } from './node-limits.js'
 import { PAGED_ROW_BYTES, prefersSteps, requireItemsFit, stepEntries, takesSteps } from '../steps.js'
 import { TrimClause } from './trim-clause.js'
 
@@ -189,7 +191,6 @@ export const xtrim = defineCommand<TrimOptions>({
   name: 'xtrim',
   arity: -4,
   flags: Flag.Write | Flag.Frees,
-  categories: ['stream'],
   keys: keysAt(['RW', 'delete'], 1),
   group: 'stream',
   since: '5.0.0',

@@ -30,6 +30,7 @@ function unreadStatusOf(stream: StreamValue, group: StreamGroup, id: StreamId): 
   if (delivery === undefined) return 'waiting'
   const { scheduler, router } = delivery
   if (isAhead && scheduler.skips.has(id)) return 'cancelled'
+  if (scheduler.purges.coversByFormerField(id, entry.bytes, entry.from, entry.to)) return 'ended'
   const route = router.routeIfAccepted(entry.bytes, entry.from, entry.to)
   return route === undefined || scheduler.purges.covers(tenantOf(subQueueOf(route)), id) ? 'ended' : 'waiting'
 }

@@ -1,8 +1,8 @@
 // A consumer group under a delivery policy. It observes the PEL, so every command that changes a pending entry keeps
 // the scheduler and the timer right. Decisions are made in commands/queue/delivery.
 
+import type { GroupLimit } from 'millrace-client/shared/policy-options'
 import { unlessCorrupt } from '../../../base/errors.js'
-import type { GroupLimit } from '../../../base/policy-options.js'
 import { formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { oneMore } from '../../stream/count.js'
@@ -39,7 +39,7 @@ export const TRIMMED_FROM = 'trimmed-from'
 export const REFRESH_FROM = 'refresh-from'
 export const PAUSED_UNTIL = 'paused-until'
 export const PAUSED_FOR = 'paused-for'
-const RATE_USED = 'rate-used'
+export const RATE_USED = 'rate-used'
 export const RATE_USED_AT = 'rate-used-at'
 
 /** tail() counts up to so many entries. */
@@ -103,7 +103,7 @@ export class GroupDelivery implements GroupExtension {
 
   /** Whether it delivers from its scheduler's sub-queues. It does so until they are empty, whatever the policy. */
   get isIndexed(): boolean {
-    return needsIndex(this.policy) || this.record.value(INDEXED_TO) !== undefined
+    return needsIndex(this.policy) || (this.record.value(INDEXED_TO) ?? this.scheduler.purges.field) !== undefined
   }
 
   /** Whether entries in flight keep their sub-queue, so that their tenant is known. */
@@ -159,7 +159,9 @@ export class GroupDelivery implements GroupExtension {
     const differsIn = (names: readonly (keyof GroupPolicy)[]): boolean => names.some(at => policy[at] !== before[at])
     this.record.configure(policy)
     this.scheduler.weights.reconfigured(before)
-    if (before.fairBy !== undefined && differsIn(['fairBy'])) this.scheduler.purges.clear()
+    const { purges } = this.scheduler
+    // A journal from before format version 17 does not name the field, and relies on this.
+    if (purges.field === undefined && before.fairBy !== undefined && differsIn(['fairBy'])) purges.clear()
     if (differsIn(ROUTING_SETTINGS)) {
       this.#reroute({ lanes: !differsIn(['orderBy']), tenants: !differsIn(['fairBy']) })
     } else if (differsIn(TENANT_SETTINGS)) {
@@ -295,6 +297,13 @@ export class GroupDelivery implements GroupExtension {
     const { pausedUntil = 0 } = this.policy
     const ownMs = Math.max(this.record.counter(PAUSED_UNTIL), this.heldUntilMs)
     return Math.max(ownMs, pausedUntil > exceptUntilMs ? pausedUntil : 0, nowMs) - nowMs
+  }
+
+  /** Whether the bucket of RATE or of a tenant has yet to refill. */
+  lacksTokens(nowMs: number): boolean {
+    const rate = groupRate(this.policy)
+    if (rate !== undefined && usedAt(this.#usage, rate, nowMs) > 0) return true
+    return this.policy.fairBy !== undefined && this.scheduler.tenants.firstRefillMs < Infinity
   }
 
   /** How many deliveries PAUSE and RATE allow now. */

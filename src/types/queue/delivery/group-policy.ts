@@ -1,6 +1,6 @@
 // The settings of a consumer group's delivery policy, and its backoff.
 
-import type { GroupOptions, Rate } from '../../../base/policy-options.js'
+import type { GroupOptions, Rate } from 'millrace-client/shared/policy-options'
 import type { StreamId } from '../../../base/stream-id.js'
 
 /** The property names are stored. Strings are latin1. */
@@ -10,6 +10,8 @@ export type GroupPolicy = {
   readonly backoffMin?: number
   readonly backoffMax?: number
   readonly deadLetter?: string
+  /** 'keep' is the default, and is stored only to override a prefix. */
+  readonly exhausted?: 'keep' | 'discard'
   readonly maxPending?: number
   readonly consumerTtl?: number
   readonly orderBy?: string
@@ -44,6 +46,11 @@ export function needsIndex(policy: GroupPolicy): boolean {
   return (policy.fairBy ?? policy.priorityBy ?? policy.filter) !== undefined
 }
 
+/** Whether the group writes its dead letters to a stream that is named after its own. */
+export function usesDefaultTarget({ deadLetter, maxDeliver, exhausted }: GroupPolicy): boolean {
+  return deadLetter === undefined && maxDeliver !== undefined && exhausted !== 'discard'
+}
+
 export function groupRate({ rate, rateMs }: GroupPolicy): Rate | undefined {
   return rate === undefined ? undefined : { count: rate, periodMs: rateMs! }
 }
@@ -64,6 +71,7 @@ export function optionsOf(policy: GroupPolicy): SettingOptions {
     maxDeliver: policy.maxDeliver ?? null,
     backoff: backoffMin === undefined ? null : { minMs: backoffMin, maxMs: backoffMax! },
     deadLetter: policy.deadLetter ?? null,
+    exhausted: policy.exhausted ?? null,
     maxPending: policy.maxPending ?? null,
     consumerTtlMs: policy.consumerTtl ?? null,
     orderBy: policy.orderBy ?? null,

@@ -14,10 +14,14 @@ function receiptKey(token: string, nowMs: number): string {
   return numberKey(Math.floor(nowMs / HOUR_MS)) + token
 }
 
+export function isReceiptOfChange({ value }: Item): boolean {
+  return !value.latin1Slice().startsWith('0 ')
+}
+
 /** For a digest, which a command that has found nothing to do must not change. Undefined if there are none. */
 export function receiptsOfChanges(tree: ItemTree): Iterable<Item> | undefined {
   function* items(): Generator<Item, undefined> {
-    for (const item of tree.from()) if (!item.value.latin1Slice().startsWith('0 ')) yield item
+    for (const item of tree.from()) if (isReceiptOfChange(item)) yield item
   }
   return items().next().done ? undefined : items()
 }

@@ -222,7 +222,8 @@ export class JobRecords implements JobSettings {
 
   /** The detached records with this ID, newest first. Nothing may change during the iteration. */
   *detachedWith(id: string): Generator<JobRecord, undefined> {
-    const tree = this.policy.tree(JOB_TREE.DETACHED)
+    const tree = this.policy.trees.length > JOB_TREE.DETACHED ? this.policy.tree(JOB_TREE.DETACHED) : undefined
+    if (tree === undefined || tree.count === 0) return
     const first = tree.rank(keyOf(detachedPrefix(id)))
     for (let rank = tree.rank(keyOf(detachedPrefix(id) + '\xff'.repeat(7))) - 1; rank >= first; rank--) {
       const job = this.endedRecordAt(tree.at(rank)!.value.latin1Slice())

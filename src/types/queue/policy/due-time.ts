@@ -12,8 +12,9 @@ import type { PackedGroup } from '../../stream/packed/packed-group.js'
 import type { Profile } from '../prefix/membership.js'
 import { Queue } from '../scheduler/hold.js'
 import type { StreamGroup, StreamValue } from '../../stream/stream-value.js'
+import { needsMark } from './arrival.js'
 import { idleDueMs } from './idle.js'
-import { ageMarksDueMs, exceedsLimitsAtMs, hasRetention } from './retention.js'
+import { exceedsLimitsAtMs, hasRetention } from './retention.js'
 import { dueMsOf } from './schedule.js'
 import { RETENTION_DELAY_MS } from './stream-policy.js'
 import type { StreamSettings } from './stream-policy.js'
@@ -39,7 +40,7 @@ export function packedDueMs(stream: StreamValue, profile: Profile, nowMs: number
  * times that scheduled entries and receipts set when they are stored.
  */
 export function streamDueMs(stream: StreamValue, limits: StreamSettings, nowMs: number, mayRead: boolean): number {
-  const retentionMs = Math.max(retentionDueMs(stream, limits, mayRead), nowMs + RETENTION_DELAY_MS)
+  const retentionMs = Math.max(retentionDueMs(stream, limits, nowMs, mayRead), nowMs + RETENTION_DELAY_MS)
   if (!mayRead) return Math.min(retentionMs, estimatedDueMs(stream, limits, nowMs))
   const scheduled = isQuiet(stream) ? undefined : policyOf(stream)!.schedule.first()
   const idleMs = limits.idlettl === undefined ? Infinity : idleDueMs(stream, nowMs)
@@ -58,13 +59,14 @@ function estimatedDueMs(stream: StreamValue, limits: StreamSettings, nowMs: numb
   return jobs !== undefined && jobs.count > 0 ? nowMs + JOB_TIMER_DELAY_MS : Infinity
 }
 
-function retentionDueMs(stream: StreamValue, limits: StreamSettings, mayRead: boolean): number {
+function retentionDueMs(stream: StreamValue, limits: StreamSettings, nowMs: number, mayRead: boolean): number {
   if (!hasRetention(limits) || stream.length === 0) return Infinity
   if (!mayRead && limits.maxage !== undefined && stream.cachedFirstId === undefined) return 0
+  if (limits.maxage !== undefined && needsMark(stream, limits.maxage, nowMs)) return 0
   // Only a packed stream is short enough to look at each entry.
   const maySpareAll = stream.record !== undefined && limits.drop !== 'any'
   const sparesAll = maySpareAll && stream.groups().some(group => needsAll(stream, group))
-  return sparesAll ? ageMarksDueMs(stream, limits.maxage) : exceedsLimitsAtMs(stream, limits)
+  return sparesAll ? Infinity : exceedsLimitsAtMs(stream, limits)
 }
 
 /** Whether every entry is unread or pending. */

@@ -242,7 +242,7 @@ export class PolicyRecord {
   /** As encode(), for another server: with the settings in effect, and without trees or membership. */
   encodePortable(): Buffer {
     const dueMs = this.#isPacked ? 0 : this.#dueMs
-    return encodePolicy({ settings: this.#settings, state: this.#state, roots: [], dueMs })
+    return encodePolicy({ settings: this.settings, state: this.#state, roots: [], dueMs })
   }
 
   /** Frees its memory when the owner is unloaded. */

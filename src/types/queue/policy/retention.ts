@@ -1,13 +1,14 @@
 // Decides which entries a stream's retention policy removes next, in bounded steps. It changes no data.
 
+import { TIMESTAMP_MIN_MS } from 'millrace-client/shared/clock'
 import { compareIds, ID_MAX, ID_MIN, idOf } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { isUnread, reachOf } from '../../stream/groups/unread.js'
 import { eachAmong } from '../../stream/id-order.js'
-import { isQuiet, jobsOf, policyOf } from '../accessors.js'
+import { jobsOf } from '../accessors.js'
 import type { StreamGroup, StreamValue } from '../../stream/stream-value.js'
 import { skipUnread } from '../scheduler/unread-runs.js'
-import { ageMarksOf, marksDueMs, timeOf } from './aging.js'
+import { addedMsOf, isCounter, marksOfStream } from './arrival.js'
 import type { ClockSteps } from './clock-steps.js'
 import type { StreamSettings } from './stream-policy.js'
 
@@ -40,20 +41,21 @@ export function hasRetention({ maxage, maxlen, maxbytes }: StreamSettings): bool
   return (maxage ?? maxlen ?? maxbytes) !== undefined
 }
 
-/** The Unix ms from which some entry is beyond a limit, unless the stream is written to. Opens no group. */
+/** The Unix ms from which some entry may be beyond a limit, unless the stream is written to. Opens no group. */
 export function exceedsLimitsAtMs(stream: StreamValue, { maxage, maxlen, maxbytes }: StreamSettings): number {
-  if (stream.length > (maxlen ?? Infinity) || stream.entryBytes > (maxbytes ?? Infinity)) return 0
-  return maxage === undefined ? Infinity : Math.min(expiryOf(stream.firstId, maxage), ageMarksDueMs(stream, maxage))
+  if (stream.length > (maxlen ?? Infinity) || isTooLarge(stream, maxbytes)) return 0
+  if (maxage === undefined) return Infinity
+  const addedMs = addedMsOf(stream, stream.firstId)
+  return addedMs === Infinity ? 0 : addedMs + maxage + 1
 }
 
-/** The first Unix ms at which the entry is older than `maxAgeMs`. */
-function expiryOf(id: StreamId, maxAgeMs: number): number {
-  return timeOf(id) + maxAgeMs + 1
+function isTooLarge(stream: StreamValue, maxBytes = Infinity): boolean {
+  return stream.entryBytes > maxBytes && stream.length > sparedBy(maxBytes)
 }
 
-/** As marksDueMs(), without opening the policy of a quiet stream. */
-export function ageMarksDueMs(stream: StreamValue, maxAgeMs: number | undefined): number {
-  return maxAgeMs === undefined || isQuiet(stream) ? Infinity : marksDueMs(policyOf(stream)!, stream.firstId, maxAgeMs)
+/** MAXBYTES keeps the newest entry whatever its size, unless it is meant to keep nothing. */
+function sparedBy(maxBytes: number): number {
+  return maxBytes === 0 ? 0 : 1
 }
 
 /**
@@ -99,7 +101,7 @@ export function planRetention(
     }
   }
   if (!step.more && limits.maxage !== undefined && end < eligible) {
-    step.nextExpiryMs = steps.after(limits.maxage, timeOf(stream.idAtRank(end))) + 1
+    step.nextExpiryMs = steps.after(limits.maxage, addedMsOf(stream, stream.idAtRank(end))) + 1
   }
   return step
 }
@@ -121,16 +123,20 @@ function excessEntries(
   { maxage, maxlen, maxbytes, drop }: StreamSettings,
   keptMs: number,
 ): number {
-  const mayHaveMarks = maxage !== undefined && !isQuiet(stream)
-  const agedTo = mayHaveMarks ? ageMarksOf(policyOf(stream)!).findLast(({ atMs }) => atMs < keptMs)?.id : undefined
+  const agedTo = maxage === undefined ? undefined : marksOfStream(stream).findLast(({ atMs }) => atMs < keptMs)?.id
   // A work queue keeps its entries before its first group is created, and while that group is being replaced.
   const awaitsGroup = maxlen === 0 && drop !== 'any' && stream.groupCount === 0
-  return Math.max(
+  const excess = Math.max(
     maxlen === undefined || awaitsGroup ? 0 : stream.length - maxlen,
-    keptMs <= 0 ? 0 : stream.rank(idOf(keptMs)),
     agedTo === undefined ? 0 : stream.length - stream.countAfter(agedTo),
-    maxbytes === undefined ? 0 : stream.countCovering(stream.entryBytes - maxbytes),
+    isTooLarge(stream, maxbytes)
+      ? Math.min(stream.countCovering(stream.entryBytes - maxbytes!), stream.length - sparedBy(maxbytes!))
+      : 0,
   )
+  if (keptMs <= TIMESTAMP_MIN_MS) return excess
+  // An old time in a later ID says nothing about the arrival of the counters before it.
+  const keepsCounter = isCounter(stream.firstId) && excess < stream.rank(idOf(TIMESTAMP_MIN_MS))
+  return keepsCounter ? excess : Math.max(excess, stream.rank(idOf(keptMs)))
 }
 
 /** Whether open jobs wait for their group to be created again. That group counts as having read nothing. */

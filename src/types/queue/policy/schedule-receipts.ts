@@ -1,4 +1,5 @@
-// The tokens that XSCHEDULE gave for idempotent IDs, by ID and by expiry. Layout: docs/format/policy.md.
+// The tokens that XSCHEDULE gave for idempotent IDs and for the dates that have run, by digest and by expiry.
+// Layout: docs/format/policy.md.
 
 import { createHash } from 'node:crypto'
 import { CorruptionError } from '../../../base/errors.js'
@@ -71,6 +72,11 @@ export class ScheduleReceipts {
     this.#byDigest.set(digest, withTime(expiryMs, token))
     this.#byExpiry.set(withTime(expiryMs, digest))
     this.#record.wakeAt(forgetMsOf(expiryMs))
+  }
+
+  /** How many never expire. */
+  get lastingCount(): number {
+    return this.#byExpiry.count - this.#byExpiry.rank(withTime(TIME_MS_MAX, Buffer.alloc(0)))
   }
 
   /** When the timer should remove some, in Unix ms; Infinity when there are none. */

@@ -38,3 +38,8 @@ export function commonPrefix(a: string, b: string): string {
   while (length < a.length && a[length] === b[length]) length++
   return a.slice(0, length)
 }
+
+/** Whether a key can be under both prefixes. */
+export function overlap(a: string, b: string): boolean {
+  return a.startsWith(b) || b.startsWith(a)
+}

@@ -9,6 +9,8 @@ import type { StreamValue } from '../../stream/stream-value.js'
 import type { PrefixRegistry } from './prefix-registry.js'
 
 const IS_VERIFYING = verifiesCheckpoints()
+/** Checking a larger group after each command would take too long. */
+const ENTRIES_MAX = 64
 
 /** Reads no page. @param isReplay replay also passes through the states between the effects of one command */
 export function verifyMember(registry: PrefixRegistry, key: string, stream: StreamValue, isReplay: boolean): void {
@@ -20,5 +22,6 @@ export function verifyMember(registry: PrefixRegistry, key: string, stream: Stre
     assert(membership!.marks.length === profile.queues.length, 'a counted stream has a mark for each of its queues')
     assert(stream.record !== undefined || membership!.timer === 0, 'a membership in pages has no timer')
   }
-  if (!isReplay && !isQuiet(stream) && !mayBeCold(stream)) stream.groups().forEach(verifyScheduler)
+  if (!isReplay && !isQuiet(stream) && !mayBeCold(stream))
+    for (const group of stream.groups()) verifyScheduler(group, ENTRIES_MAX)
 }

@@ -9,7 +9,8 @@ import type { Rows } from '../../../storage/rows.js'
 import { OwnPolicies } from '../policy/own-policies.js'
 import type { StoredOwnPolicies } from '../policy/own-policies.js'
 import { PrefixSpace } from './prefix-space.js'
-import type { CountedProfile, SpaceOwner, StoredSpace } from './prefix-space.js'
+import type { SpaceOwner, StoredSpace } from './prefix-space.js'
+import type { CountedProfile } from './profiles.js'
 import type { ReadyQueue } from './ready-queue.js'
 
 const RECORD_KEY = Buffer.from('prefixes')
@@ -90,7 +91,7 @@ export class PrefixRegistry extends Row implements SpaceOwner {
   }
 
   get hasUncounted(): boolean {
-    for (const space of this.spaces.values()) if (space.hasUncounted) return true
+    for (const space of this.spaces.values()) if (space.adoption.hasUncounted) return true
     return false
   }
 

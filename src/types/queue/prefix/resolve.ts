@@ -1,7 +1,8 @@
 // Which settings a stream gets: for each option its own, or else that of the longest prefix.
 
+import { deadLetterSuffix } from 'millrace-client/shared/queue-defaults'
 import { deadLetterKey, isDeadLetterKey } from '../../../base/dead-letter-key.js'
-import { needsIndex, TENANT_SETTINGS, weightsOf } from '../delivery/group-policy.js'
+import { needsIndex, TENANT_SETTINGS, usesDefaultTarget, weightsOf } from '../delivery/group-policy.js'
 import type { GroupPolicy } from '../delivery/group-policy.js'
 import type { Scalars } from '../policy/policy-codec.js'
 import type { Catalog } from './catalog.js'
@@ -59,10 +60,11 @@ export function isLetterTarget({ stamp }: Catalog, { deadLetter }: GroupPolicy, 
  * The dead-letter stream of a group of the stream `key`. Under a cluster's definitions, each slot has its own.
  */
 export function letterTargetOf(
-  db: { readonly prefixes: { readonly catalog: Catalog } | undefined },
+  db: { readonly isCluster: boolean; readonly prefixes: { readonly catalog: Catalog } | undefined },
   key: string,
   policy: GroupPolicy = {},
 ): string | undefined {
+  if (usesDefaultTarget(policy)) return key + deadLetterSuffix(key, db.isCluster)
   const { deadLetter } = policy
   if (deadLetter === undefined || !db.prefixes?.catalog.stamp) return deadLetter
   return 'deadLetter' in ownSettings(policy) ? deadLetter : deadLetterKey(deadLetter, key)

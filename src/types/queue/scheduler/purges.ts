@@ -1,14 +1,18 @@
 // What XTENANT PURGE has ended and the background has yet to remove. Reads pass over these entries meanwhile. One walk
-// in ID order removes those of all purged tenants. Layout: docs/format/delivery.md.
+// in ID order removes those of all purged tenants. If FAIRBY changes before its end, routes no longer tell those
+// tenants, and the entries are left out as they get their new routes. Layout: docs/format/delivery.md.
 
 import { compareIds, formatId, getId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { FieldFinder } from '../delivery/entry-fields.js'
 import type { ItemTree } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
 import { keyOf, TREE } from './keys.js'
+import { valueKey } from './route.js'
 
 export const PURGE_FROM = 'purge-from'
-const PURGE_TO = 'purge-to'
+export const PURGE_TO = 'purge-to'
+export const PURGE_BY = 'purge-by'
 
 export interface Purge {
   /** Of a tenant. */
@@ -36,10 +40,34 @@ export class Purges {
     return this.#record.id(PURGE_TO)
   }
 
-  /** @param key of a tenant */
+  /** The field whose values were purged. Undefined without a purge, and for one from before format version 17. */
+  get field(): string | undefined {
+    return this.#record.value(PURGE_BY)
+  }
+
+  /** Whether FAIRBY has changed since the purge. */
+  get isByFormerField(): boolean {
+    const { field } = this
+    return field !== undefined && field !== this.#record.settings.fairBy
+  }
+
+  /** @param key of a tenant under the present FAIRBY */
   lastOf(key: string): StreamId | undefined {
-    const bytes = this.#tree.count === 0 ? undefined : this.#tree.get(keyOf(key))
+    return this.#tree.count === 0 || this.isByFormerField ? undefined : this.#stored(key)
+  }
+
+  #stored(key: string): StreamId | undefined {
+    const bytes = this.#tree.get(keyOf(key))
     return bytes && getId(bytes, 0)
+  }
+
+  /** Whether a purge by a former field covers the entry in bytes[from, to). */
+  coversByFormerField(id: StreamId, bytes: Buffer, from: number, to: number): boolean {
+    if (!this.isByFormerField) return false
+    const finder = new FieldFinder([this.field])
+    finder.find(bytes, from, to)
+    const lastId = finder.starts[0] < 0 ? undefined : this.#stored(valueKey(bytes, finder.starts[0], finder.ends[0]))
+    return lastId !== undefined && compareIds(id, lastId) <= 0
   }
 
   covers(key: string, id: StreamId): boolean {
@@ -63,6 +91,6 @@ export class Purges {
   clear(): void {
     if (this.from === undefined) return
     this.#tree.clear()
-    for (const name of [PURGE_FROM, PURGE_TO]) this.#record.setValue(name, undefined)
+    for (const name of [PURGE_FROM, PURGE_TO, PURGE_BY]) this.#record.setValue(name, undefined)
   }
 }

@@ -1,71 +1,91 @@
-// Verifying mode: derives the queues, the sub-queues and the ready set of a small group from its holds and routes, and
-// asserts that the scheduler and the tenants match the result. The headers of scheduler.ts and tenants.ts state the
-// invariants.
+// Derives the lanes, the queues, the sub-queues and the tenants of a group from its holds and routes, and asserts that
+// the scheduler matches the result. The headers of scheduler.ts and tenants.ts state the invariants.
 
 import { assert } from '../../../base/assert.js'
-import { compareIds, equalIds, ID_MAX, ID_MIN } from '../../../base/stream-id.js'
+import { equalIds, ID_MAX, ID_MIN } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { StreamGroup } from '../../stream/stream-value.js'
 import { deliveryOf } from '../accessors.js'
 import { Queue } from './hold.js'
-import { laneOf, subQueueOf, tenantOf } from './route.js'
-import { sectionOf } from './scheduler.js'
+import { isValueKey, laneOf, subQueueOf, tenantOf } from './route.js'
+import { laneSectionOf, sectionOf } from './scheduler.js'
 import type { EntryState, Scheduler } from './scheduler.js'
-import { Limit } from './tenant.js'
+import { Limit, Tenant } from './tenant.js'
+import type { Tenants } from './tenants.js'
 
-const ENTRIES_MAX = 64
-
-interface Entry extends EntryState {
-  readonly id: StreamId
-}
-
-/** Call between two commands, on a group that is in memory. */
-export function verifyScheduler(group: StreamGroup): void {
+/** Call between two commands, on a group that is in memory. @param entriesMax a larger group is not checked */
+export function verifyScheduler(group: StreamGroup, entriesMax = Infinity): void {
   const delivery = deliveryOf(group)
   if (delivery === undefined) return
   const { scheduler } = delivery
-  const { backlog, tenants } = scheduler
-  assert(tenants.isFlushed, 'whoever changes entries flushes the tenants')
-  const hasOutdatedRoutes = (delivery.reindexFrom ?? backlog.unroutedFrom) !== undefined
-  if (hasOutdatedRoutes || group.pendingCount + backlog.count > ENTRIES_MAX) return
-  const eligible = eligibleAmong(entriesOf(group, scheduler))
-  const held = eligible.filter(({ hold }) => hold !== undefined)
+  const { backlog, lanes, subQueues } = scheduler
+  assert(scheduler.tenants.isFlushed, 'whoever changes entries flushes the tenants')
+  if (group.pendingCount + backlog.count > entriesMax) return
+  const counts = { held: 0, queued: 0, ordered: 0, members: 0 }
+  const tenants = new Map<string, Tenant>()
+  for (const [id, state] of entriesOf(group, scheduler)) {
+    const { hold, isUnread, route } = state
+    const [lane, subQueue, section] = [laneOf(route), subQueueOf(route), sectionOf(state)]
+    assert(!isUnread || !(backlog.isAhead(id) || group.pending(id)), 'the backlog has only indexed, unread entries')
+    assert(lane === '' || lanes.has(lane, laneSectionOf(state), id), 'an ordered entry is in its lane')
+    counts.ordered += Number(lane !== '')
+    const isEligible = lane === '' || equalIds(scheduler.eligibleIn(lane) ?? ID_MIN, id)
+    if (hold !== undefined) {
+      const isQueued = Object.values(Queue).includes(hold.queue) && scheduler.isQueued(id, hold)
+      const awaitsRoute = route === '' && delivery.reindexFrom !== undefined
+      assert(isQueued === isEligible || awaitsRoute, 'a held entry is in its queue exactly when it is eligible')
+      counts.held++
+      counts.queued += Number(isQueued)
+    }
+    if (subQueue === '') continue
+    const key = tenantOf(subQueue)
+    const tenant = tenants.get(key) ?? tenants.set(key, new Tenant(key, 0)).get(key)!
+    tenant[isUnread || hold !== undefined ? 'waiting' : 'inFlight']++
+    if (!isEligible || section === undefined) continue
+    assert(subQueues.has(subQueue, section, id), 'an entry that awaits its turn is in its sub-queue')
+    tenant.level(subQueue[0]).count++
+    counts.members++
+  }
   const queued = Object.values(Queue).reduce((sum: number, queue) => sum + scheduler.length(queue), 0)
-  assert(held.length === queued, 'only eligible entries are in the queues of their holds')
-  for (const { id, hold } of held) assert(scheduler.isQueued(id, hold!), 'an eligible held entry is in its queue')
-  const members = eligible.filter(entry => subQueueOf(entry.route) !== '' && sectionOf(entry) !== undefined)
-  assert(members.length === scheduler.subQueues.count, 'only entries that await a turn are in sub-queues')
-  for (const member of members) {
-    const { id } = scheduler.subQueues.open(subQueueOf(member.route), sectionOf(member), member.id)
-    assert(id !== undefined && equalIds(id, member.id), 'an entry that awaits its turn is in its sub-queue')
-  }
-  const names = [...new Set(members.map(({ route }) => subQueueOf(route)))]
-  const ready = names.filter(name => tenants.get(tenantOf(name)).limit === Limit.None)
-  assert(
-    ready.sort().join() === [...tenants.ready()].sort().join(),
-    'a sub-queue is ready exactly when it has members and its tenant is within its limits',
-  )
+  assert(counts.held === scheduler.heldCount, 'only pending entries without an owner are held')
+  assert(counts.queued === queued, 'only eligible entries are in the queues of their holds')
+  assert(counts.ordered === lanes.count, 'only ordered entries are in lanes')
+  assert(counts.members === subQueues.count, 'only entries that await a turn are in sub-queues')
+  verifyTenants(scheduler.tenants, tenants)
 }
 
-/** The group's indexed unread entries and pending entries, in ID order. */
-function entriesOf(group: StreamGroup, scheduler: Scheduler): Entry[] {
-  const entries: Entry[] = []
-  for (const { id, route } of scheduler.backlog.routesFrom(ID_MIN)) {
-    entries.push({ id, route, hold: undefined, isUnread: true })
+/** The group's indexed unread entries and pending entries. */
+function* entriesOf(group: StreamGroup, scheduler: Scheduler): Generator<[StreamId, EntryState]> {
+  for (const { id, route } of scheduler.backlog.routesFrom(ID_MIN))
+    yield [id, { route, hold: undefined, isUnread: true }]
+  for (const { id, owner } of group.pendingRange(ID_MIN, ID_MAX)) {
+    yield [id, { route: scheduler.routeOf(id), hold: owner ? undefined : scheduler.holdOf(id), isUnread: false }]
   }
-  for (const { id } of group.pendingRange(ID_MIN, ID_MAX)) {
-    entries.push({ id, route: scheduler.routeOf(id), hold: scheduler.holdOf(id), isUnread: false })
-  }
-  return entries.sort((a, b) => compareIds(a.id, b.id))
 }
 
-function eligibleAmong(entries: readonly Entry[]): Entry[] {
-  const waits = ({ hold, isUnread }: Entry): boolean => isUnread || hold !== undefined
-  const busyLanes = new Set(entries.filter(entry => !waits(entry)).map(({ route }) => laneOf(route)))
-  return entries.filter(waits).filter(({ route }) => {
-    const lane = laneOf(route)
-    const isEligible = lane === '' || !busyLanes.has(lane)
-    busyLanes.add(lane)
-    return isEligible
-  })
+function verifyTenants(tenants: Tenants, derived: ReadonlyMap<string, Tenant>): void {
+  const countsOf = ({ waiting, inFlight, levels }: Tenant): string =>
+    [waiting, inFlight, ...levels.flatMap(({ level, count }) => (count > 0 ? [level + count] : [])).sort()].join()
+  let [ready, refills] = [0, 0]
+  const byLimit = [0, 0, 0, 0]
+  for (const key of new Set([...derived.keys(), ...tenants.keysFrom('', Infinity)])) {
+    const [stored, expected = new Tenant(key, 0)] = [tenants.get(key), derived.get(key)]
+    assert(isValueKey(key) && countsOf(stored) === countsOf(expected), 'a tenant counts its entries')
+    assert(stored.used >= 0 && stored.used < Infinity && stored.limit in byLimit, 'a tenant has a valid state')
+    assert(stored.refillMs === 0 || tenants.hasRefill(stored), 'a tenant that waits for a time is refreshed then')
+    refills += Number(stored.refillMs > 0)
+    byLimit[stored.limit]++
+    for (const level of stored.levels) {
+      const isReady = level.count > 0 && stored.limit === Limit.None
+      assert(
+        isReady ? tenants.isPlaced(stored, level) : level.storedPlace === '',
+        'a sub-queue is ready exactly when it has members and its tenant is within its limits',
+      )
+      ready += Number(isReady)
+    }
+  }
+  assert(ready === tenants.readyCount && refills === tenants.refillCount, 'only tenants are ready or refreshed')
+  for (const limit of [Limit.InFlight, Limit.Rate, Limit.Pause]) {
+    assert(byLimit[limit] === tenants.limitedCount(limit), 'the tenants at a limit are counted')
+  }
 }

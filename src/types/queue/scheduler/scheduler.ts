@@ -64,19 +64,19 @@ export class Scheduler {
   readonly skips: Skips
   readonly starts: Starts
   readonly subQueues: SubQueues
+  readonly lanes: SubQueues
   readonly #record: PolicyRecord
   readonly #holds: BufferedMap<Hold>
   readonly #queues: BufferedQueues[] = []
   readonly #routes: Routes
   readonly #payloads: ItemTree
-  readonly #lanes: SubQueues
 
   constructor(record: PolicyRecord, reader: Reader) {
     this.#record = record
     this.#holds = new BufferedMap(record.tree(TREE.HOLDS), HOLDS)
     this.#routes = new Routes(record)
     this.#payloads = record.tree(TREE.PAYLOADS)
-    this.#lanes = new SubQueues(record.tree(TREE.LANES))
+    this.lanes = new SubQueues(record.tree(TREE.LANES))
     this.subQueues = new SubQueues(record.tree(TREE.SUB_QUEUES))
     this.backlog = new Backlog(record, reader)
     this.plainRun = new PlainRun(record, reader, this.backlog)
@@ -192,7 +192,7 @@ export class Scheduler {
   }
 
   isBusy(lane: string): boolean {
-    return this.#lanes.open(lane).id !== undefined
+    return this.lanes.open(lane).id !== undefined
   }
 
   payloadOf(id: StreamId): Buffer | undefined {
@@ -214,7 +214,7 @@ export class Scheduler {
     const subQueue = subQueueOf(route)
     this.subQueues.preload(subQueue, Section.Unread, id)
     this.tenants.get(tenantOf(subQueue))
-    if (laneOf(route) !== '') this.#lanes.preload(laneOf(route), LaneSection.Waiting, id)
+    if (laneOf(route) !== '') this.lanes.preload(laneOf(route), LaneSection.Waiting, id)
   }
 
   /** Reads most of what remove() or a skip will need. */
@@ -222,7 +222,7 @@ export class Scheduler {
     const state = this.#stateOf(id)
     const [lane, subQueue, section] = [laneOf(state.route), subQueueOf(state.route), sectionOf(state)]
     if (state.hold !== undefined) this.isQueued(id, state.hold)
-    if (lane !== '') this.#lanes.preload(lane, laneSectionOf(state), id)
+    if (lane !== '') this.lanes.preload(lane, laneSectionOf(state), id)
     if (subQueue !== '') this.tenants.get(tenantOf(subQueue))
     if (subQueue !== '' && section !== undefined) this.subQueues.preload(subQueue, section, id)
     this.skips.preload(id)
@@ -266,7 +266,7 @@ export class Scheduler {
   outdateRoutes(kept: KeptParts): void {
     this.#routes.outdate(kept)
     this.plainRun.clear()
-    this.#lanes.clear()
+    this.lanes.clear()
     this.subQueues.clear()
     this.tenants.clear(kept.tenants)
   }
@@ -314,10 +314,10 @@ export class Scheduler {
 
   /** @param before, after undefined while the entry is not in this lane */
   #changeLane(lane: string, id: StreamId, before: EntryState | undefined, after: EntryState | undefined): void {
-    const oldFirst = this.#eligibleIn(lane)
-    if (before !== undefined) this.#lanes.set(lane, laneSectionOf(before), id, false)
-    if (after !== undefined) this.#lanes.set(lane, laneSectionOf(after), id, true)
-    const first = this.#eligibleIn(lane)
+    const oldFirst = this.eligibleIn(lane)
+    if (before !== undefined) this.lanes.set(lane, laneSectionOf(before), id, false)
+    if (after !== undefined) this.lanes.set(lane, laneSectionOf(after), id, true)
+    const first = this.eligibleIn(lane)
     if (oldFirst !== undefined && first !== undefined && equalIds(oldFirst, first) && !equalIds(first, id)) return
     if (oldFirst !== undefined) {
       this.#setEligible(oldFirst, equalIds(oldFirst, id) ? before! : this.#stateOf(oldFirst), false)
@@ -325,8 +325,8 @@ export class Scheduler {
     if (first !== undefined) this.#setEligible(first, equalIds(first, id) ? after! : this.#stateOf(first), true)
   }
 
-  #eligibleIn(lane: string): StreamId | undefined {
-    const { section, id } = this.#lanes.open(lane)
+  eligibleIn(lane: string): StreamId | undefined {
+    const { section, id } = this.lanes.open(lane)
     return section === LaneSection.Waiting ? id : undefined
   }
 
@@ -354,7 +354,7 @@ export class Scheduler {
   }
 }
 
-function laneSectionOf({ hold, isUnread }: EntryState): number {
+export function laneSectionOf({ hold, isUnread }: EntryState): number {
   return isUnread || hold !== undefined ? LaneSection.Waiting : LaneSection.InFlight
 }
 

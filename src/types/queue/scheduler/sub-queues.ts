@@ -25,6 +25,10 @@ export class SubQueues {
     else this.#queues.delete(name, sectionKey(section, id))
   }
 
+  has(name: string, section: number, id: StreamId): boolean {
+    return this.#queues.has(name, sectionKey(section, id))
+  }
+
   /** At the queue's first member from this place on. */
   open(name: string, section?: number, id: StreamId = ID_MIN): SubQueueCursor {
     return new SubQueueCursor(this.#queues.open(name, section === undefined ? '' : sectionKey(section, id)))

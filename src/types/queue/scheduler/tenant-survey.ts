@@ -155,9 +155,11 @@ export class TenantSurvey {
   #isOwn(id: StreamId, route: string, waits: boolean): boolean {
     const known = subQueueOf(route)
     if (known !== '') return tenantOf(known) === this.key
-    const [entry, { router }] = [this.group.entry(id), this.delivery]
+    const [entry, { router, scheduler }] = [this.group.entry(id), this.delivery]
     if (entry === undefined) return false
     this.#work += (entry.to - entry.from) / BYTES_PER_ENTRY
+    const isUndelivered = waits && (scheduler.holdOf(id) === undefined || scheduler.isSetAside(id))
+    if (isUndelivered && scheduler.purges.coversByFormerField(id, entry.bytes, entry.from, entry.to)) return false
     return tenantOf(subQueueOf(router.route(entry, true))) === this.key && (!waits || router.accepts(entry))
   }
 

@@ -104,6 +104,20 @@ export class Tenants {
     }
   }
 
+  /** Whether the ready set has the sub-queue at its stored place. */
+  isPlaced({ key }: Tenant, { level, storedPlace }: Level): boolean {
+    const { item } = this.#ready.open('', level + storedPlace)
+    return item?.key === level + storedPlace && item.value === key
+  }
+
+  get refillCount(): number {
+    return this.#refills.count
+  }
+
+  hasRefill({ key, refillMs }: Tenant): boolean {
+    return this.#refills.has(keyOf(numberKey(refillMs) + key))
+  }
+
   /** Infinity when no tenant is paused and every token bucket is full. */
   get firstRefillMs(): number {
     return this.#refills.first()?.key.readUIntBE(0, NUMBER_BYTES) ?? Infinity

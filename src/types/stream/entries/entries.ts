@@ -9,22 +9,18 @@ import { assert } from '../../../base/assert.js'
 import { compareIds, equalIds, formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { DescriptorCursor } from '../../../storage/btree/descriptor-cursor.js'
-import { borrowPage } from '../../../storage/btree/page-read.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import { OrderedPages, TREE_BYTES } from '../../../storage/btree/ordered-pages.js'
 import type { ChunkPage, PageNode } from '../../../storage/btree/ordered-pages.js'
 import { checkTree } from '../../../storage/btree/tree-check.js'
-import { readRange } from '../../../storage/btree/range-read.js'
 import type { PageMiss } from '../../../storage/cache/page-misses.js'
 import type { Requests } from '../../../storage/cache/requests.js'
-import { shareBelow } from '../../../storage/pages/stream-id-key.js'
 import { intactPages } from '../../../storage/btree/intact-pages.js'
-import { putTrim, TRIM_BYTES } from '../../../storage/pages/wire-changes.js'
 import { wireCodec } from '../../../storage/pages/wire-page.js'
 import type { WirePage } from '../../../storage/pages/wire-page.js'
+import { borrowPage, peekPage, requestPage } from '../../../storage/btree/entry-pages.js'
 import type { MetadataRow } from '../metadata-row.js'
 import { fieldNamesOfEntry } from '../trim/listpack-size.js'
-import { TreeRead } from '../../long-read.js'
 import type { LongRead } from '../../long-read.js'
 import type { IdSource } from '../id-source.js'
 import { coldIdsOf, nextColdPage } from './cold-ids.js'
@@ -33,8 +29,10 @@ import { EntryFinder } from './entry-finder.js'
 import { sizeOfList, sizeOfRange } from './entry-sizes.js'
 import type { ListSize, RangeSize } from './entry-sizes.js'
 import { EntryRun } from './entry-run.js'
-import { FoundEntries, showEntries, showEntriesBackwards } from './entry-read.js'
-import type { VisitFound, VisitSlice } from './entry-read.js'
+import { FoundEntries, RankedEntries } from './entry-read.js'
+import type { LiveEntries, VisitFound, VisitRun } from './entry-read.js'
+import { readRange, requestRange } from './range-read.js'
+import type { RangeQuery } from './range-read.js'
 import { dropFirstItems } from '../tree-truncate.js'
 
 export { EntryRun } from './entry-run.js'
@@ -46,13 +44,14 @@ export type { WireSlice } from './entry-run.js'
  */
 const SEALED_BYTES_MIN = 1024
 
-export type Reader = 'forwards' | 'backwards' | 'queue'
 /** The method that will be called for an entry. */
 export type EntryUse = 'get' | 'peek' | 'has'
 type Tree = OrderedPages<StreamId, WirePage>
 type Node = PageNode<StreamId, WirePage>
 
-export class Entries {
+export class Entries implements LiveEntries {
+  trimmed = 0
+  deleted = 0
   /** The last page, dirty and not pinned, with its node; how many of its entries the tree does not know of. */
   #tail: WirePage | undefined = undefined
   #tailNode: Node | undefined = undefined
@@ -73,6 +72,10 @@ export class Entries {
     this.#tail = this.#tailNode = undefined
     this.#unflushed = 0
     return this.#pages
+  }
+
+  get tree(): Tree | undefined {
+    return this.#pages.released ? undefined : this.#tree
   }
 
   get count(): number {
@@ -206,7 +209,7 @@ export class Entries {
     const node = fits ? last : this.#pages.appendNode(id)
     const page = this.#pages.willChange(node)
     // A stream whose last page was filled or sealed is likely to fill the next one.
-    if (last !== undefined && node !== last) page.reserve(arena)
+    if (last !== undefined && node !== last && page.fits(to - from)) page.reserve(arena)
     else if (last === undefined && this.#pages.count > 0) page.reserve(arena, SEALED_BYTES_MIN)
     page.append(id, pairs, fields, from, to, arena)
     this.#pages.changed(node)
@@ -223,7 +226,7 @@ export class Entries {
   peek(id: StreamId): EntryRun | undefined {
     const node = this.#nodeWith(id)
     if (node === undefined) return undefined
-    const page = this.#pages.peek(node)
+    const page = peekPage(this.#pages, node)
     const index = page.lowerBound(id)
     return index < page.count && page.isAt(index, id) ? new EntryRun(page, index, 1) : undefined
   }
@@ -239,7 +242,7 @@ export class Entries {
     const node = this.#nodeWith(ids[at])
     if (node === undefined) return 1
     if (use === 'get') this.#pages.page(node).index()
-    else if (use === 'peek' || coldIdsOf(this.#metadata, node) === undefined) this.#pages.borrow(node).index()
+    else if (use === 'peek' || coldIdsOf(this.#metadata, node) === undefined) borrowPage(this.#pages, node).index()
     return this.#pages.countWithin(node, ids, at)
   }
 
@@ -356,23 +359,20 @@ export class Entries {
     return entries > 0 ? [new EntryRun(tail, index, entries)] : []
   }
 
-  /**
-   * At most `max` entries from `from` towards `until`, as readRange() gives them. Backwards, each run has one entry.
-   * @param reader a 'queue' is known to continue after the last entry
-   */
-  borrow(from: StreamId, until: StreamId, max: number, reader: Reader): EntryRun[] | PageMiss | undefined {
-    const [backwards, isQueue] = [reader === 'backwards', reader === 'queue']
-    const spans = readRange(this.#tree, { from, until, itemsMax: max, backwards, isQueue, shareBelow })
-    if (!Array.isArray(spans)) return spans
-    if (!backwards) return spans.map(span => new EntryRun(span.page, span.from, span.to - span.from))
-    const runs: EntryRun[] = []
-    for (const span of spans) for (let i = span.to - 1; i >= span.from; i--) runs.push(new EntryRun(span.page, i, 1))
-    return runs
+  /** See readRange(). */
+  read(query: RangeQuery): EntryRun[] | PageMiss | undefined {
+    return readRange(this.#tree, query)
   }
 
-  /** Requests the page that holds the entry, if there is one. */
-  request(id: StreamId, requests: Requests): void {
-    this.#tree.requestKey(id, requests)
+  /** See requestRange(). */
+  requestRange(query: RangeQuery): PageMiss | undefined {
+    return requestRange(this.#tree, query)
+  }
+
+  /** Requests the page that holds the entry, if there is one. Returns that page if it lies in a window now. */
+  request(id: StreamId, requests: Requests): WirePage | undefined {
+    const cursor = new DescriptorCursor(this.#tree, requests)
+    return cursor.seek(id) ? requestPage(this.#pages, cursor, requests) : undefined
   }
 
   get cache(): EntryCache {
@@ -384,17 +384,13 @@ export class Entries {
    * cannot be read yet is added to `requests`.
    */
   peekColdPage(id: StreamId, requests: Requests): WirePage | undefined {
-    const [tree, { rows }] = [this.#tree, this.#metadata]
+    const tree = this.#tree
     const cursor = new DescriptorCursor(tree, requests)
     if (!cursor.seek(id) || cursor.node?.resident !== undefined) return undefined
-    const { page, body, index } = cursor
-    const borrowed = page.deltaBytes > 0 ? undefined : rows.buffers.pageOf(tree.treeId, page.pageNo)
-    if (borrowed !== undefined) return borrowed as WirePage
-    if (!requests.add(cursor.rows())) return undefined
-    if (page.deltaBytes === 0 && page.count > 1 && rows.buffers.hasRoom(page.bodyBytes)) {
-      return borrowPage(body.block.tree, page, rows)
-    }
-    tree.page(tree.nodeAt(body.block, index))
+    const page = requestPage(tree, cursor, requests)
+    if (page !== undefined && page.count > 1) return page
+    // Any other page is cached, if it can be read now.
+    if (page !== undefined || requests.missingCount === 0) tree.page(tree.nodeAt(cursor.body.block, cursor.index))
     return undefined
   }
 
@@ -416,12 +412,9 @@ export class Entries {
     return runs
   }
 
-  /**
-   * Entries of ranks [from, to), of which there are some, as they are now: slices as long as the pages allow, or with
-   * `backwards` an entry each, the last first.
-   */
-  longRead(from: number, to: number, backwards: boolean): LongRead<VisitSlice> {
-    return new TreeRead(this.#tree.snapshot(from, to, backwards), backwards ? showEntriesBackwards : showEntries)
+  /** Entries of ranks [from, to), of which there are some, as they are now. */
+  longRead(from: number, to: number, backwards: boolean): LongRead<VisitRun> {
+    return new RankedEntries(this, this.#metadata.object, from, to, backwards)
   }
 
   /** The entries with these IDs, which ascend, as they are now; undefined stands for one that is not there. */
@@ -487,6 +480,7 @@ export class Entries {
     const node = this.#tree.nodeFor(id)!
     const { bodyBytes } = node
     this.#cache?.delete(id)
+    this.deleted++
     this.#tree.removeNode(node)
     this.#forgetIfEmpty()
     this.#metadata.rows.noteRemoval?.(bodyBytes, 0)
@@ -514,6 +508,7 @@ export class Entries {
     const isDirty = position.node.dirtyEpoch === rows.epoch
     const before = this.bodyBytes
     if (this.#cache !== undefined) for (let i = 0; i < entries; i++) this.#cache.delete(page.keyAt(index + i))
+    this.deleted += entries
     this.#tree.willChange(position.node).removeRange(index, index + entries)
     this.#tree.changed(position.node)
     this.#forgetIfEmpty()
@@ -537,7 +532,8 @@ export class Entries {
   dropFirst(count: number): void {
     const before = this.bodyBytes
     const { rows } = this.#metadata
-    const discarded = dropFirstItems(this.#tree, count, (node, entries) => this.#trimByDelta(node, entries), rows.epoch)
+    this.trimmed += count
+    const discarded = dropFirstItems(this.#tree, count, rows.epoch)
     this.#forgetIfEmpty()
     rows.noteRemoval?.(before - this.bodyBytes, discarded)
   }
@@ -545,17 +541,5 @@ export class Entries {
   /** After XSETID, an empty stream may reuse the IDs of trimmed entries. */
   #forgetIfEmpty(): void {
     if (this.count === 0) this.#cache?.clear()
-  }
-
-  #trimByDelta(node: Node, entries: number): boolean {
-    const tree = this.#pages
-    if (!tree.canAmend(node, TRIM_BYTES, 0)) return false
-    const { bytes, nextId: firstId } = tree.page(node).front(entries)
-    if (!tree.canAmend(node, TRIM_BYTES, -bytes)) return false
-    const delta = tree.willAmend(node, TRIM_BYTES)
-    delta.length = putTrim(delta.bytes, delta.length, firstId)
-    node.resident?.removeRange(0, entries)
-    tree.amended(node, -entries, -bytes)
-    return true
   }
 }

@@ -6,6 +6,7 @@ import { equalIds, getId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { PageTree } from '../../../storage/btree/page-tree.js'
 import type { WirePage } from '../../../storage/pages/wire-page.js'
+import { borrowPage } from '../../../storage/btree/entry-pages.js'
 
 export class EntryFinder {
   readonly #tree: PageTree<StreamId, WirePage>
@@ -33,7 +34,7 @@ export class EntryFinder {
     if (coldIds !== undefined) return coldIds.some(one => equalIds(one, id))
     const node = this.#tree.nodeFor(id)
     if (node === undefined || this.#tree.isBefore(id, node)) return false
-    const found = this.#tree.borrow(node)
+    const found = borrowPage(this.#tree, node)
     const index = found.lowerBound(id)
     if (index === found.count || !found.isAt(index, id)) return false
     this.#page = found

@@ -66,6 +66,10 @@ export function firstIdOf({ bytes, from, to }: Pick<WireSlice, 'bytes' | 'from' 
   return { msHi: cursor.msHi, msLo: cursor.msLo, seqHi: cursor.seqHi, seqLo: cursor.seqLo }
 }
 
+export function lastIdOf(slice: WireSlice): StreamId {
+  return firstIdOf({ bytes: slice.bytes, from: slice.from + slice.bytesOf(slice.entries - 1), to: slice.to })
+}
+
 /** A slice that knows its page: entries [index, index + entries). Page and index are void once the tree changed. */
 export class EntryRun implements WireSlice, EncodedEntries {
   readonly bytes: Buffer

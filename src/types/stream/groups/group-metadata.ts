@@ -222,11 +222,6 @@ export abstract class GroupMetadata extends Row {
     this.isPositionVerified = false
   }
 
-  upcoming(max: number): Iterable<WireSlice> {
-    const start = nextId(this.deliveredId)
-    return start === undefined || max <= 0 ? [] : this.stream.range(start, ID_MAX, max)
-  }
-
   hasNew(): boolean {
     const start = nextId(this.deliveredId)
     return start !== undefined && !this.stream.isAboveLast(start) && this.stream.hasFrom(start)

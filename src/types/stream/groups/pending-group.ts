@@ -65,6 +65,9 @@ export abstract class PendingGroup extends GroupMetadata {
     const consumer = this.held.consumers().get(name)
     if (consumer === undefined) return undefined
     const pending = consumer.pendingCount
+    // A corrupt page must fail the deletion before its first change.
+    if (pending > 0 && !this.stream.object.isResident)
+      this.rows.misses.blocking(() => this.held.pel().loadOwned(consumer))
     this.markDirty()
     if (pending > 0) this.held.pel().removeOwned(consumer)
     consumer.dropEmptiedTree()
@@ -72,15 +75,11 @@ export abstract class PendingGroup extends GroupMetadata {
     return pending
   }
 
-  deliver(consumer: Consumer, max: number, nowMs: number, noAck: boolean): WireSlice[] {
-    const { stream } = this
+  nextEntries(max: number): readonly EntryRun[] {
     const start = nextId(this.deliveredId)
-    const runs = start === undefined || stream.isAboveLast(start) ? [] : stream.nextRuns(start, max)
-    if (runs.length > 0) this.deliverRuns(runs, consumer, nowMs, noAck)
-    return runs
+    return start === undefined || this.stream.isAboveLast(start) ? [] : this.stream.nextRuns(start, max)
   }
 
-  /** As deliver(), of the group's next entries, which were found already. */
   deliverRuns(runs: readonly EntryRun[], consumer: Consumer, nowMs: number, noAck: boolean): void {
     const { firstId } = runs[0]
     let entries = 0
@@ -92,7 +91,7 @@ export abstract class PendingGroup extends GroupMetadata {
     pel?.deliver(runs, consumer, nowMs, firstId)
   }
 
-  /** As deliver(), but holds few entries at a time, and reads no large one. Returns their number. */
+  /** Holds few entries at a time, and reads no large one. */
   deliverUnread(consumer: Consumer, max: number, nowMs: number, noAck: boolean): number {
     if (noAck) return this.#skip(max)
     const { stream } = this
@@ -103,9 +102,13 @@ export abstract class PendingGroup extends GroupMetadata {
       if (start === undefined) break
       const next = stream.coldIdsOrCount(start, Math.min(max - done, DELIVERY_BATCH))
       if (typeof next === 'number') {
-        const runs = stream.nextRuns(start, stream.countFitting(start, next, DELIVERY_BATCH_BYTES))
-        this.deliverRuns(runs, consumer, nowMs, false)
-        for (const { entries } of runs) done += entries
+        const deliverSome = (): void => {
+          const runs = stream.nextRuns(start, stream.countFitting(start, next, DELIVERY_BATCH_BYTES))
+          this.deliverRuns(runs, consumer, nowMs, false)
+          for (const { entries } of runs) done += entries
+        }
+        if (stream.rows.windows === undefined) deliverSome()
+        else stream.rows.windows.briefly(deliverSome)
         continue
       }
       const pel = this.held.pel()

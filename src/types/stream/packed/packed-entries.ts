@@ -11,15 +11,7 @@ import { EntryCursor } from '../../../storage/pages/wire-entry.js'
 import { firstIdOf } from '../entries/entry-run.js'
 import type { EncodedEntries, WireSlice } from '../entries/entry-run.js'
 import { hasSealed } from './layout.js'
-import {
-  chunkAtRank,
-  copySealed,
-  positionOf,
-  preloadRemoval,
-  preloadSealed,
-  removeSealed,
-  spanOf,
-} from './sealed-entries.js'
+import { copySealed, positionOf, preloadRemoval, preloadSealed, removeSealed } from './sealed-entries.js'
 import type { EntryHolder } from './sealed-entries.js'
 import { entryTable, SEALED_ENTRY, sealedCount } from './sealed-section.js'
 import { isTailId, removeFromTail, tailCount, tailId, tailOffset, tailRank } from './tail-entries.js'
@@ -114,16 +106,6 @@ export function sliceOf(holder: EntryHolder, from: number, to: number, buffers?:
   const at = slab?.take(length) ?? 0
   const tailAt = from < sealed ? copySealed(holder, from, sealedTo, bytes, at) : at
   return new CopiedSlice(bytes, at, copyIntoView(record.bytes, start, end, bytes, view, tailAt), to - from)
-}
-
-/** As sliceOf(), a chunk at a time, for a reader that may stop early. The entries must not change meanwhile. */
-export function* slicesOf(holder: EntryHolder, from: number, to: number): Generator<WireSlice> {
-  const { record } = holder
-  for (let rank = from, end; rank < to; rank = end) {
-    const isLast = rank + 1 === to || rank >= sealedCount(record)
-    end = isLast ? to : Math.min(spanOf(record, chunkAtRank(record, rank)).to, to)
-    yield sliceOf(holder, rank, end)
-  }
 }
 
 /** As sliceOf(), with an index. */

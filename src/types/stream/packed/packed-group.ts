@@ -24,7 +24,7 @@ import {
   writeCount,
   writeId,
 } from './layout.js'
-import { idAtRank, preloadRanks, rankOf, sliceOf, slicesOf } from './packed-entries.js'
+import { idAtRank, preloadRanks, rankOf, sliceOf } from './packed-entries.js'
 import { PackedPel } from './packed-pel.js'
 import { requestSealed } from './sealed-entries.js'
 import type { EntryHolder } from './sealed-entries.js'
@@ -192,16 +192,16 @@ export class PackedGroup extends PackedPel implements StreamGroup {
     return this.consumers().filter(consumer => consumer.pendingCount > 0)
   }
 
-  deliver(consumer: GroupConsumer, max: number, nowMs: number, noAck: boolean): WireSlice[] {
+  nextEntries(max: number): readonly WireSlice[] {
     const from = this.#deliveredRank
     const to = Math.min(from + max, this.#stream.length)
-    if (to <= from) return []
-    const slice = sliceOf(this.#stream, from, to)
-    this.#advance(from, to, noAck ? undefined : consumer, nowMs)
-    return [slice]
+    return to > from ? [sliceOf(this.#stream, from, to)] : []
   }
 
-  /** As deliver(), without reading the entries. Returns their number. */
+  deliverRuns([{ entries }]: readonly WireSlice[], consumer: GroupConsumer, nowMs: number, noAck: boolean): void {
+    this.deliverUnread(consumer, entries, nowMs, noAck)
+  }
+
   deliverUnread(consumer: GroupConsumer, max: number, nowMs: number, noAck: boolean): number {
     const from = this.#deliveredRank
     const to = Math.min(from + max, this.#stream.length)
@@ -228,11 +228,6 @@ export class PackedGroup extends PackedPel implements StreamGroup {
   requestNext(max: number, requests: Requests): void {
     const from = this.#deliveredRank
     requestSealed(this.#stream, from, from + max, requests)
-  }
-
-  upcoming(max: number): Iterable<WireSlice> {
-    const from = this.#deliveredRank
-    return slicesOf(this.#stream, from, Math.min(from + max, this.#stream.length))
   }
 
   get isIndexed(): boolean {

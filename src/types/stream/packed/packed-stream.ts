@@ -24,7 +24,7 @@ import type { PackedExtension } from '../extension.js'
 import { capacityOf } from '../stream-capacity.js'
 import type { StreamCapacity } from '../stream-capacity.js'
 import { digestStream } from '../stream-digest.js'
-import type { StoredEntries, StreamGroup, StreamValue } from '../stream-value.js'
+import type { RangeRequest, StoredEntries, StreamGroup, StreamValue } from '../stream-value.js'
 import { partialOf } from '../trim/node-rules.js'
 import type { MacroNode, NodeLimits } from '../trim/node-rules.js'
 import type { Trim } from '../trim/trim.js'
@@ -328,10 +328,10 @@ export class PackedStream implements StreamValue, GroupsParent {
     return to <= from ? [] : [sliceOf(this, from, to)]
   }
 
-  borrowRange(start: StreamId, end: StreamId, max: number, reverse: boolean): WireSlice[] | undefined {
-    if (reverse) return undefined
+  readRange({ start, end, count, reverse }: RangeRequest): WireSlice[] {
+    if (reverse) return this.rangeReverse(start, end, count)
     const from = this.rank(start)
-    const to = Math.min(rankOf(this.record, end, true), from + max)
+    const to = Math.min(rankOf(this.record, end, true), from + count)
     return to <= from ? [] : [sliceOf(this, from, to, this.rows.buffers)]
   }
 

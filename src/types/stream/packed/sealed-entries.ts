@@ -7,13 +7,15 @@ import { assert } from '../../../base/assert.js'
 import { copyIntoView } from '../../../base/copy-bytes.js'
 import { CorruptionError } from '../../../base/errors.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { PageMiss } from '../../../storage/cache/page-misses.js'
 import type { Requests } from '../../../storage/cache/requests.js'
 import { createChunk, deleteChunk } from '../../../storage/chunks.js'
-import type { ChunkReader } from '../../../storage/chunks.js'
+import type { ChunkReader, ChunkSpan } from '../../../storage/chunks.js'
 import { chunkRow } from '../../../storage/deltas/stored-chunk.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
 import type { Rows } from '../../../storage/rows.js'
 import { packedBytesMax } from '../../key-value.js'
+import { HEADER, headerField } from './layout.js'
 import {
   CHUNK,
   chunkCount,
@@ -37,14 +39,6 @@ export interface EntryHolder {
   readonly chunks: ChunkReader
 }
 
-/** A chunk, whose live entries are those of ranks [from, to) and take its last `liveBytes`. */
-export interface ChunkSpan {
-  readonly id: number
-  readonly from: number
-  readonly to: number
-  readonly liveBytes: number
-}
-
 /** Where a sealed entry begins, or after the last one ends. */
 export function positionOf(record: PackedRecord, rank: number): number {
   const entries = entryTable(record)
@@ -62,14 +56,22 @@ export function chunkId(record: PackedRecord, index: number): number {
 }
 
 export function spanOf(record: PackedRecord, index: number): ChunkSpan {
-  const [start, end] = [chunkStart(record, index), chunkStart(record, index + 1)]
-  const entries = entryTable(record)
-  const [from, to] = [entries.countBelow(SEALED_ENTRY.POSITION, start), entries.countBelow(SEALED_ENTRY.POSITION, end)]
-  return { id: chunkId(record, index), from, to, liveBytes: end - positionOf(record, from) }
+  return chunkSpans(record, index, index + 1)[0]
 }
 
-export function chunkSpans(record: PackedRecord): ChunkSpan[] {
-  return Array.from({ length: chunkCount(record) }, (_, index) => spanOf(record, index))
+/** Of chunks [first, end). */
+export function chunkSpans(record: PackedRecord, first = 0, end = chunkCount(record)): ChunkSpan[] {
+  if (first === end) return []
+  const [chunks, entries] = [chunkTable(record), entryTable(record)]
+  const spans: ChunkSpan[] = []
+  for (let index = first, from = entries.countBelow(SEALED_ENTRY.POSITION, chunkStart(record, first)); index < end;) {
+    const id = chunks.get(index, CHUNK.ID)
+    const position = chunkStart(record, ++index)
+    const to = entries.countBelow(SEALED_ENTRY.POSITION, position)
+    spans.push({ id, from, to, liveBytes: position - entries.get(from, SEALED_ENTRY.POSITION) })
+    from = to
+  }
+  return spans
 }
 
 /** The bytes of the removed entries that the first chunk still has. */
@@ -85,21 +87,33 @@ export function readChunkAt({ record, chunks }: EntryHolder, index: number): Buf
   throw new CorruptionError(`chunk ${id} has ${bytes.length} bytes where ${chunkBytes(record, index)} are expected`)
 }
 
+/** A chunk, or its end with all live entries. Valid as with readChunkAt(). */
+function liveEndOf(holder: EntryHolder, index: number, isFinished = false): Buffer {
+  return holder.chunks.peek?.(chunkId(holder.record, index), isFinished) ?? readChunkAt(holder, index)
+}
+
+const isQueue = (record: PackedRecord): boolean => headerField(record, HEADER.GROUPS) > 0
+
 /** Loads the chunks of sealed entries [from, to), and waits once for all of them. @throws PageMiss, CorruptionError */
 export function preloadSealed(holder: EntryHolder, from: number, to: number): void {
-  const first = chunkAtRank(holder.record, from)
-  const count = to - from === 1 ? 1 : chunkAtRank(holder.record, to - 1) + 1 - first
-  holder.rows.misses.readFirst(count, i => void readChunkAt(holder, first + i))
+  const { record, chunks } = holder
+  const first = chunkAtRank(record, from)
+  const count = to - from === 1 ? 1 : chunkAtRank(record, to - 1) + 1 - first
+  const mayUseWindow = isQueue(record) ? count > 1 : to - from > 1
+  const waits = mayUseWindow ? chunks.request?.(chunkSpans(record, first, first + count), isQueue(record)) : undefined
+  if (waits !== undefined && waits.length > 0) throw new PageMiss(waits)
+  holder.rows.misses.readFirst(count, i => void liveEndOf(holder, first + i))
 }
 
 /** Requests the chunks of the sealed entries among [from, to), unless the chunks are in memory. */
-export function requestSealed({ rows, record }: EntryHolder, from: number, to: number, requests: Requests): void {
+export function requestSealed(holder: EntryHolder, from: number, to: number, requests: Requests): void {
+  const { rows, record, chunks } = holder
   const end = Math.min(to, sealedCount(record))
   if (from >= end) return
-  for (let index = chunkAtRank(record, from), last = chunkAtRank(record, end - 1); index <= last; index++) {
-    const id = chunkId(record, index)
-    if (!rows.packed!.chunks.has(id)) requests.need(chunkRow(id))
-  }
+  const spans = chunkSpans(record, chunkAtRank(record, from), chunkAtRank(record, end - 1) + 1)
+  if (!requests.isAhead && !requests.waitFor(chunks.request?.(spans, isQueue(record)) ?? [])) return
+  for (const { id } of spans)
+    if (!rows.packed!.chunks.has(id) && chunks.peek?.(id, false) === undefined) requests.need(chunkRow(id))
 }
 
 /** Copies sealed entries [from, to) to target[at], and returns their end there. @throws PageMiss, CorruptionError */
@@ -108,7 +122,9 @@ export function copySealed(holder: EntryHolder, from: number, to: number, target
   const [start, end] = [positionOf(record, from), positionOf(record, to)]
   if (to - from > 1 && holder.rows.misses.armed) preloadSealed(holder, from, to)
   for (let index = chunkAtRank(record, from), position = start; position < end; index++) {
-    const [bytes, base] = [readChunkAt(holder, index), chunkStart(record, index)]
+    const chunkEnd = chunkStart(record, index + 1)
+    const bytes = liveEndOf(holder, index, chunkEnd <= end)
+    const base = chunkEnd - bytes.length
     position += bytes.copy(target, at + position - start, position - base, Math.min(end - base, bytes.length))
   }
   return at + end - start
@@ -179,7 +195,7 @@ export function compactFirstChunk(holder: EntryHolder): void {
 export function duplicateChunks(holder: EntryHolder): void {
   const { rows, record } = holder
   if (chunkCount(record) === 0) return
-  preloadSealed(holder, 0, sealedCount(record))
+  rows.misses.readFirst(chunkCount(record), index => void readChunkAt(holder, index))
   const copies = Array.from({ length: chunkCount(record) }, (_, index) => Buffer.from(readChunkAt(holder, index)))
   for (const [index, bytes] of copies.entries()) {
     const id = createChunk(rows, bytes)

@@ -3,6 +3,8 @@
 import { CorruptionError } from '../../../base/errors.js'
 import { compareIds, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { addCosts } from '../../../base/read-cost.js'
+import type { ReadCost } from '../../../base/read-cost.js'
 import type { OrderedPages } from '../../../storage/btree/ordered-pages.js'
 import type { RecordPage } from '../../../storage/pages/record-page.js'
 import type { TreeSnapshot } from '../../../storage/btree/tree-snapshot.js'
@@ -113,8 +115,8 @@ export class OwnedRead implements LongRead<VisitPending> {
     this.#owners = new OwnersThen(consumers)
   }
 
-  get pinnedBytes(): number {
-    return this.#ids.pinnedBytes + this.#records.pinnedBytes
+  get cost(): ReadCost {
+    return addCosts(this.#ids.cost, this.#records.cost)
   }
 
   fetch(): Promise<void> | undefined {

@@ -452,6 +452,20 @@ export class Pel {
     owned.clear()
   }
 
+  /** Reads the pages that removeOwned() changes. @throws CorruptionError */
+  loadOwned(consumer: Consumer): void {
+    const owned = consumer.ownedPages()
+    for (let node = owned.first(); node !== undefined; node = owned.next(node)) {
+      const ids = owned.page(node)
+      for (let i = 0; i < ids.count;) {
+        const holder = this.#pages.nodeFor(ids.keyAt(i))
+        if (holder === undefined) return
+        const page = this.#pages.page(holder)
+        i = Math.max(ids.lowerBound(page.keyAt(page.count - 1)), i + 1)
+      }
+    }
+  }
+
   /** Pending entries with start <= id <= end, ascending. They may change while they are taken. */
   *range(start: StreamId, end: StreamId): Generator<Pending> {
     let from: StreamId | undefined = start

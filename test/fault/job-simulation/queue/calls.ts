@@ -4,7 +4,7 @@
 // A new call needs a row in CALLS, a row in the model's EFFECTS if it writes, and a place in random-script.ts.
 
 import { isDeepStrictEqual } from 'node:util'
-import type { JobDetails, JobQueue } from '../../../../src/sdk/delivery/index.js'
+import type { JobDetails, JobQueue } from '../../../../client/src/delivery/index.js'
 import { check } from './history.js'
 import type { History, State } from './history.js'
 import { EFFECTS, isOpen, jobsOf, matches, UNUSED, WHOLE_QUEUE } from './model.js'

@@ -1,7 +1,7 @@
 // An operator who sends raw stream commands to the queue: adds a second group, rewinds or restores the queue's group,
 // or deletes the stream and makes it anew.
 
-import type { Job } from '../../../../src/sdk/delivery/index.js'
+import type { Job } from '../../../../client/src/delivery/index.js'
 import { time } from '../virtual-time.js'
 import { check } from './history.js'
 import type { Request } from './model.js'

@@ -1,8 +1,8 @@
 // One process of the application: a JobQueue with its own or a borrowed client, whose calls and runs are recorded.
 
 import type { Cluster, Redis } from 'ioredis'
-import { JobQueue } from '../../../../src/sdk/delivery/index.js'
-import type { Job } from '../../../../src/sdk/delivery/index.js'
+import { JobQueue } from '../../../../client/src/delivery/index.js'
+import type { Job } from '../../../../client/src/delivery/index.js'
 import { Call, CALLS } from './calls.js'
 import type { Arguments, CallName } from './calls.js'
 import { check } from './history.js'

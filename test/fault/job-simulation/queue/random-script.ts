@@ -120,7 +120,9 @@ function newJob(random: Seeded): [string | undefined, NewJob] {
     hasLongResult: random.chance(0.2),
     ...random.pick([{}, {}, { tenant: 'ann' }, { tenant: 'bob', priority: 1 }, { orderKey: 'k' }]),
   }
-  return [random.chance(0.85) ? random.pick(IDS) : undefined, job]
+  const id = random.chance(0.85) ? random.pick(IDS) : undefined
+  // An ID serves only one tenant.
+  return [id, id === undefined ? job : { ...job, tenant: ['ann', 'bob', undefined][IDS.indexOf(id) % 3] }]
 }
 
 /** A filter that mostly has the state of some job, and a time on the edge of that job's. */

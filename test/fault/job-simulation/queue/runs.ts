@@ -1,7 +1,7 @@
 // One run of a handler. It follows its job's plan, and checks its job, its signal and its events against the history.
 
-import { RetryLaterError, UnrecoverableError } from '../../../../src/sdk/delivery/index.js'
-import type { Job } from '../../../../src/sdk/delivery/index.js'
+import { RetryLaterError, UnrecoverableError } from '../../../../client/src/delivery/index.js'
+import type { Job } from '../../../../client/src/delivery/index.js'
 import { time } from '../virtual-time.js'
 import { check } from './history.js'
 import type { Delivery } from './history.js'

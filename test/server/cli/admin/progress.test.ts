@@ -1,12 +1,12 @@
 import t from 'tap'
+import { FakeClock } from 'millrace-client/shared/clock'
 import { Progress } from '../../../../src/cli/admin/progress.js'
-import { FakeClock } from '../../../../src/base/clock.js'
 
 t.test('a line now and then, none for what is quick', async t => {
   const lines: string[] = []
   const clock = new FakeClock(0)
   const output = { out: () => undefined, err: (text: string) => void lines.push(text) }
-  const progress = new Progress(output, clock, 'read % pages', 1000)
+  const progress = new Progress(output, 'read % pages', 1000, clock)
   for (let i = 0; i < 500; i++) progress.step()
   t.same(lines, [])
   clock.advance(2500)

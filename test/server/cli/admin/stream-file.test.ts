@@ -32,7 +32,7 @@ t.test('the example of the drawing is what is written', async t => {
 })
 
 t.test('kinds are frozen', async t => {
-  t.same(Object.values(SECTION), ['S', 'D', 'E', 'G', 'C', 'P', 'R', 'O', 'Q', 'Z'])
+  t.same(Object.values(SECTION), ['S', 'I', 'D', 'E', 'G', 'C', 'P', 'R', 'O', 'Q', 'Z'])
   const path = join(tempDir(t), 'file')
   new StreamFileWriter(path).abandon()
   t.throws(

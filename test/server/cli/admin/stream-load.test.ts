@@ -130,7 +130,7 @@ t.test('what cannot be dumped or loaded is refused with one sentence, and change
     ['cut', () => bytes.subarray(0, bytes.length - 5), /is damaged at byte \d+/],
     ['flipped', () => flip(bytes), /is damaged at byte \d+/],
     ['foreign', () => Buffer.from('MILLSTRX0000'), /is not one that millrace dump-stream wrote/],
-    ['newer', () => Buffer.concat([bytes.subarray(0, 11), Buffer.of(3), bytes.subarray(12)]), /has version 3;/],
+    ['newer', () => Buffer.concat([bytes.subarray(0, 11), Buffer.of(4), bytes.subarray(12)]), /has version 4;/],
   ] as const) {
     const path = join(place, name)
     writeFileSync(path, change() ?? '')

@@ -13,7 +13,7 @@ t.test('MONITOR asks the server once; again it has no answer', async t => {
 
 t.test('MONITOR is refused where a client could not wait', async t => {
   const server = new FakeServer([monitorCommand])
-  server.context.mayBlock = false
+  server.context.isTopLevel = false
   t.equal(server.ask('MONITOR'), "-ERR MONITOR isn't allowed for DENY BLOCKING client\r\n")
   t.same(server.log, [])
 })

@@ -60,7 +60,7 @@ t.test('a move to another type fails and takes nothing', async t => {
 
 t.test('where nobody may wait the answer is that of a time that is up', async t => {
   const ctx = new FakeContext(COMMANDS)
-  ctx.mayBlock = false
+  ctx.isTopLevel = false
   for (const [command, reply] of [
     ['BLPOP l 0', '*-1\r\n'],
     ['BLMPOP 0 1 l LEFT', '*-1\r\n'],

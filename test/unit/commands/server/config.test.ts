@@ -38,7 +38,7 @@ t.test('another port is bound before the answer, and taken back when that fails'
   )
   t.same([server.context.config.values.port, server.context.config.values.maxmemory], [7301, 5 * 1024 * 1024])
   t.equal(server.ask('CONFIG', 'SET', 'port', '7301'), '+OK\r\n', 'the same port is not bound again')
-  server.context.mayBlock = false
+  server.context.isTopLevel = false
   t.match(server.ask('CONFIG', 'SET', 'port', '7303'), /not possible inside a transaction/)
   t.equal(server.context.config.values.port, 7301)
 })

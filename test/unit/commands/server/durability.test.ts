@@ -9,7 +9,7 @@ t.test('SAVE answers when the checkpoint is durable, after a running one when th
   const server = new FakeServer()
   t.equal(await server.askLater('SAVE'), '+OK\r\n')
   t.same(server.log, ['checkpoint'])
-  server.durability.checkpointRunning = true
+  server.durability.checkpoints.running = true
   t.equal(await server.askLater('SAVE'), '+OK\r\n')
   t.same(server.log, ['checkpoint', 'checkpoint', 'checkpoint'])
   server.durability.checkpoint = () => Promise.reject(new Error('no space'))
@@ -21,7 +21,7 @@ t.test('BGSAVE and BGREWRITEAOF start a checkpoint and answer at once', async t 
   t.equal(server.ask('BGSAVE'), '+Background saving started\r\n')
   t.equal(server.ask('BGREWRITEAOF'), '+Background append only file rewriting started\r\n')
   t.same(server.log, ['checkpoint', 'checkpoint'])
-  server.durability.checkpointRunning = true
+  server.durability.checkpoints.running = true
   t.equal(server.ask('BGSAVE'), '-ERR Background save already in progress\r\n')
   t.equal(server.ask('BGSAVE', 'SCHEDULE'), '+Background saving scheduled\r\n')
 })

@@ -67,7 +67,7 @@ t.test('DOCTOR speaks of this server', async t => {
   const server = new FakeServer()
   t.match(server.ask('MEMORY', 'DOCTOR'), /Nothing stands out: .* in use, .* resident, 56B of 256\.00M page cache\./)
   server.durability.writeFault = 'MISCONF no room'
-  server.durability.lastCheckpointOk = false
+  server.durability.checkpoints.lastOk = false
   t.match(
     server.ask('MEMORY', 'DOCTOR'),
     /\* Writes are refused: MISCONF no room\..*\n\* The last checkpoint failed: 34B /,

@@ -125,3 +125,18 @@ t.test('a pass misses nothing when items go, or when the collection outgrows its
     }
   }
 })
+
+t.paged('a scan whose COUNT takes more than the free memory is refused', async t => {
+  const ctx = new FakeContext([...hashCommands, ...setCommands, ...zsetCommands])
+  for (let i = 0; i < 100; i++) {
+    const name = String(i).padEnd(50_000, 'x')
+    ctx.ask('HSET', 'h', name, '1')
+    ctx.ask('SADD', 's', name)
+    ctx.ask('ZADD', 'z', '1', name)
+  }
+  t.capture(process, 'constrainedMemory', () => 1)
+  for (const [command, key] of Object.entries({ HSCAN: 'h', SSCAN: 's', ZSCAN: 'z' })) {
+    t.equal(ctx.ask(command, key, '0', 'COUNT', '1000').slice(0, 4), '-OOM', command)
+    t.equal(ctx.ask(command, key, '0', 'COUNT', '1').slice(0, 2), '*2', command)
+  }
+})

@@ -24,7 +24,7 @@ function written(reply: LongReply): string[] {
 function readOf(pages: number[][]) {
   const left = [...pages]
   const read = {
-    pinnedBytes: 7,
+    cost: { ownBytes: 0, pinnedBytes: 7, diskBytes: 0 },
     closed: 0,
     fetch: () => undefined,
     next(visit: (number: number) => void) {
@@ -41,7 +41,7 @@ t.test('items of a read are written a page at a time', t => {
   const read = readOf([[1, 2], [3]])
   const reply = new ReadReply(read, out => (number: number) => out.integer(number))
   t.same(written(reply), [':1\r\n:2\r\n', ':3\r\n', ''])
-  t.equal(reply.pinnedBytes, 7)
+  t.equal(reply.cost.pinnedBytes, 7)
   reply.close()
   t.equal(read.closed, 1)
   t.end()
@@ -88,9 +88,9 @@ t.test('what a part leaves comes before the next part, and is let go with it', t
   ]
   const reply = new SteppedReply(parts())
   const writer = new ReplyWriter()
-  t.equal(reply.pinnedBytes, 0)
+  t.equal(reply.cost.pinnedBytes, 0)
   reply.write(writer)
-  t.same([Buffer.concat(writer.take()).toString(), reply.pinnedBytes], ['+OK\r\n', 7])
+  t.same([Buffer.concat(writer.take()).toString(), reply.cost.pinnedBytes], ['+OK\r\n', 7])
   t.equal(written(reply).join(''), ':1\r\n:2\r\n:3\r\n:4\r\n:5\r\n:6\r\n')
   t.same([first.closed, second.closed], [1, 1])
   const unfinished = new SteppedReply(parts())
@@ -108,7 +108,7 @@ t.test('joined replies follow one another, and each is let go when it has ended'
     new ShortReply(out => out.ok()),
     new ReadReply(second, number),
   ])
-  t.equal(reply.pinnedBytes, 14)
+  t.equal(reply.cost.pinnedBytes, 14)
   t.equal(written(reply).join(''), ':1\r\n+OK\r\n:2\r\n:3\r\n')
   t.same([first.closed, second.closed], [1, 1])
   const given = [readOf([[1]]), readOf([[2]])]

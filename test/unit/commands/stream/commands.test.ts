@@ -108,7 +108,7 @@ bothForms.test('the effects of random commands replay to the same streams, group
   const live = new FakeContext(streamCommands)
   const replay = new FakeContext(streamCommands)
   replay.replaying = true
-  replay.mayBlock = false
+  replay.isTopLevel = false
   for (const ctx of [live, replay]) ctx.config.set([['stream-node-max-entries', '4']])
   let effects = 0
   for (let step = 0; step < STEPS; step++) {

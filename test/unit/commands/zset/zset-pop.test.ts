@@ -50,6 +50,6 @@ t.test('where nothing may wait, and when time is up, the answer is a null array'
   const wait = ctx.wait!
   wait.onTimeout(ctx.reply)
   t.equal(Buffer.concat(ctx.reply.take()).toString(), '*-1\r\n')
-  ctx.mayBlock = false
+  ctx.isTopLevel = false
   t.equal(ctx.ask('BZPOPMIN', 'x', 0), '*-1\r\n')
 })

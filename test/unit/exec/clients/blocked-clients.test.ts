@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock } from '../../../../src/base/clock.js'
+import { FakeClock } from 'millrace-client/shared/clock'
 import { BlockedClients, Waiter } from '../../../../src/exec/clients/blocked-clients.js'
 import type { WaitingCommand } from '../../../../src/exec/clients/blocked-clients.js'
 import { Deadlines } from '../../../../src/exec/scheduler/deadlines.js'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock } from '../../../../src/base/clock.js'
+import { FakeClock } from 'millrace-client/shared/clock'
 import { Deadlines } from '../../../../src/exec/scheduler/deadlines.js'
 import { Pause } from '../../../../src/exec/clients/pause.js'
 
@@ -18,12 +18,12 @@ function setUp(t: { teardown(fn: () => void): void }) {
 
 t.test('a pause ends by itself', async t => {
   const { pause, advance, ends } = setUp(t)
-  t.match(pause, { mode: undefined, untilMs: 0 })
+  t.equal(pause.mode, undefined)
   pause.begin(100, 'write', 0)
   advance(99)
-  t.match(pause, { mode: 'write', untilMs: 100 })
+  t.equal(pause.mode, 'write')
   advance(1)
-  t.match(pause, { mode: undefined, untilMs: 0 })
+  t.equal(pause.mode, undefined)
   t.equal(ends(), 1)
 })
 
@@ -31,12 +31,12 @@ t.test('a second pause makes it longer or stricter, never shorter or milder', as
   const { pause, advance, ends } = setUp(t)
   pause.begin(100, 'all', 0)
   pause.begin(50, 'write', 0)
-  t.match(pause, { mode: 'all', untilMs: 100 })
-  pause.begin(200, 'write', 0)
-  t.match(pause, { mode: 'all', untilMs: 200 })
-  advance(150)
+  advance(99)
   t.equal(pause.mode, 'all')
-  advance(50)
+  pause.begin(200, 'write', 99)
+  advance(100)
+  t.equal(pause.mode, 'all')
+  advance(1)
   t.equal(ends(), 1, 'once')
 })
 

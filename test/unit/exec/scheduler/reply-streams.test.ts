@@ -9,7 +9,7 @@ const PIECE = 'p'.repeat(50_000)
 
 /** A reply of so many pieces; each fetch may be held back. */
 class Pieces implements LongReply {
-  pinnedBytes = 11
+  cost = { ownBytes: 0, pinnedBytes: 11, diskBytes: 0 }
   closed = 0
   written = 0
   fetched: (() => void) | undefined

@@ -42,11 +42,11 @@ class Trees extends Row {
     if (stored === undefined) rows.newId()
     const roots = stored && JSON.parse(stored.toString()).map((root: string) => Buffer.from(root, 'base64'))
     this.hash = roots
-      ? FieldTree.decode(rows, this.object, touch, roots[0])
-      : FieldTree.create(rows, this.object, touch)
+      ? FieldTree.decode({ rows, object: this.object, markMetadataDirty: touch }, roots[0])
+      : FieldTree.create({ rows, object: this.object, markMetadataDirty: touch })
     this.zset = roots
-      ? ScoreTree.decode(rows, this.object, touch, roots[1], 'z')
-      : ScoreTree.create(rows, this.object, touch)
+      ? ScoreTree.decode({ rows, object: this.object, markMetadataDirty: touch }, roots[1], 'z')
+      : ScoreTree.create({ rows, object: this.object, markMetadataDirty: touch })
     this.entries = new Entries(this, roots?.[2])
     this.#isBuilt = true
   }
@@ -116,7 +116,7 @@ function snapshot({ hash, zset, entries }: Trees, model: Model): () => boolean {
     const found: typeof expected = { hash: new Map(), ranked: [], stream: '' }
     while (reads[0].next((field, value) => void found.hash.set(field, value.toString())));
     while (reads[1].next((member, score) => void found.ranked.push([member, score])));
-    while (reads[2].next((bytes, from, to) => void (found.stream += bytes.latin1Slice(from, to))));
+    while (reads[2].next(({ bytes, from, to }) => void (found.stream += bytes.latin1Slice(from, to))));
     for (const read of reads) read.close()
     return isDeepStrictEqual(found, expected)
   }
@@ -208,7 +208,7 @@ t.test(
 
 function filledHash() {
   const rows = new MemoryRows()
-  const hash = FieldTree.create(rows, new StoreObject(rows.newId()), () => undefined)
+  const hash = FieldTree.create({ rows, object: new StoreObject(rows.newId()), markMetadataDirty: () => undefined })
   for (let i = 0; i < 20_000; i++) hash.set(`${i}-of-many`, 'v'.repeat(40))
   rows.flushAndEvict()
   return { rows, hash }

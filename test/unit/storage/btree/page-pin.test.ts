@@ -12,7 +12,7 @@ function pageOf(...keys: string[]): ItemPage {
 
 t.test('a pin keeps the state of a page that changes in place', t => {
   const page = pageOf('a', 'b', 'c')
-  const pin = new PagePin(page)
+  const pin = new PagePin(page, { pinnedBytes: 0 }, false)
   pin.holders++
   t.equal(pin.page, page, 'as long as nobody changes it, it is the page itself')
   pin.keep(CODEC)
@@ -26,7 +26,7 @@ t.test('a pin keeps the state of a page that changes in place', t => {
 
 t.test('nothing is copied for a pin that nobody holds', t => {
   const page = pageOf('a')
-  const pin = new PagePin(page)
+  const pin = new PagePin(page, { pinnedBytes: 0 }, false)
   pin.keep(CODEC)
   t.equal(pin.page, page)
   t.end()

@@ -96,7 +96,7 @@ t.test(
       if ((await rest(other, false)).join() !== items.join()) t.fail(`round ${round}: another snapshot of the moment`)
       snapshot.close()
       other.close()
-      t.equal(snapshot.pinnedBytes + other.pinnedBytes, 0, 'nothing is held any more')
+      t.equal(snapshot.cost.pinnedBytes + other.cost.pinnedBytes, 0, 'nothing is held any more')
     }
   },
 )
@@ -106,12 +106,12 @@ t.test('what is held is let go when it is closed before its end, and pages are n
   const tree = newTree(rows)
   for (let i = 0; i < 3000; i++) put(tree, i, 'v'.repeat(100))
   const snapshot = tree.snapshot(0, tree.count)
-  t.ok(snapshot.pinnedBytes > 0)
+  t.ok(snapshot.cost.pinnedBytes > 0)
   take(snapshot)
   const node = tree.last()!
   t.ok(node.pin)
   snapshot.close()
-  t.equal(snapshot.pinnedBytes, 0)
+  t.equal(snapshot.cost.pinnedBytes, 0)
   t.equal(node.pin, undefined)
   t.equal(snapshot.next(), undefined)
   snapshot.close()
@@ -127,7 +127,7 @@ t.test('a snapshot admits nothing to the page cache', async t => {
   const snapshot = tree.snapshot(0, tree.count)
   t.equal((await rest(snapshot, false)).length, 20_000)
   t.equal(rows.cache.bytesUsed, before)
-  t.equal(snapshot.pinnedBytes, 0, 'nor is anything held that was clean')
+  t.equal(snapshot.cost.pinnedBytes, 0, 'nor is anything held that was clean')
 })
 
 t.test('pages that a filter does not want are passed over unread, whole blocks too', async t => {

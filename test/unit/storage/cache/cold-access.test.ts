@@ -37,15 +37,12 @@ t.test('a row may be missed until it has arrived, and none after a change', asyn
 })
 
 t.test('direct reads are bounded per run', async t => {
-  const { attempt, misses } = armed()
+  const { attempt } = armed()
   let reads = 0
   while (attempt.takeDirectRead()) reads++
   t.equal(reads, 64)
   attempt.arm(undefined)
   t.ok(attempt.takeDirectRead())
-  misses.limitDirectReads(2)
-  misses.limitDirectReads(5)
-  t.same([attempt.takeDirectRead(), attempt.takeDirectRead(), attempt.takeDirectRead()], [true, true, false])
 })
 
 t.test('gather() combines misses, but throws none after a change', async t => {

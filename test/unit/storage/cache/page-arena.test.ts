@@ -1,6 +1,6 @@
 import t from 'tap'
 import { ID_MAX, ID_MIN, idOf } from '../../../../src/base/stream-id.js'
-import { BLOCK_BYTES_MAX, PageArena, SLAB_BYTES } from '../../../../src/storage/cache/page-arena.js'
+import { GROWING_BYTES_MAX, PageArena, SLAB_BYTES } from '../../../../src/storage/cache/page-arena.js'
 import type { Slab } from '../../../../src/storage/cache/page-arena.js'
 import { ClockCache } from '../../../../src/storage/cache/page-cache.js'
 import { Stream } from '../../../../src/types/stream/stream.js'
@@ -30,7 +30,7 @@ t.test('a block is as small as can be, and nobody else gets its bytes until it i
   const held: (Block & { mark: number })[] = []
   let borrowed: typeof held | undefined
   let faults = 0
-  const marks = Buffer.alloc(BLOCK_BYTES_MAX)
+  const marks = Buffer.alloc(GROWING_BYTES_MAX)
   const check = (block: (typeof held)[0]) => {
     if (!bytesOf(block).equals(marks.subarray(0, block.slab.blockBytes).fill(block.mark))) faults++
   }
@@ -43,7 +43,7 @@ t.test('a block is as small as can be, and nobody else gets its bytes until it i
       borrowed = undefined
       arena.returned()
     } else if (held.length === 0 || rng.chance(step % 5000 < 2500 ? 0.7 : 0.3)) {
-      const bytes = rng.between(1, BLOCK_BYTES_MAX >> rng.below(7))
+      const bytes = rng.between(1, GROWING_BYTES_MAX >> rng.below(7))
       const block = { ...taken(arena, bytes), mark: rng.below(256) }
       if (bytesOf(block).length < bytes || bytesOf(block).length >= Math.max(2 * bytes, 257)) faults++
       bytesOf(block).fill(block.mark)
@@ -67,7 +67,7 @@ t.test('the memory of emptied slabs serves blocks of another size', async t => {
   for (const { slab, at } of small) arena.free(slab, at)
   t.equal(arena.bytes, SLAB_BYTES)
   const known = new Set(small.map(({ slab }) => slab.bytes))
-  const large = Array.from({ length: (9 * SLAB_BYTES) / BLOCK_BYTES_MAX }, () => taken(arena, BLOCK_BYTES_MAX))
+  const large = Array.from({ length: (9 * SLAB_BYTES) / GROWING_BYTES_MAX }, () => taken(arena, GROWING_BYTES_MAX))
   t.ok(large.every(({ slab }) => known.has(slab.bytes)))
 })
 
@@ -92,7 +92,7 @@ t.test(
     const streams = lengths.map((length, name) => grow(Stream.create(store), name, length))
     const checkpoint = store.checkpoint()
     await committedTick(store)
-    t.ok(store.checkpointRunning)
+    t.ok(store.checkpoints.running)
     for (const [name, stream] of streams.entries()) {
       if (name % 3 === 0) stream.drop()
       else if (name % 3 === 1) grow(stream, name, 40)
@@ -118,7 +118,7 @@ t.test(
     const streams = Array.from({ length: 2000 }, (_, name) => grow(Stream.create(store), name, 100))
     t.ok(store.arena.bytes > 7 * cacheBytesMax)
     await store.checkpoint()
-    while (store.checkpointRunning) await new Promise(setImmediate)
+    while (store.checkpoints.running) await new Promise(setImmediate)
     t.ok(store.arena.bytes <= (cacheBytesMax * 2) / 3, `${store.arena.bytes} bytes`)
     t.ok(streams.every((stream, name) => textOf(stream.range(ID_MIN, ID_MAX, Infinity)) === wiresOf(name, 100)))
   },
@@ -130,7 +130,7 @@ t.test('clean pages make room for new ones also while a checkpoint is encoded', 
   const fill = (first: number) => Array.from({ length: 100 }, (_, i) => grow(Stream.create(store), first + i, 100))
   const old = fill(0)
   await store.checkpoint()
-  while (store.checkpointRunning) await new Promise(setImmediate)
+  while (store.checkpoints.running) await new Promise(setImmediate)
   const { bytes } = store.arena
   store.arena.lend()
   store.cache.evictAll()
@@ -143,11 +143,29 @@ t.test('clean pages make room for new ones also while a checkpoint is encoded', 
 t.test('only slabs that are made anew count as made', async t => {
   const arena = new PageArena(new ClockCache(1 << 20))
   for (let round = 0; round < 3; round++) {
-    const blocks = Array.from({ length: (3 * SLAB_BYTES) / BLOCK_BYTES_MAX }, () => {
-      const slab = arena.slabFor(BLOCK_BYTES_MAX)
+    const blocks = Array.from({ length: (3 * SLAB_BYTES) / GROWING_BYTES_MAX }, () => {
+      const slab = arena.slabFor(GROWING_BYTES_MAX)
       return { slab, at: arena.take(slab) }
     })
     for (const { slab, at } of blocks) arena.free(slab, at)
     t.equal(arena.madeBytes, 3 * SLAB_BYTES)
   }
+})
+
+t.test('the memory of large pages is reused, and returned when it is idle', async t => {
+  const arena = newArena()
+  const round = (): void => {
+    for (const { slab, at } of [1, 2, 3].map(() => taken(arena, 1_000_000))) arena.free(slab, at)
+  }
+  round()
+  const { madeBytes } = arena
+  for (let i = 0; i < 3; i++) {
+    arena.sweep()
+    round()
+  }
+  t.equal(arena.madeBytes, madeBytes)
+  arena.sweep()
+  arena.sweep()
+  round()
+  t.equal(arena.madeBytes, 2 * madeBytes)
 })

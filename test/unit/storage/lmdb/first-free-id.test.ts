@@ -3,7 +3,6 @@
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
-import { systemClock } from '../../../../src/base/clock.js'
 import { isUsable, isWhole } from '../../../../src/cli/admin/check.js'
 import { checkDirectory } from '../../../../src/cli/admin/directory-check.js'
 import { repairDirectory } from '../../../../src/cli/admin/repair.js'
@@ -18,7 +17,7 @@ import { putRow } from '../../../support/stored-row.js'
 
 const VERSION_1_BYTES = 22
 const SILENT = { out: () => undefined, err: () => undefined }
-const check = (dir: string) => checkDirectory(dir, SILENT, systemClock)
+const check = (dir: string) => checkDirectory(dir, SILENT)
 t.setTimeout(300_000)
 
 /** Runs the commands on a server that then stops cleanly. */
@@ -59,7 +58,7 @@ t.test('ids that only a record refers to are reported, and never allocated again
   t.same([isWhole(report), isUsable(report)], [false, true])
 
   const repaired = join(tempDir(t), 'repaired')
-  await repairDirectory(dir, repaired, SILENT, systemClock)
+  await repairDirectory(dir, repaired, SILENT)
   t.same((await check(repaired)).store.findings, [])
 
   await run(t, dir, 'XADD other 7 n 7', 'XADD s 2 n 2', 'XREADGROUP GROUP g c STREAMS s >')

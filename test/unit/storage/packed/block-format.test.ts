@@ -11,6 +11,7 @@ const CONTENTS: Record<string, (length: number) => Buffer> = {
   noise: length => rng.bytes(length),
   base64: length => Buffer.from(rng.bytes(length).toString('base64').slice(0, length)),
   zeros: length => Buffer.alloc(length),
+  phrases: length => Buffer.alloc(length, rng.bytes(100)),
   skewed: length => Buffer.from(Array.from({ length }, () => Math.floor(256 * rng.fraction() ** 8))),
 }
 
@@ -43,7 +44,7 @@ t.test('keys and records come back, also when the code was made for other conten
   const builder = new BlockBuilder()
   const wrong = []
   for (let serial = 1; serial <= 120; serial++) {
-    const usual = Object.values(CONTENTS)[Math.floor(serial / 15) % 4]
+    const usual = Object.values(CONTENTS)[Math.floor(serial / 15) % 5]
     const next = () => (rng.chance(0.05) ? CONTENTS.noise : usual)(rng.below(rng.pick([3, 40, 700, 700, 60_000])))
     const block = fillBlock(builder, serial, next)
     const isSame = readBlock(block, serial).every(
@@ -56,7 +57,7 @@ t.test('keys and records come back, also when the code was made for other conten
   t.same(readBlock(block, 7), block.added)
 })
 
-for (const [name, shareMax] of Object.entries({ noise: 1.02, base64: 0.8, zeros: 0.16 })) {
+for (const [name, shareMax] of Object.entries({ noise: 1.02, base64: 0.8, zeros: 0.16, phrases: 0.3 })) {
   t.test(`records of ${name} take at most ${shareMax} of their size`, async t => {
     const builder = new BlockBuilder()
     const blocks = Array.from({ length: 12 }, (_, serial) => fillBlock(builder, serial, () => CONTENTS[name](500)))

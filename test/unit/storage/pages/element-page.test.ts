@@ -1,6 +1,7 @@
 import t from 'tap'
 import { CorruptionError } from '../../../../src/base/errors.js'
-import { elementBytes, elementCodec, ElementPage } from '../../../../src/storage/pages/element-page.js'
+import { elementCodec, ElementPage } from '../../../../src/storage/pages/element-page.js'
+import { sizedBytes } from '../../../../src/storage/pages/length-prefix.js'
 import { seeded } from '../../../support/seeded.js'
 
 function elementsOf(page: ElementPage): string[] {
@@ -71,7 +72,7 @@ t.test('a queue that goes round and round stays small', async t => {
 t.test('indexAtBytes counts what elements take', async t => {
   const page = ElementPage.empty()
   for (const length of [0, 1, 127, 128, 20_000]) page.insert(page.count, Buffer.alloc(length))
-  t.same([elementBytes(0), elementBytes(127), elementBytes(128), elementBytes(20_000)], [1, 128, 130, 20_003])
+  t.same([sizedBytes(0), sizedBytes(127), sizedBytes(128), sizedBytes(20_000)], [1, 128, 130, 20_003])
   t.equal(page.bodyBytes, 1 + 2 + 128 + 130 + 20_003)
   t.same(
     [0, 1, 2, 3, 131, 260, 261, 30_000].map(bytes => page.indexAtBytes(bytes)),

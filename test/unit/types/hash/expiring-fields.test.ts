@@ -69,7 +69,7 @@ t.test(
           rows.cache.evictAll()
         } else if (dice === 99) {
           rows.flush()
-          hash = random.chance(0.5) ? HashValue.stored(rows, hash.object.id) : hash.copy()
+          hash = random.chance(0.5) ? new HashValue(rows).asStored(hash.object.id) : hash.copy()
         }
         if (step % 100 === 0) compare(t, hash, model)
       }

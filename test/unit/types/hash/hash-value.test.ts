@@ -80,7 +80,7 @@ t.test('hashes of every size equal a model through flushes, evictions, reloads a
       } else if (hash.remove(field) !== model.delete(field)) t.fail(`removal of ${field}`)
       if (rng.chance(0.005)) {
         rows.flushAndEvict()
-        if (rng.chance(0.5)) hash = HashValue.stored(rows, hash.object.id)
+        if (rng.chance(0.5)) hash = new HashValue(rows).asStored(hash.object.id)
       }
       if (rng.chance(0.002)) {
         const twin = hash.copy()
@@ -118,5 +118,5 @@ t.test('bytes of a head', async t => {
   const hash = HashValue.create(rows)
   hash.set('f', '1', LIMITS)
   t.same(hash.encodeRow(), Buffer.from('\x01\x02\x01\x01f\x011', 'latin1'))
-  t.throws(() => HashValue.stored(rows, 99).count, { message: 'head of hash 99 is missing' })
+  t.throws(() => new HashValue(rows).asStored(99).count, { message: 'head of hash 99 is missing' })
 })

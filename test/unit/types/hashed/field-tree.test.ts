@@ -8,7 +8,7 @@ import { seeded } from '../../../support/seeded.js'
 import { SLOW } from '../../../support/slow.js'
 
 function filled(rows: MemoryRows, count: number): FieldTree {
-  const tree = FieldTree.create(rows, new StoreObject(rows.newId()), () => undefined)
+  const tree = FieldTree.create({ rows, object: new StoreObject(rows.newId()), markMetadataDirty: () => undefined })
   for (let i = 0; i < count; i++) tree.set(`f${i}`, `v${i}`)
   return tree
 }
@@ -26,7 +26,10 @@ t.test('a tree comes back from its root with the same order', async t => {
   const rows = new MemoryRows()
   const tree = filled(rows, 3000)
   rows.flushAndEvict()
-  const again = FieldTree.decode(rows, new StoreObject(1), () => undefined, tree.encode())
+  const again = FieldTree.decode(
+    { rows, object: new StoreObject(1), markMetadataDirty: () => undefined },
+    tree.encode(),
+  )
   t.equal(again.count, 3000)
   t.same(fieldsOf(again), fieldsOf(tree))
   t.equal(again.get('f77')?.toString(), 'v77')
@@ -52,7 +55,11 @@ t.test('ranks, order and scans agree', async t => {
 t.test('setting the same value again makes nothing dirty', async t => {
   const rows = new MemoryRows()
   let touched = 0
-  const tree = FieldTree.create(rows, new StoreObject(rows.newId()), () => void touched++)
+  const tree = FieldTree.create({
+    rows,
+    object: new StoreObject(rows.newId()),
+    markMetadataDirty: () => void touched++,
+  })
   t.ok(tree.set('f', 'v'))
   rows.flush()
   touched = 0
@@ -80,7 +87,11 @@ t.test('a root that is cut off is refused', async t => {
   const bytes = filled(rows, 10).encode()
   for (const length of [0, 7, 8, bytes.length - 1]) {
     t.throws(
-      () => FieldTree.decode(rows, new StoreObject(1), () => undefined, bytes.subarray(0, length)),
+      () =>
+        FieldTree.decode(
+          { rows, object: new StoreObject(1), markMetadataDirty: () => undefined },
+          bytes.subarray(0, length),
+        ),
       CorruptionError,
     )
   }
@@ -90,7 +101,7 @@ t.test('look-ups and changes in any order agree with a map, whatever was looked 
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   const rows = new MemoryRows()
-  const tree = FieldTree.create(rows, new StoreObject(rows.newId()), () => undefined)
+  const tree = FieldTree.create({ rows, object: new StoreObject(rows.newId()), markMetadataDirty: () => undefined })
   const model = new Map<string, string>()
   for (let step = 0; step < 20_000; step++) {
     const field = `f${random.below(1500)}`
@@ -111,14 +122,17 @@ t.test('look-ups and changes in any order agree with a map, whatever was looked 
 
 t.test('numbers change in place and are stored', async t => {
   const rows = new MemoryRows()
-  const tree = FieldTree.create(rows, new StoreObject(rows.newId()), () => undefined)
+  const tree = FieldTree.create({ rows, object: new StoreObject(rows.newId()), markMetadataDirty: () => undefined })
   for (let i = 0; i < 2000; i++) tree.putNumber(`f${i}`, i)
   const bytes = tree.memoryBytes
   rows.flushAndEvict()
   for (let i = 0; i < 2000; i += 2) tree.putNumber(`f${i}`, -i / 3)
   t.ok(rows.dirtyCount > 0)
   rows.flushAndEvict()
-  const again = FieldTree.decode(rows, new StoreObject(1), () => undefined, tree.encode())
+  const again = FieldTree.decode(
+    { rows, object: new StoreObject(1), markMetadataDirty: () => undefined },
+    tree.encode(),
+  )
   for (let i = 0; i < 2000; i++) t.equal(again.numberOf(`f${i}`), i % 2 === 0 ? -i / 3 : i)
   t.equal(again.numberOf('other'), undefined)
   t.equal(tree.memoryBytes, bytes)

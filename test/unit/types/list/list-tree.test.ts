@@ -7,7 +7,7 @@ import { seeded } from '../../../support/seeded.js'
 import { changeAtRandom, sameAs, visited } from './contents-model.js'
 
 function newTree(rows: MemoryRows, root?: Buffer, owner = new StoreObject(rows.newId())): ListTree {
-  return new ListTree(rows, owner, () => undefined, root)
+  return new ListTree({ rows, object: owner, markMetadataDirty: () => undefined }, root)
 }
 
 function filled(rows: MemoryRows, count: number): ListTree {

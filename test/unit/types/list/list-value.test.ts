@@ -85,7 +85,7 @@ t.test('lists of every size equal an array through flushes, evictions, reloads a
       }
       if (rng.chance(0.01)) {
         rows.flushAndEvict()
-        if (rng.chance(0.5)) list = ListValue.stored(rows, list.object.id)
+        if (rng.chance(0.5)) list = new ListValue(rows).asStored(list.object.id)
       }
       if (rng.chance(0.003)) {
         const twin = list.copy()
@@ -151,10 +151,10 @@ t.test('a queue of many elements keeps its order, and pages that are used up go'
 
 t.test('pushing fills pages, at both ends', async t => {
   const rows = new MemoryRows()
-  for (const push of ['pushFirst', 'pushLast'] as const) {
+  for (const atHead of [true, false]) {
     const list = ListValue.create(rows)
     const before = rows.rowCount(Table.Pages)
-    for (let i = 0; i < 10_000; i++) list[push](Buffer.alloc(99))
+    for (let i = 0; i < 10_000; i++) list.insert(atHead ? 0 : i, Buffer.alloc(99))
     rows.flush()
     // 81 elements of 100 bytes to a page of 8,152.
     t.ok(rows.rowCount(Table.Pages) - before <= 10_000 / 81 + 2, `${rows.rowCount(Table.Pages) - before} pages`)
@@ -214,9 +214,9 @@ t.test('damaged rows are refused by name', async t => {
   ] as const) {
     const rows = new MemoryRows()
     rows.read = () => Buffer.from(row, 'hex')
-    const list = ListValue.stored(rows, 1)
+    const list = new ListValue(rows).asStored(1)
     if (message === undefined) t.equal(list.at(0).toString('hex'), '00')
     else t.throws(() => list.count, { constructor: CorruptionError, message })
   }
-  t.throws(() => ListValue.stored(new MemoryRows(), 1).count, /missing/)
+  t.throws(() => new ListValue(new MemoryRows()).asStored(1).count, /missing/)
 })

@@ -70,7 +70,7 @@ t.test('sets of every size equal a model through flushes, evictions, reloads and
       }
       if (rng.chance(0.004)) {
         rows.flushAndEvict()
-        if (rng.chance(0.5)) set = SetValue.stored(rows, set.object.id)
+        if (rng.chance(0.5)) set = new SetValue(rows).asStored(set.object.id)
       }
       if (rng.chance(0.002)) {
         const twin = set.copy()
@@ -132,5 +132,5 @@ t.test('a damaged head is refused by name', async t => {
   const set = SetValue.create(rows)
   set.add('1', INTEGERS_MAX)
   t.same(set.encodeRow(), Buffer.from([1, 3, 0, 0, 0, 0, 0, 0, 0, 1]))
-  t.throws(() => SetValue.stored(rows, 99).count, { message: 'head of set 99 is missing' })
+  t.throws(() => new SetValue(rows).asStored(99).count, { message: 'head of set 99 is missing' })
 })

@@ -3,6 +3,7 @@ import { idOf } from '../../../../src/base/stream-id.js'
 import { MemoryRows } from '../../../support/memory-rows.js'
 import { Stream } from '../../../../src/types/stream/stream.js'
 import { append, entryWire } from './stream-fixture.js'
+import { deliver } from '../../../support/deliver.js'
 
 t.test('the payload is told apart from deliveries, which are summed over the groups', async t => {
   const rows = new MemoryRows()
@@ -10,7 +11,7 @@ t.test('the payload is told apart from deliveries, which are summed over the gro
   for (let ms = 1; ms <= 5; ms++) append(stream, idOf(ms))
   const groups = [2, 4].map(count => {
     const group = stream.createGroup(`takes ${count}`, idOf(0), undefined)
-    group.deliver(group.ensureConsumer('a', 1).consumer, count, 2, false)
+    deliver(group, group.ensureConsumer('a', 1).consumer, count, 2, false)
     return group
   })
   groups[0].ensureConsumer('b', 1)

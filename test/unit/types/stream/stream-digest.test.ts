@@ -3,6 +3,7 @@ import { ID_MIN, idOf } from '../../../../src/base/stream-id.js'
 import { MemoryRows } from '../../../support/memory-rows.js'
 import { Stream } from '../../../../src/types/stream/stream.js'
 import { append, LIMITS, reopened } from './stream-fixture.js'
+import { deliver } from '../../../support/deliver.js'
 
 function digestOf(stream: Stream): string {
   const pieces: string[] = []
@@ -14,7 +15,7 @@ function filled(limits = LIMITS, rows = new MemoryRows()): Stream {
   const stream = Stream.create(rows)
   for (let ms = 1; ms <= 500; ms++) append(stream, idOf(ms), ['f', String(ms)], limits)
   const group = stream.createGroup('g', ID_MIN, 0)
-  group.deliver(group.ensureConsumer('alice', 5).consumer, 300, 7, false)
+  deliver(group, group.ensureConsumer('alice', 5).consumer, 300, 7, false)
   return stream
 }
 

@@ -8,6 +8,7 @@ import { referencedAmong } from '../../../../src/types/stream/groups/references.
 import { Stream } from '../../../../src/types/stream/stream.js'
 import { SLOW } from '../../../support/slow.js'
 import { append, entryWire, reopened, textOf } from './stream-fixture.js'
+import { deliver } from '../../../support/deliver.js'
 
 const SIZE = Number(process.env.STREAM_SIZE ?? 300)
 
@@ -19,7 +20,7 @@ t.test('entries larger than a page are delivered, pending and deleted like any o
   append(stream, idOf(2))
   append(stream, idOf(3), [large, large])
   const group = stream.createGroup('g', ID_MIN, 0)
-  group.deliver(group.ensureConsumer('c', 0).consumer, 10, 5, false)
+  deliver(group, group.ensureConsumer('c', 0).consumer, 10, 5, false)
   stream = reopened(rows, stream)
   t.equal(textOf(stream.range(idOf(3), ID_MAX, 9)), entryWire(idOf(3), [large, large]))
   t.equal(stream.group('g')!.pendingCount, 3)
@@ -36,7 +37,7 @@ t.test(`${SIZE} groups on one stream, each with something pending`, SLOW, async 
   const nameOf = (i: number) => `\0\r\n\xff${i}`
   for (let i = 0; i < SIZE; i++) {
     const group = stream.createGroup(nameOf(i), ID_MIN, 0)
-    group.deliver(group.ensureConsumer(nameOf(i), 0).consumer, 1, 5, false)
+    deliver(group, group.ensureConsumer(nameOf(i), 0).consumer, 1, 5, false)
   }
   stream = reopened(rows, stream)
   t.equal(stream.groupCount, SIZE)
@@ -57,7 +58,7 @@ t.test(`${SIZE} consumers in one group`, async t => {
   let stream = Stream.create(rows)
   for (let i = 1; i <= SIZE; i++) append(stream, idOf(i))
   let group = stream.createGroup('g', ID_MIN, 0)
-  for (let i = 1; i <= SIZE; i++) group.deliver(group.ensureConsumer(`c${i}`, 0).consumer, 1, i, false)
+  for (let i = 1; i <= SIZE; i++) deliver(group, group.ensureConsumer(`c${i}`, 0).consumer, 1, i, false)
   stream = reopened(rows, stream)
   group = stream.group('g')!
   t.equal(group.consumerCount, SIZE)
@@ -74,11 +75,11 @@ t.test('the last possible IDs', async t => {
   append(stream, last)
   append(stream, ID_MAX)
   const group = stream.createGroup('g', ID_MIN, 0)
-  group.deliver(group.ensureConsumer('c', 0).consumer, 1, 5, false)
+  deliver(group, group.ensureConsumer('c', 0).consumer, 1, 5, false)
   t.equal(group.lag(), 1)
-  group.deliver(group.consumer('c')!, 9, 5, false)
+  deliver(group, group.consumer('c')!, 9, 5, false)
   t.equal(group.lag(), 0)
-  t.equal([...group.upcoming(5)].length, 0)
+  t.equal(group.hasNew(), false)
   group.release(ID_MAX, 1)
   stream = reopened(rows, stream)
   const again = stream.group('g')!

@@ -19,6 +19,7 @@ import {
   pendingPicture,
   pictureOf,
 } from './stream-model.js'
+import { deliver } from '../../../support/deliver.js'
 
 /** A stream and its model under the same random operations. */
 class Run {
@@ -125,7 +126,7 @@ class Run {
       consumer.setActive((times.activeMs = this.nowMs))
       const max = this.random.pick([1, 10, 100, 2000])
       const noAck = this.random.chance(0.1)
-      const given = textOf(group.deliver(consumer, max, this.nowMs, noAck))
+      const given = textOf(deliver(group, consumer, max, this.nowMs, noAck))
       this.t.equal(given, this.model.deliver(model, consumerName, max, this.nowMs, noAck))
     } else if (choice < 0.6) {
       for (let i = this.random.between(1, 40); i > 0; i--) {

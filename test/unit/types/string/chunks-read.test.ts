@@ -43,7 +43,7 @@ t.test('a read gives the string as it was when it began, whatever becomes of it 
     if (random.chance(0.3)) value.drop()
     if (random.chance(0.3)) rows.flushAndEvict()
     t.ok((await readOf(read)).equals(model.subarray(from, to)), `bytes ${from} to ${to} of ${model.length}`)
-    t.equal(read.pinnedBytes, 0)
+    t.equal(read.cost.ownBytes, 0)
   }
 })
 
@@ -55,9 +55,11 @@ t.test('a string that is all in memory needs no such read', async t => {
   value.byteAt(130)
   t.equal(value.longRead(128, 192), undefined)
   const read = value.longRead(128, 193)
-  t.equal(read?.pinnedBytes, CHUNK_BYTES)
+  t.equal(read?.cost.ownBytes, 0, 'the string has the same chunk')
+  rows.flushAndEvict()
+  t.equal(read?.cost.ownBytes, CHUNK_BYTES)
   read?.close()
-  t.equal(read?.pinnedBytes, 0)
+  t.equal(read?.cost.ownBytes, 0)
 })
 
 t.test('a piece that is missing ends the read', async t => {

@@ -8,7 +8,7 @@ import { ScoreTree } from '../../../../src/types/zset/score-tree.js'
 const nothing = () => undefined
 
 function tree(rows: MemoryRows, count: number): ScoreTree {
-  const made = ScoreTree.create(rows, new StoreObject(rows.newId()), nothing)
+  const made = ScoreTree.create({ rows, object: new StoreObject(rows.newId()), markMetadataDirty: nothing })
   for (let i = 0; i < count; i++) made.set(`m${i}`, i, undefined)
   return made
 }
@@ -50,10 +50,18 @@ t.test('two trees whose numbers of members differ are refused', async t => {
   mixed.sized(whole.sized())
   part.sized()
   mixed.sized(part.sized())
-  t.throws(() => ScoreTree.decode(rows, new StoreObject(9), nothing, mixed.done(), 'head of zset 9'), {
-    name: 'CorruptionError',
-    message: 'head of zset 9 has 100 members and 99 scores',
-  })
+  t.throws(
+    () =>
+      ScoreTree.decode(
+        { rows, object: new StoreObject(9), markMetadataDirty: nothing },
+        mixed.done(),
+        'head of zset 9',
+      ),
+    {
+      name: 'CorruptionError',
+      message: 'head of zset 9 has 100 members and 99 scores',
+    },
+  )
 })
 
 t.test('a scan or range that stops early reads no further', async t => {

@@ -67,7 +67,7 @@ t.test('none is ever seen: among equal scores, added again, copied, stored and r
     zset.removeRange(from, to)
     if (round % 3 === 0) zset = zset.copy()
     rows.flushAndEvict()
-    zset = ZsetValue.stored(rows, zset.object.id)
+    zset = new ZsetValue(rows).asStored(zset.object.id)
     t.equal(zset.count, model.size)
     t.equal(
       scanned(zset).join(),

@@ -97,7 +97,7 @@ t.test('sorted sets of every size equal a model through flushes, evictions, relo
       }
       if (rng.chance(0.006)) {
         rows.flushAndEvict()
-        if (rng.chance(0.5)) zset = ZsetValue.stored(rows, zset.object.id)
+        if (rng.chance(0.5)) zset = new ZsetValue(rows).asStored(zset.object.id)
       }
       if (rng.chance(0.002)) {
         const twin = zset.copy()
@@ -176,7 +176,7 @@ t.test('digests follow from the content alone', async t => {
 
 t.test('damaged heads are refused by name', async t => {
   const rows = new MemoryRows()
-  t.throws(() => ZsetValue.stored(rows, 99).count, { message: 'head of zset 99 is missing' })
+  t.throws(() => new ZsetValue(rows).asStored(99).count, { message: 'head of zset 99 is missing' })
   const zset = ZsetValue.create(rows)
   zset.set('a', 1, undefined, LIMITS)
   rows.flush()
@@ -197,5 +197,5 @@ t.test('damaged heads are refused by name', async t => {
 /** The sorted set as it comes back when its head row holds `bytes`. */
 function damaged(rows: MemoryRows, zset: ZsetValue, bytes: Buffer): ZsetValue {
   const other = Object.create(rows, { read: { value: () => bytes } }) as MemoryRows
-  return ZsetValue.stored(other, zset.object.id)
+  return new ZsetValue(other).asStored(zset.object.id)
 }

@@ -112,7 +112,8 @@ t.test('an ID that comes again after XSETID is claimed like any other', async t 
   const ids = () =>
     (entriesOf(streams.ask('XREADGROUP GROUP g bob CLAIM 10 STREAMS s >')) as string[][]).map(([id]) => id)
   t.same(ids(), ['1-0'])
-  streams.ask('XSETID s 1-0 MAXDELETEDID 1-0')
+  streams.ask('XSETID s 3-0 MAXDELETEDID 1-0')
+  streams.ask('XSETID s 1-0')
   streams.ask('XADD s 2-0 n again')
   t.same(ids(), ['2-0'], 'what was passed over is looked for again')
 })

@@ -92,7 +92,7 @@ function streamed(streams: Streams, line: string, meanwhile: (piece: number) => 
     text += Buffer.concat(ctx.reply.take()).toString('latin1')
   }
   rest?.close()
-  assert.equal(rest?.pinnedBytes ?? 0, 0, 'everything is let go')
+  assert.equal(rest?.cost.pinnedBytes ?? 0, 0, 'everything is let go')
   return { value: valueOf(text), chunks: pieces }
 }
 

@@ -39,7 +39,13 @@ t.paged('ages count from a delivery and from an ID; of a group that was dropped 
   const facts = { nowMs: streams.ctx.clock.nowMs() + 5, exactLag: true }
   t.equal(
     written(reply => writeAges(reply, group, facts)),
-    `$18 oldest-pending-age :5 $22 oldest-undelivered-age :${facts.nowMs - 2} `,
+    '$18 oldest-pending-age :5 $22 oldest-undelivered-age $-1 ',
+    'a counter tells no age',
+  )
+  const timed = groupOf(new Streams('XADD s 1700000000000-0 f v', 'XGROUP CREATE s g 0'))
+  t.match(
+    written(reply => writeAges(reply, timed, { ...facts, nowMs: 1_700_000_000_007 })),
+    /undelivered-age :7 $/,
   )
   streams.ctx.db.remove('s')
   t.ok(group.dropped)

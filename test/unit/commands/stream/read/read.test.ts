@@ -60,7 +60,7 @@ t.test('who waits does not mind that the key goes or becomes something else', as
 
 t.test('where nobody may wait the answer is that of a time-out', async t => {
   const ctx = contextWith('XADD s 1-1 f v')
-  ctx.mayBlock = false
+  ctx.isTopLevel = false
   t.equal(ctx.ask('XREAD', 'BLOCK', 0, 'STREAMS', 's', '$'), '*-1\r\n')
   t.equal(ctx.wait, undefined)
 })

@@ -96,11 +96,13 @@ t.test('XDEL and XTRIM are journaled as they came and keep the empty key', async
   t.ok(ctx.db.peek('s'))
 })
 
-t.test('XSETID goes below the highest deleted ID only with a new one, and never below the last entry', async t => {
+t.test('XSETID goes neither below the highest deleted ID nor below the last entry', async t => {
   const ctx = contextWith('XADD s 1-1 f v', 'XADD s 2-1 f v', 'XDEL s 2-1')
   t.equal(ctx.ask('XSETID', 's', '1-9'), `-${streamErrors.setIdBelowTombstone}\r\n`)
   t.equal(ctx.ask('XSETID', 's', '1-9', 'MAXDELETEDID', '0'), `-${streamErrors.setIdBelowTombstone}\r\n`)
-  t.equal(ctx.ask('XSETID', 's', '1-0', 'MAXDELETEDID', '1-0'), `-${streamErrors.setIdBelowTop}\r\n`)
+  t.equal(ctx.ask('XSETID', 's', '1-9', 'MAXDELETEDID', '1-9'), `-${streamErrors.setIdBelowTombstone}\r\n`)
+  t.equal(ctx.ask('XSETID', 's', '2-1', 'MAXDELETEDID', '1-0'), '+OK\r\n')
+  t.equal(ctx.ask('XSETID', 's', '1-0'), `-${streamErrors.setIdBelowTop}\r\n`)
   t.equal(ctx.ask('XSETID', 's', '1-9', 'MAXDELETEDID', '1-9'), '+OK\r\n')
   t.same([ctx.effects, ctx.notices], [['XSETID s 1-9 MAXDELETEDID 1-9'], ['xsetid s']])
 })

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { formatId, ID_MAX, ID_MIN, idOf } from '../../../../../src/base/stream-id.js'
 import { MemoryRows } from '../../../../support/memory-rows.js'
-import { BLOCK_BYTES_MAX, SLAB_BYTES } from '../../../../../src/storage/cache/page-arena.js'
+import { GROWING_BYTES_MAX, SLAB_BYTES } from '../../../../../src/storage/cache/page-arena.js'
 import { Entries } from '../../../../../src/types/stream/entries/entries.js'
 import type { EntryRun } from '../../../../../src/types/stream/entries/entries.js'
 import { entryWire, headIn, textOf, wireOf } from '../stream-fixture.js'
@@ -178,13 +178,13 @@ for (const [how, end] of Object.entries(ENDS)) {
     for (const entries of [read, pinned, givenUp, unread]) end(entries, rows)
     const others = [filled(rows, 'y'), filled(rows, 'y'), filled(rows, 'y')]
     let shown = ''
-    while (long.next((bytes, from, to) => (shown += bytes.toString('latin1', from, to))));
+    while (long.next(({ bytes, from, to }) => (shown += bytes.toString('latin1', from, to))));
     unwanted.close()
     for (const text of [textOf(slices), shown]) t.ok(text === wires(2, 2 * COUNT))
     for (const entries of others) entries.encodeRoot()
     for (const entries of others) end(entries, rows)
-    const slab = rows.arena.slabFor(BLOCK_BYTES_MAX)
-    t.equal(slab.free.length * BLOCK_BYTES_MAX, SLAB_BYTES, 'the slab that is left is empty')
+    const slab = rows.arena.slabFor(GROWING_BYTES_MAX)
+    t.equal(slab.free.length * GROWING_BYTES_MAX, SLAB_BYTES, 'the slab that is left is empty')
     t.equal(rows.arena.bytes, 7 * SLAB_BYTES, 'and one is left of each size')
   })
 }

@@ -13,14 +13,14 @@ function streamOf(rows: MemoryRows, entries: number): Stream {
   return stream
 }
 
-t.test('a long read gives slices of the pages, or an entry each backwards', t => {
+t.test('a long read gives runs of entries, the last run first backwards', t => {
   const rows = new MemoryRows()
   const stream = streamOf(rows, 2000)
   rows.flushAndEvict()
   const collect = (from: number, to: number, backwards: boolean) => {
     const read = stream.longRead(from, to, backwards)
     const texts: string[] = []
-    while (read.next((bytes, at, end) => texts.push(bytes.latin1Slice(at, end)))) continue
+    while (read.next(run => texts.push(run.bytes.latin1Slice(run.from, run.to)))) continue
     read.close()
     return texts
   }
@@ -28,7 +28,7 @@ t.test('a long read gives slices of the pages, or an entry each backwards', t =>
   const slices = collect(100, 1600, false)
   t.ok(slices.length < 100, `${slices.length} slices`)
   t.equal(slices.join(''), expected.join(''))
-  t.equal(collect(100, 1600, true).join(''), expected.reverse().join(''))
+  t.equal(collect(100, 1600, true).reverse().join(''), expected.join(''))
   t.end()
 })
 
@@ -55,7 +55,7 @@ t.test('of an empty stream all are missing', t => {
   const read = Stream.create(new MemoryRows()).longReadOf(listedIds([idOf(1), idOf(2)]))
   const seen: (Buffer | undefined)[] = []
   t.equal(read.fetch(), undefined)
-  t.equal(read.pinnedBytes, 0)
+  t.equal(read.cost.pinnedBytes, 0)
   t.ok(read.next((_id, bytes) => seen.push(bytes)))
   t.notOk(read.next(() => t.fail('no more')))
   t.same(seen, [undefined, undefined])

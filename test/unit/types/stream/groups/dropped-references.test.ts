@@ -14,6 +14,7 @@ import { Stream } from '../../../../../src/types/stream/stream.js'
 import { seeded } from '../../../../support/seeded.js'
 import { SLOW } from '../../../../support/slow.js'
 import { append, reopened } from '../stream-fixture.js'
+import { deliver } from '../../../../support/deliver.js'
 
 t.test('what is noted comes back from its bytes, which are checked', async t => {
   const dropped = new DroppedReferences()
@@ -105,7 +106,7 @@ t.test('every group has pending what a plain model says, whoever asks when, rest
           .filter(ms => ms > read.get(name)!)
           .sort((a, b) => a - b)
           .slice(0, max)
-        group.deliver(group.ensureConsumer(random.pick(['ann', 'bob']), 1).consumer, max, step, false)
+        deliver(group, group.ensureConsumer(random.pick(['ann', 'bob']), 1).consumer, max, step, false)
         for (const ms of fresh) mine.add(ms)
         if (fresh.length > 0) read.set(name, fresh[fresh.length - 1])
       } else if (choice === 5) {
@@ -168,7 +169,7 @@ t.test('whoever asks how much is pending, of a group or a consumer, is told with
       for (let ms = 1; ms <= 3; ms++) append(stream, idOf(ms))
       for (let g = GROUPS - 1; g >= 0; g--) {
         const group = stream.createGroup(`g${g}`, ID_MIN, 0)
-        group.deliver(group.ensureConsumer('ann', 1).consumer, 3, 1, false)
+        deliver(group, group.ensureConsumer('ann', 1).consumer, 3, 1, false)
       }
       t.equal(dropReferences(stream, [idOf(2)]), 1)
       stream.delete(idOf(2))

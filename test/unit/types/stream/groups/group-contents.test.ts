@@ -9,6 +9,7 @@ import { GroupContents } from '../../../../../src/types/stream/groups/group-cont
 import { Stream } from '../../../../../src/types/stream/stream.js'
 import { SLOW } from '../../../../support/slow.js'
 import { append, reopened } from '../stream-fixture.js'
+import { deliver } from '../../../../support/deliver.js'
 
 const CONSUMERS = 700
 
@@ -19,7 +20,7 @@ function filled(rows: MemoryRows): Stream {
   const group = stream.createGroup('large', ID_MIN, 0)
   for (let i = 1; i <= CONSUMERS; i++) {
     const { consumer } = group.ensureConsumer(`c${i}`, 0)
-    if (i > 1) group.deliver(consumer, 1, i, false)
+    if (i > 1) deliver(group, consumer, 1, i, false)
   }
   stream.createGroup('small', ID_MIN, 0).ensureConsumer('c', 0)
   return stream

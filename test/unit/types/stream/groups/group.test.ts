@@ -9,6 +9,7 @@ import { ConsumerGroup } from '../../../../../src/types/stream/groups/group.js'
 import { GROUP } from '../../../../../src/types/stream/groups/group-row.js'
 import { Stream } from '../../../../../src/types/stream/stream.js'
 import { append, reopened } from '../stream-fixture.js'
+import { deliver } from '../../../../support/deliver.js'
 
 t.test('groups and consumers come back sorted by the bytes of their names', async t => {
   const rows = new MemoryRows()
@@ -39,7 +40,7 @@ t.test('counts of a group are told without reading its consumers', async t => {
   const stream = Stream.create(rows)
   append(stream, idOf(1))
   const group = stream.createGroup('g', ID_MIN, 2n ** 60n)
-  group.deliver(group.ensureConsumer('a', 1).consumer, 10, 2, false)
+  deliver(group, group.ensureConsumer('a', 1).consumer, 10, 2, false)
   group.ensureConsumer('b', 1)
   const again = reopened(rows, stream)
   let scans = 0
@@ -68,7 +69,7 @@ t.test('a destroyed group leaves no row, and its name is free', async t => {
   const stream = Stream.create(rows)
   for (let ms = 1; ms <= 500; ms++) append(stream, idOf(ms))
   const before = stream.createGroup('g', ID_MIN, 0)
-  before.deliver(before.ensureConsumer('a', 1).consumer, 500, 2, false)
+  deliver(before, before.ensureConsumer('a', 1).consumer, 500, 2, false)
   rows.flush()
   t.equal(stream.destroyGroup('g'), true)
   const after = stream.createGroup('g', idOf(3), undefined)
@@ -101,7 +102,7 @@ t.test('a group that is dropped when its last entry has just been acknowledged l
   for (let i = 1; i <= 10; i++) append(stream, idOf(i))
   const group = stream.createGroup('g', ID_MIN, 0)
   const { consumer } = group.ensureConsumer('a', 1)
-  group.deliver(consumer, 10, 2, false)
+  deliver(group, consumer, 10, 2, false)
   rows.flush()
   for (let i = 1; i <= 10; i++) t.ok(group.ack(idOf(i)))
   stream.destroyGroup('g')
@@ -133,7 +134,7 @@ t.test('which of many entries were pending is told one by one', async t => {
   const group = stream.createGroup('g', ID_MIN, 0)
   const pendingEach = (ids: StreamId[]) => eachAmong(ids, group.pendingAmong(ids))
   t.same(pendingEach([idOf(1)]), [false])
-  group.deliver(group.ensureConsumer('a', 1).consumer, 400, 2, false)
+  deliver(group, group.ensureConsumer('a', 1).consumer, 400, 2, false)
   const ids = [1, 2, 4, 399, 400, 401].map(ms => idOf(ms))
   t.same(pendingEach(ids), [true, true, true, true, true, false])
   group.ackAll(group.pendingAmong(ids))

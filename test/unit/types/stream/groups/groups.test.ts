@@ -8,6 +8,7 @@ import { Groups } from '../../../../../src/types/stream/groups/groups.js'
 import { Stream } from '../../../../../src/types/stream/stream.js'
 import { SLOW } from '../../../../support/slow.js'
 import { append, reopened } from '../stream-fixture.js'
+import { deliver } from '../../../../support/deliver.js'
 
 function setUp() {
   const rows = new MemoryRows()
@@ -107,7 +108,7 @@ t.test(
       const GROUPS = 350
       for (let i = 0; i < GROUPS; i++) {
         const group = stream.createGroup(`g${i}`, ID_MIN, 0)
-        group.deliver(group.ensureConsumer('c', 0).consumer, 1, 5, false)
+        deliver(group, group.ensureConsumer('c', 0).consumer, 1, 5, false)
       }
       const left = reopened(rows, stream)
       t.equal(left.dropEffort, 1 + 2 * GROUPS)

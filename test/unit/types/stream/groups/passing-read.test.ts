@@ -4,6 +4,7 @@ import { preloadHistory } from '../../../../../src/types/stream/preload.js'
 import { Stream } from '../../../../../src/types/stream/stream.js'
 import { MemoryRows } from '../../../../support/memory-rows.js'
 import { append, entryWire, reopened, textOf } from '../stream-fixture.js'
+import { deliver } from '../../../../support/deliver.js'
 
 const fieldsOf = (n, bytes) => ['f', String(n).padEnd(bytes, '.')]
 
@@ -17,7 +18,7 @@ function backlog(rows, entries, bytes) {
 /** One command's delivery, as text. */
 function read(rows, group, count) {
   rows.buffers.open(false)
-  const text = textOf(group.deliver(group.ensureConsumer('c', 0).consumer, count, 0, false))
+  const text = textOf(deliver(group, group.ensureConsumer('c', 0).consumer, count, 0, false))
   rows.buffers.close()
   return text
 }
@@ -35,24 +36,12 @@ t.test('a group reads a backlog whole and in order, whatever the sizes', async t
   }
 })
 
-t.test('pages that a group passes in a few reads stay in the arena, and others move out', async t => {
-  const share = count => {
-    const rows = new MemoryRows()
-    const group = backlog(rows, 20_000, 300).group('g')
-    const before = rows.arena.bytes
-    while (group.hasNew()) read(rows, group, count)
-    return rows.arena.bytes / before
-  }
-  t.ok(share(20) > 0.9)
-  t.ok(share(1) < 0.5)
-})
-
 t.test('a history read preloads all the pages that it needs', async t => {
   const rows = new MemoryRows()
   let stream = backlog(rows, 6000, 100)
   for (let turn = 0; turn < 600; turn++) {
     const group = stream.group('g')
-    group.deliver(group.ensureConsumer(`c${turn % 30}`, 0).consumer, 10, 0, false)
+    deliver(group, group.ensureConsumer(`c${turn % 30}`, 0).consumer, 10, 0, false)
   }
   stream = reopened(rows, stream)
   const group = stream.group('g')

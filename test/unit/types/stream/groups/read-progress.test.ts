@@ -14,6 +14,7 @@ import { findRedisServer } from '../../../../support/redis-server.js'
 import { seeded } from '../../../../support/seeded.js'
 import { SLOW } from '../../../../support/slow.js'
 import { append, pairsOf, startTwin } from '../stream-fixture.js'
+import { deliver } from '../../../../support/deliver.js'
 
 const noRedis = findRedisServer() === undefined ? 'no redis-server on this machine' : false
 
@@ -129,7 +130,7 @@ t.test('entries-read and lag are those of Redis', { ...SLOW, skip: noRedis, time
         }
         default: {
           op = `XREADGROUP ${count}`
-          const entries = group.deliver(consumer, count, 0, random.chance(0.5)).reduce((n, run) => n + run.entries, 0)
+          const entries = deliver(group, consumer, count, 0, random.chance(0.5)).reduce((n, run) => n + run.entries, 0)
           const [answer] = await twin.run(p =>
             p.call('XREADGROUP', 'GROUP', 'g', 'c', 'COUNT', String(count), 'STREAMS', key, '>'),
           )
@@ -153,7 +154,7 @@ t.test('nothing is delivered after the last possible ID', async t => {
   const group = stream.createGroup('g', parseId(Buffer.from('5'), 0, 1) ?? ID_MIN, 0)
   const { consumer } = group.ensureConsumer('c', 0)
   t.equal(group.hasNew(), true)
-  t.equal(group.deliver(consumer, 10, 0, false).length, 1)
+  t.equal(deliver(group, consumer, 10, 0, false).length, 1)
   t.equal(group.hasNew(), false)
-  t.equal(group.deliver(consumer, 10, 0, false).length, 0)
+  t.equal(deliver(group, consumer, 10, 0, false).length, 0)
 })

@@ -8,6 +8,7 @@ import { referencedAmong } from '../../../../../src/types/stream/groups/referenc
 import { Stream } from '../../../../../src/types/stream/stream.js'
 import { SLOW } from '../../../../support/slow.js'
 import { append, reopened } from '../stream-fixture.js'
+import { deliver } from '../../../../support/deliver.js'
 
 const GROUPS = 300
 const ENTRIES = 5
@@ -18,7 +19,7 @@ function filled(rows: MemoryRows, padding = 230): Stream {
   for (let ms = 1; ms <= ENTRIES; ms++) append(stream, idOf(ms))
   for (let g = 0; g < GROUPS; g++) {
     const group = stream.createGroup(`g${g}`, ID_MIN, 0)
-    group.deliver(group.ensureConsumer('ann', 1).consumer, ENTRIES, 1, false)
+    deliver(group, group.ensureConsumer('ann', 1).consumer, ENTRIES, 1, false)
     for (let ms = 1; ms <= ENTRIES; ms++) if (ms !== 1 || g % 50 !== 7) group.ack(idOf(ms))
     // A group with one short page of pending entries needs no search, and so causes no rest.
     for (let ms = 100; ms < 100 + padding; ms++) group.setPending(idOf(ms), group.consumer('ann')!, 1, 1)

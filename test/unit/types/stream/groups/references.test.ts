@@ -12,6 +12,7 @@ import type { Trim } from '../../../../../src/types/stream/trim/trim.js'
 import { seeded } from '../../../../support/seeded.js'
 import { SLOW } from '../../../../support/slow.js'
 import { append, reopened } from '../stream-fixture.js'
+import { deliver } from '../../../../support/deliver.js'
 
 const idsOf = (stream: Stream) => {
   const ids: string[] = []
@@ -32,7 +33,7 @@ t.test('a trim that spares what is referred to does what one look at each entry 
     for (const name of ['g', 'h', 'i'].slice(0, random.between(1, 3))) {
       const group = stream.createGroup(name, ID_MIN, 0)
       const { consumer } = group.ensureConsumer('c', 0)
-      group.deliver(consumer, random.pick([0, size, Math.ceil(size / 2)]) || 1, 1, false)
+      deliver(group, consumer, random.pick([0, size, Math.ceil(size / 2)]) || 1, 1, false)
       const acked = random.pick([0, 0.5, 0.95, 1])
       for (let ms = 1; ms <= size; ms++) if (random.chance(acked)) group.ack(idOf(ms))
       if (random.chance(0.2)) group.setId(idOf(random.below(size)), undefined)
@@ -78,7 +79,7 @@ t.test('references of what was trimmed go, released ones too; those of what is l
   const stream = Stream.create(new MemoryRows())
   for (let ms = 1; ms <= 6; ms++) append(stream, idOf(ms))
   const group = stream.createGroup('g', ID_MIN, 0)
-  group.deliver(group.ensureConsumer('c', 0).consumer, 10, 1, false)
+  deliver(group, group.ensureConsumer('c', 0).consumer, 10, 1, false)
   stream.delete(idOf(2))
   group.release(idOf(3), 1)
   t.equal(trimWithReferences(stream, { by: 'maxlen', length: 2, approximate: true, limit: 0 }), 3)
@@ -97,7 +98,7 @@ t.test('dropping the references of one entry says how many there were', async t 
   for (const name of ['g', 'h', 'i']) stream.createGroup(name, ID_MIN, 0)
   for (const name of ['g', 'h']) {
     const group = stream.group(name)!
-    group.deliver(group.ensureConsumer('c', 0).consumer, 1, 1, false)
+    deliver(group, group.ensureConsumer('c', 0).consumer, 1, 1, false)
   }
   t.equal(dropReferences(stream, [idOf(1)]), 2)
   t.equal(dropReferences(stream, [idOf(1)]), 0)
@@ -115,7 +116,7 @@ t.test('many IDs are asked about at once, and groups that have none of them cost
   for (let g = 0; g < 20; g++) {
     const group = stream.createGroup(`g${g}`, ID_MIN, 0)
     const { consumer } = group.ensureConsumer('ann', 1)
-    group.deliver(consumer, g === 0 ? 550 : 600, 1, false)
+    deliver(group, consumer, g === 0 ? 550 : 600, 1, false)
     const rows = new Set<number>()
     for (let ms = 1; ms <= (g === 0 ? 550 : 600); ms++) {
       if (random.chance(0.97)) group.ack(idOf(ms))

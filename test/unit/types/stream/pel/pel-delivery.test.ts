@@ -4,6 +4,7 @@ import { MemoryRows } from '../../../../support/memory-rows.js'
 import { Stream } from '../../../../../src/types/stream/stream.js'
 import { SLOW } from '../../../../support/slow.js'
 import { append, reopened } from '../stream-fixture.js'
+import { deliver } from '../../../../support/deliver.js'
 
 t.test('deliveries of any size fill both trees, whatever was delivered before', SLOW, async t => {
   const rows = new MemoryRows()
@@ -16,7 +17,7 @@ t.test('deliveries of any size fill both trees, whatever was delivered before', 
   for (const size of [1, 3_000, 2, 500, 0, 226, 1_200]) {
     const group = stream.group('g')!
     const { consumer } = group.ensureConsumer(`c${sizes++ % 2}`, 0)
-    if (size > 0) group.deliver(consumer, size, 1000 + sizes, false)
+    if (size > 0) deliver(group, consumer, size, 1000 + sizes, false)
     delivered += size
     if (size === 500) stream = reopened(rows, stream)
   }

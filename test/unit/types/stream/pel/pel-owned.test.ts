@@ -6,6 +6,7 @@ import { MemoryRows } from '../../../../support/memory-rows.js'
 import { Stream } from '../../../../../src/types/stream/stream.js'
 import { seeded } from '../../../../support/seeded.js'
 import { append } from '../stream-fixture.js'
+import { deliver } from '../../../../support/deliver.js'
 
 const SIZE = 3000
 
@@ -17,7 +18,7 @@ t.test('it gives what is idle of [start, end], whoever has the rows beside it', 
   const group = stream.createGroup('g', ID_MIN, 0)
   const ann = group.ensureConsumer('ann', 0).consumer
   const bob = group.ensureConsumer('bob', 0).consumer
-  group.deliver(bob, SIZE, 1000, false)
+  deliver(group, bob, SIZE, 1000, false)
   // Old ones of Ann's lie in some pages only.
   const times = new Map<number, number>()
   for (let ms = 1; ms <= SIZE; ms++) {
@@ -45,7 +46,7 @@ t.test('rows may go while they are taken', async t => {
   for (let ms = 1; ms <= 9; ms++) append(stream, idOf(ms))
   const group = stream.createGroup('g', ID_MIN, 0)
   const { consumer } = group.ensureConsumer('ann', 0)
-  group.deliver(consumer, 9, 1, false)
+  deliver(group, consumer, 9, 1, false)
   const seen: string[] = []
   for (const { id } of group.pendingRange(ID_MIN, ID_MAX, consumer)) {
     seen.push(formatId(id))

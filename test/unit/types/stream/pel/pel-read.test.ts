@@ -71,7 +71,7 @@ t.test('it shows the moment it was begun in, with the owners of that time', SLOW
         all(read, step => step === 1 && change(stream)),
         expected,
       )
-      t.equal(read.pinnedBytes, 0, 'everything is let go')
+      t.equal(read.cost.pinnedBytes, 0, 'everything is let go')
     }
   }
 })

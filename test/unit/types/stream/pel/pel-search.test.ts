@@ -9,6 +9,7 @@ import { Stream } from '../../../../../src/types/stream/stream.js'
 import { seeded } from '../../../../support/seeded.js'
 import { SLOW } from '../../../../support/slow.js'
 import { append, reopened } from '../stream-fixture.js'
+import { deliver } from '../../../../support/deliver.js'
 
 const NOW_MS = 1_000_000
 
@@ -17,7 +18,7 @@ function pending(rows: MemoryRows, size: number): { stream: Stream; group: Consu
   const stream = Stream.create(rows)
   for (let ms = 1; ms <= size; ms++) append(stream, idOf(ms))
   const group = stream.createGroup('g', ID_MIN, 0)
-  group.deliver(group.ensureConsumer('ann', 0).consumer, size, NOW_MS, false)
+  deliver(group, group.ensureConsumer('ann', 0).consumer, size, NOW_MS, false)
   return { stream, group }
 }
 

@@ -9,6 +9,7 @@ import { Stream } from '../../../../../src/types/stream/stream.js'
 import { seeded } from '../../../../support/seeded.js'
 import { append, reopened } from '../stream-fixture.js'
 import { pendingPicture } from '../stream-model.js'
+import { deliver } from '../../../../support/deliver.js'
 
 const ENTRIES = 3000
 
@@ -18,7 +19,7 @@ function delivered(rows: MemoryRows): Stream {
   for (let ms = 1; ms <= ENTRIES; ms++) append(stream, idOf(ms))
   const group = stream.createGroup('g', ID_MIN, 0)
   const { consumer } = group.ensureConsumer('alice', 0)
-  for (let ms = 1; ms <= ENTRIES; ms += 100) group.deliver(consumer, 100, ms, false)
+  for (let ms = 1; ms <= ENTRIES; ms += 100) deliver(group, consumer, 100, ms, false)
   return stream
 }
 
@@ -44,8 +45,8 @@ t.test('one delivery fills both trees, whatever its size', async t => {
   for (let ms = 1; ms <= ENTRIES; ms++) append(stream, idOf(ms))
   const group = stream.createGroup('g', ID_MIN, 0)
   const { consumer } = group.ensureConsumer('alice', 0)
-  t.equal(group.deliver(consumer, 1, 5, false).length, 1)
-  group.deliver(consumer, Infinity, 6, false)
+  t.equal(deliver(group, consumer, 1, 5, false).length, 1)
+  deliver(group, consumer, Infinity, 6, false)
   t.match(group, { pendingCount: ENTRIES, entriesRead: ENTRIES })
   t.equal(consumer.pendingCount, ENTRIES)
   t.equal(group.lag(), 0)
@@ -61,7 +62,7 @@ t.test('an entry delivered once more changes hands and starts anew', async t => 
   const { consumer: bob } = group.ensureConsumer('bob', 0)
   group.setPending(idOf(2), bob, 1, 7)
   group.setId(idOf(1), undefined)
-  group.deliver(bob, 2, 9000, false)
+  deliver(group, bob, 2, 9000, false)
   t.equal(bob.pendingCount, 2)
   t.equal(group.consumer('alice')?.pendingCount, ENTRIES - 2)
   t.same([...group.pendingRange(ID_MIN, idOf(4))].map(pendingPicture), [

@@ -5,6 +5,7 @@ import { Stream } from '../../../../../src/types/stream/stream.js'
 import { MemoryRows } from '../../../../support/memory-rows.js'
 import { Seeded } from '../../../../support/seeded.js'
 import { append, reopened } from '../stream-fixture.js'
+import { deliver as deliverNext } from '../../../../support/deliver.js'
 
 const NAMES = ['a', 'b', 'c']
 
@@ -23,7 +24,7 @@ function listOf(numbers) {
 
 function deliver(group, name, count, nowMs) {
   const { consumer } = group.ensureConsumer(name, nowMs)
-  group.deliver(consumer, count, nowMs, false)
+  deliverNext(group, consumer, count, nowMs, false)
   return consumer
 }
 

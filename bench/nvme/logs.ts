@@ -1,0 +1,164 @@
+// A long log of events: it is added, and then replayed and read at random places, each with a cold file cache.
+
+import { randomInt, randomUUID } from 'node:crypto'
+import { once } from 'node:events'
+import net from 'node:net'
+import type { Figures } from '../harness/figures.js'
+import { metered, payload, scaled, withProbe } from '../harness/load-generator.js'
+import type { Context } from '../harness/load-generator.js'
+import type { Peer } from '../harness/peer.js'
+
+export interface LogShape {
+  readonly entryBytes: number
+  readonly streams: number
+  readonly bytes: number
+  /** Its entries do not compress. */
+  readonly isRandom?: boolean
+}
+
+interface Exchange {
+  readonly request: Buffer
+  readonly replyBytes: number
+}
+
+const MIB = 2 ** 20
+const WRITERS = 2
+const READERS = 4
+/** Entries repeat only after this much, which is beyond every compression window. */
+const DISTINCT_BYTES = 32 * MIB
+const BATCH = { entries: 200, bytes: MIB / 4 }
+const RANGE = { entries: 1000, bytes: MIB }
+const SEEK = { entries: 10, bytes: MIB / 16 }
+/** Seeks read at most this share of the log, so that most are cold. */
+const SEEK_SHARE = 1 / 10
+const SEEKS_MAX = 20_000
+const STATES = ['queued', 'picked', 'packed', 'dispatched', 'delivered', 'returned']
+
+const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`
+const command = (words: readonly string[], more = 0): string => `*${words.length + more}\r\n${words.map(bulk).join('')}`
+
+/** JSON with fixed names and varying values, cut to length. LZ4 shrinks a page of these to about a third. */
+function event(bytes: number): string {
+  let text = `{"event_id":"${randomUUID()}","time":${Date.now() + randomInt(1e6)},"parcels":[`
+  while (text.length < bytes) {
+    const [status, depot] = [STATES[randomInt(STATES.length)], `depot-${randomInt(40)}`]
+    const parcel = { parcel_number: randomInt(1e12), status, depot, weight_grams: randomInt(30_000) }
+    text += `${JSON.stringify({ ...parcel, needs_signature: randomInt(4) === 0, postal_code: randomInt(1e5) })},`
+  }
+  return text.slice(0, bytes)
+}
+
+/** Replies are counted and not parsed, because a parser would be slower than the servers. */
+async function exchangeAll(peer: Peer, next: () => Exchange | undefined): Promise<void> {
+  const socket = net.connect({ port: peer.port, host: '127.0.0.1', noDelay: true })
+  await once(socket, 'connect')
+  await new Promise<void>((resolve, reject) => {
+    let [expected, received] = [0, 0]
+    const send = (): void => {
+      const exchange = next()
+      if (exchange === undefined) return resolve()
+      ;[expected, received] = [exchange.replyBytes, 0]
+      socket.write(exchange.request)
+    }
+    socket.on('error', reject).on('close', () => reject(new Error('the server closed the connection')))
+    socket.on('data', (chunk: Buffer) => {
+      if (received === 0 && chunk.toString('latin1', 0, 1) === '-') reject(new Error(chunk.toString('latin1', 1, 200)))
+      else if ((received += chunk.length) === expected) send()
+      else if (received > expected) reject(new Error(`a reply has ${received} bytes, expected ${expected}`))
+    })
+    send()
+  }).finally(() => socket.destroy())
+}
+
+class Log {
+  readonly #context: Context
+  readonly #shape: LogShape
+  /** Of each stream. */
+  readonly #length: number
+
+  constructor(context: Context, shape: LogShape) {
+    this.#context = context
+    this.#length = Math.ceil(scaled(shape.bytes, context) / shape.entryBytes / shape.streams)
+    this.#shape = shape
+  }
+
+  /** The streams take turns. Each writer has streams of its own, so that their IDs ascend. */
+  async add(): Promise<number> {
+    const { entryBytes, streams, isRandom = false } = this.#shape
+    const total = this.#length * streams
+    const values = Array.from({ length: Math.min(Math.ceil(DISTINCT_BYTES / entryBytes), total) }, (_, i) =>
+      Buffer.from(bulk(isRandom ? payload(i, entryBytes) : event(entryBytes))),
+    )
+    const batchOf = (i: number) => (): Exchange | undefined => {
+      const parts: Buffer[] = []
+      let replyBytes = 0
+      for (let left = this.#entriesIn(BATCH); left > 0 && i < total; left--, i += WRITERS) {
+        const id = `${Math.floor(i / streams) + 1}-0`
+        parts.push(Buffer.from(command(['XADD', `log:${i % streams}`, id, 'event'], 1)), values[i % values.length])
+        replyBytes += bulk(id).length
+      }
+      return parts.length === 0 ? undefined : { request: Buffer.concat(parts), replyBytes }
+    }
+    const { peer } = this.#context
+    const write = () => Promise.all(Array.from({ length: WRITERS }, (_, i) => exchangeAll(peer, batchOf(i))))
+    return (await metered(peer, total, () => write().then(() => (total * entryBytes) / MIB))).perS
+  }
+
+  replay(): Promise<Figures> {
+    const [{ streams }, count] = [this.#shape, this.#entriesIn(RANGE)]
+    return this.#read(Math.ceil(this.#length / count) * streams, count, i => Math.floor(i / streams) * count)
+  }
+
+  seek(): Promise<Figures> {
+    const count = this.#entriesIn(SEEK)
+    const seeks = Math.min(Math.ceil((this.#length * this.#shape.streams * SEEK_SHARE) / count), SEEKS_MAX)
+    return this.#read(seeks, count, () => randomInt(Math.max(this.#length - count, 1)))
+  }
+
+  #entriesIn(limit: { entries: number; bytes: number }): number {
+    return Math.max(Math.min(limit.entries, Math.floor(limit.bytes / this.#shape.entryBytes)), 1)
+  }
+
+  /** An operation is a MiB of entries. @param rankOf where a range begins */
+  async #read(ranges: number, count: number, rankOf: (range: number) => number): Promise<Figures> {
+    const [{ peer }, { entryBytes, streams }] = [this.#context, this.#shape]
+    await peer.settle()
+    await peer.end('SIGTERM')
+    peer.dropFileCache()
+    await peer.start()
+    const bytesBesideId = '*2\r\n'.length + command(['event', 'x'.repeat(entryBytes)]).length
+    let [started, entries] = [0, 0]
+    const next = (): Exchange | undefined => {
+      if (started === ranges) return undefined
+      const from = rankOf(started)
+      const to = Math.min(from + count, this.#length)
+      const request = command(['XRANGE', `log:${started++ % streams}`, `${from + 1}-0`, '+', 'COUNT', String(count)])
+      let replyBytes = `*${to - from}\r\n`.length
+      for (let rank = from; rank < to; rank++) replyBytes += bulk(`${rank + 1}-0`).length + bytesBesideId
+      entries += to - from
+      return { request: Buffer.from(request), replyBytes }
+    }
+    const readBefore = peer.readBytes()
+    const read = () => Promise.all(Array.from({ length: READERS }, () => exchangeAll(peer, next)))
+    const figures = await withProbe(this.#context, () =>
+      metered(peer, ranges, () => read().then(() => (entries * entryBytes) / MIB)),
+    )
+    return { ...figures, readBytesPerS: ((peer.readBytes() - readBefore) * figures.perS) / figures.operations }
+  }
+}
+
+export async function measureLog(context: Context, shape: LogShape): Promise<Figures> {
+  const log = new Log(context, shape)
+  const addMibPerS = await log.add()
+  const [replay, seek] = [await log.replay(), await log.seek()]
+  // The other servers have loaded everything into memory.
+  const isOnDisk = context.peer.name === 'millrace' || context.peer.name === 'kvrocks'
+  return {
+    addMibPerS,
+    replayMibPerS: replay.perS,
+    replayP99Ms: replay.p99Ms,
+    readBytesPerS: isOnDisk ? replay.readBytesPerS : NaN,
+    seekMibPerS: seek.perS,
+    seekP99Ms: seek.p99Ms,
+  }
+}

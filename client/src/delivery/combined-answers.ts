@@ -1,0 +1,69 @@
+// Sends the answers of several requests as one XMACK or XMNACK.
+
+import { hashSlotOfBytes } from '../shared/hash-slot.js'
+import type { Argument } from '../common/connection.js'
+import { hasReport } from './consumer-commands.js'
+import type { ConsumerCommands } from './consumer-commands.js'
+import { grouped } from './delivery.js'
+import type { Delivery } from './delivery.js'
+import { REASON_MAX } from './error-texts.js'
+
+/** Deliveries of one stream that one XACK or XNACK can serve. */
+export type Alike = readonly Delivery[]
+
+/** Keeps one command to a few milliseconds of the server. */
+const REQUESTS_MAX = 64
+const BACKOFF = -1
+
+type Name = 'XMACK' | 'XMNACK'
+
+/** Undefined for a request that must be sent alone. */
+function commandFor(alike: Alike): Name | undefined {
+  const [{ state, awaitsRetry, failure, report }] = alike
+  if (report?.stack !== undefined || alike.some(({ mayMeetNext }) => mayMeetNext)) return undefined
+  if (state === 'acking') return alike.some(hasReport) ? undefined : 'XMACK'
+  // XNACK refuses a negative delay, which XMNACK could take for the backoff.
+  return awaitsRetry && (failure!.options.delayMs ?? 0) >= 0 ? 'XMNACK' : undefined
+}
+
+export class CombinedAnswers {
+  constructor(private readonly commands: ConsumerCommands) {}
+
+  /** Divides requests into the sets that one command can serve. */
+  combine(requests: readonly Alike[]): Alike[][] {
+    const { isCluster } = this.commands.connection.current
+    const counts = new Map<string, number>()
+    let singles = 0
+    return grouped(requests, alike => {
+      const [name, { key }] = [commandFor(alike), alike[0].stream]
+      if (name === undefined) return String(singles++)
+      const kind = isCluster ? `${name} ${hashSlotOfBytes(key, 0, key.length)}` : name
+      const count = counts.get(kind) ?? 0
+      counts.set(kind, count + 1)
+      return `${kind} ${Math.floor(count / REQUESTS_MAX)}`
+    })
+  }
+
+  /** Sends one set of combine(), once. */
+  send(requests: readonly Alike[]): Promise<number> {
+    const { group, consumer } = this.commands
+    const words: Argument[] = []
+    if (requests[0][0].state === 'nacking') {
+      for (const [{ stream, id, number, failure }] of requests) {
+        const { delayMs = BACKOFF, reason = '' } = failure!.options
+        words.push(stream.key, id, number, Math.ceil(delayMs), reason.slice(0, REASON_MAX))
+      }
+      return this.#send('XMNACK', [group, consumer], words)
+    }
+    words.push(...requests.map(([{ stream }]) => stream.key), group)
+    for (const alike of requests) {
+      words.push('IDS', alike.length)
+      for (const { id } of alike) words.push(id)
+    }
+    return this.#send('XMACK', [requests.length], words)
+  }
+
+  #send(name: Name, before: Argument[], [key, ...after]: Argument[]): Promise<number> {
+    return this.commands.connection.request(current => current.sendAround(name, before, key as Buffer, after))
+  }
+}

@@ -1,0 +1,146 @@
+// Typed calls of the XPREFIX commands. In a cluster any primary changes the definitions of all, but counts only its own
+// streams, so figures are summed here.
+
+import { policyArguments, STREAM_OPTIONS } from '../shared/policy-options.js'
+import type { FieldValue, GroupOptions, StreamOptions } from '../shared/policy-options.js'
+import { checkArity, checkStrings } from '../common/call-checks.js'
+import { Connection } from '../common/connection.js'
+import type { RedisClient } from '../common/redis-client.js'
+import { pairsOf } from '../common/replies.js'
+import { lacksDefinition } from './error-kinds.js'
+import { selectionArguments } from './letters.js'
+import type { PrefixRedriveOptions } from './letters.js'
+import { groupArguments, groupStatusOf, inCamelCase, sendPolicy, statusOf } from './policies.js'
+import type { GroupPolicy, StreamPolicy } from './policies.js'
+import { primariesOf } from './primaries.js'
+
+export interface PrefixListing {
+  prefix: string
+  groups: string[]
+}
+
+interface Adoption {
+  streams: number
+  /** 1 while streams that are older than the definition are still being found. */
+  adopting: 0 | 1
+}
+
+export interface PrefixStatus extends StreamOptions, Adoption {
+  maxBytes: number | null
+  groups: string[]
+}
+
+export interface PrefixGroupStatus extends GroupOptions, Adoption {
+  readyStreams: number
+  /** For a backoff, a rate or a pause. */
+  waitingStreams: number
+  /** `lag` and `pending` together. */
+  backlog: number
+  lag: number
+  pending: number
+  /** The longest that a ready stream has waited for a reader. */
+  oldestReadyMs: number | null
+}
+
+const SUMMED = ['streams', 'readyStreams', 'waitingStreams', 'backlog', 'lag', 'pending']
+const HIGHEST = ['adopting', 'oldestReadyMs']
+
+/** Defaults for all streams under the prefix. Options that are left out stay as they are; `null` clears one. */
+export async function setPrefixPolicy(
+  redis: RedisClient,
+  prefix: string,
+  policy: Partial<StreamPolicy>,
+): Promise<void> {
+  checkArity(arguments, 3)
+  await sendPolicy(redis, 'XPREFIXSET', prefix, policyArguments(STREAM_OPTIONS, policy))
+}
+
+/** Gives all present and future streams under the prefix this group, or changes its options. */
+export async function setPrefixGroup(
+  redis: RedisClient,
+  prefix: string,
+  group: string,
+  policy: Partial<GroupPolicy> = {},
+): Promise<void> {
+  checkArity(arguments, 4)
+  await sendPolicy(redis, 'XPREFIXSET', prefix, ['GROUP', group, ...groupArguments(policy, Connection.borrow(redis))])
+}
+
+/** Deletes the definition of one group, or all of the prefix's. False if there was none. */
+export async function deletePrefix(redis: RedisClient, prefix: string, group?: string): Promise<boolean> {
+  if (arguments.length > 2) checkStrings({ group })
+  return (await sendPolicy(redis, 'XPREFIXDEL', prefix, group === undefined ? [] : ['GROUP', group])) === 1
+}
+
+/** Null if the prefix is not defined. */
+export async function getPrefixPolicy(redis: RedisClient, prefix: string): Promise<PrefixStatus | null> {
+  const replies = await askPrimaries(Connection.borrow(redis), prefix)
+  return total(replies.map(reply => statusOf<StreamOptions, PrefixStatus>(reply, STREAM_OPTIONS)))
+}
+
+/** Null if the group is not defined. */
+export async function getPrefixGroup(
+  redis: RedisClient,
+  prefix: string,
+  group: string,
+): Promise<PrefixGroupStatus | null> {
+  const connection = Connection.borrow(redis)
+  const replies = await askPrimaries(connection, prefix, 'GROUP', group)
+  return total(replies.map(reply => groupStatusOf<PrefixGroupStatus>(connection, reply)))
+}
+
+/** Those under the client's `keyPrefix`, in order. */
+export async function listPrefixes(redis: RedisClient): Promise<PrefixListing[]> {
+  const connection = Connection.borrow(redis)
+  const { keyPrefix } = connection
+  return (await connection.text<FieldValue[][]>('XPREFIXLIST'))
+    .map(fields => inCamelCase<PrefixListing>(pairsOf(fields) as [string, FieldValue][]))
+    .filter(({ prefix }) => prefix.startsWith(keyPrefix))
+    .map(listing => ({ ...listing, prefix: listing.prefix.slice(keyPrefix.length) }))
+}
+
+/**
+ * Returns dead letters to the streams under the prefix, on every shard, and resolves with their number. One call may
+ * leave some, so repeat it until that is 0.
+ */
+export async function redrivePrefix(
+  redis: RedisClient,
+  prefix: string,
+  group: string,
+  options: PrefixRedriveOptions = {},
+): Promise<number> {
+  checkArity(arguments, 4)
+  const selection = selectionArguments(options, ['count', 'ids', 'tenant'])
+  const { count } = options
+  if (selection === undefined) return 0
+  const connection = Connection.borrow(redis)
+  let moved = 0
+  for (const node of await primariesOf(connection)) {
+    const limit = count === undefined ? [] : ['COUNT', count - moved]
+    const args = [connection.keyPrefix + prefix, group, limit, selection]
+    moved += await node.atMostOnce(() => node.text<number>('XREDRIVEPREFIX', ...args))
+    if (moved === count) break
+  }
+  return moved
+}
+
+/** The XPREFIXGET replies of the primaries that have the definition. */
+async function askPrimaries(connection: Connection, prefix: string, ...args: string[]): Promise<string[][]> {
+  const nodes = await primariesOf(connection)
+  const ask = (node: Connection): Promise<string[][]> =>
+    node.text<string[]>('XPREFIXGET', connection.keyPrefix + prefix, args).then(
+      reply => [reply],
+      (error: Error) => (lacksDefinition(error) ? [] : Promise.reject(error)),
+    )
+  return (await Promise.all(nodes.map(ask))).flat()
+}
+
+function total<Status extends object>(ofShards: readonly Status[]): Status | null {
+  if (ofShards.length === 0) return null
+  const figures = [...SUMMED, ...HIGHEST].flatMap(name => {
+    const values = ofShards.map(status => status[name as keyof Status]).filter(value => typeof value === 'number')
+    if (values.length === 0) return []
+    return [[name, SUMMED.includes(name) ? values.reduce((sum, value) => sum + value, 0) : Math.max(...values)]]
+  })
+  return { ...ofShards[0], ...Object.fromEntries(figures) }
+}

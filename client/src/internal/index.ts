@@ -1,0 +1,8 @@
+// `millrace-client/internal`: what the server's command-line tools need besides the public libraries.
+
+export { Connection } from '../common/connection.js'
+export { encodeValue } from '../delivery/jobs/job-values.js'
+export { SHARD_MAX } from '../mailbox/mailbox-keys.js'
+export { RedisRegistry } from '../mailbox/redis-registry.js'
+export { RedisWatermarks } from '../mailbox/redis-watermarks.js'
+export { highestOf, lowestOf } from '../mailbox/watermarks.js'

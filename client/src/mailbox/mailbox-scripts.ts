@@ -1,0 +1,99 @@
+// The scripts of lua/mailbox, called with typed errors.
+
+import { LuaScripts } from '../common/lua-scripts.js'
+import type { ScriptCall } from '../common/lua-scripts.js'
+import type { RedisClient } from '../common/redis-client.js'
+import { withRights } from './failures.js'
+import { CorruptEntry, errorFromReply, MailboxError } from './mailbox-error.js'
+
+export type MailboxScript =
+  | 'advance_log_watermark'
+  | 'advance_log_watermarks'
+  | 'append_batch'
+  | 'append_dispatches'
+  | 'append_event_group'
+  | 'begin_rebuild'
+  | 'claim_dispatch'
+  | 'convert_watermarks'
+  | 'finish_rebuild'
+  | 'gc_completed_dispatch'
+  | 'materialize_fresh_batch'
+  | 'materialize_fresh_single_recipient'
+  | 'promote'
+  | 'raise_epoch'
+  | 'read_log_watermarks'
+  | 'truncate_before'
+
+export type MailboxCall = ScriptCall<MailboxScript>
+
+/** After a failover, these would write records that the log has lost. */
+const NEVER_RESENT: ReadonlySet<MailboxScript> = new Set([
+  'advance_log_watermark',
+  'advance_log_watermarks',
+  'append_batch',
+  'append_event_group',
+  'claim_dispatch',
+  'materialize_fresh_batch',
+  'materialize_fresh_single_recipient',
+])
+
+/** What a key of another type means: damage of watermarks or of entries. */
+type Damage = new (message: string) => MailboxError
+
+export class MailboxScripts {
+  static readonly #scripts = LuaScripts.from<MailboxScript>(new URL('../../lua/mailbox/', import.meta.url))
+
+  constructor(readonly client: RedisClient) {}
+
+  /** @throws MailboxError, or the connection's error */
+  async run(call: MailboxCall, place: string, damage: Damage = CorruptEntry): Promise<unknown> {
+    try {
+      return await MailboxScripts.#scripts.run(this.client, call.script, call.keys, call.args, isOnce(call))
+    } catch (error) {
+      throw errorFromReply(withRights(error), place, damage)
+    }
+  }
+
+  /** Outcomes in the order of the calls; an Error stands where a call was refused. @throws the connection's error */
+  async runAll(calls: readonly MailboxCall[], place: string): Promise<unknown[]> {
+    const outcomes = await MailboxScripts.#scripts.runAll(
+      this.client,
+      calls.map(call => ({ ...call, atMostOnce: isOnce(call) })),
+    )
+    return outcomes.map(({ reply, error }) => (error ? errorFromReply(withRights(error), place) : reply))
+  }
+
+  /** The SHA-1 under which a server knows a script. */
+  static sha1(script: MailboxScript): string {
+    return MailboxScripts.#scripts.sha1(script)
+  }
+
+  /** The whole text of a script. */
+  static text(script: MailboxScript): string {
+    return MailboxScripts.#scripts.text(script)
+  }
+}
+
+function isOnce({ script, atMostOnce }: MailboxCall): boolean {
+  return atMostOnce ?? NEVER_RESENT.has(script)
+}
+
+/** Whether a key is damaged: by the rules of a mailbox, or in the server's storage. */
+export function isDamage(error: unknown): boolean {
+  return errorFromReply(error, '') instanceof CorruptEntry || /^(\S+ )?CORRUPT /.test((error as Error).message)
+}
+
+/** A bulk string or status of a script as text. */
+export function textOf(reply: unknown): string {
+  return Buffer.isBuffer(reply) ? reply.toString('latin1') : String(reply)
+}
+
+/** Replies of appends as outcomes and refusals. Throws the first error that is no MailboxError. */
+export function outcomesOf<Outcome extends string>(replies: readonly unknown[]): (Outcome | MailboxError)[] {
+  return replies.map((reply, i) => {
+    if (reply instanceof MailboxError) return reply
+    // After earlier writes it must not pass for a refusal of the whole call.
+    if (reply instanceof Error) throw withRights(i === 0 ? reply : new Error(reply.message, { cause: reply }))
+    return textOf(reply) as Outcome
+  })
+}

@@ -1,0 +1,21 @@
+// millrace-client/worker: a consumer-group worker over a server that speaks Redis' protocol.
+// See docs/guides/recovery-worker.md.
+
+export { HandlerTimeoutError } from '../common/handler-timeout.js'
+export type { Metric } from '../common/metrics.js'
+export { metricsText } from '../common/metrics.js'
+export type { RedisClient, RedisTarget } from '../common/redis-client.js'
+export type { CompletionAuthority, JobFields, UnfinishedJob } from './authority.js'
+export { versionedJobId } from './authority.js'
+export type { DeadLetter } from './dead-letters.js'
+export { listDeadLetters, requeueDeadLetter } from './dead-letters.js'
+export type { ConsumerFigures, GroupFigures, StreamFigures } from './group-figures.js'
+export { streamFigures } from './group-figures.js'
+export { Job, PermanentFailure } from './job.js'
+export { MemoryAuthority } from './memory-authority.js'
+export type { DispatchOptions, EffectCommand } from './redis-authority.js'
+export { RedisAuthority } from './redis-authority.js'
+export type { Entry } from './stream-group.js'
+export type { WorkerEvents } from './worker-events.js'
+export type { WorkerOptions } from './worker-options.js'
+export { Worker } from './worker.js'

@@ -1,0 +1,18 @@
+// Lets rollup inline the modules that the server shares with the client package. Some of them are on the hot path, and
+// a CommonJS bundle could not require() them on every Node 20.
+
+import { createRequire } from 'node:module'
+import { isAbsolute } from 'node:path'
+
+const SHARED = 'millrace-client/shared/'
+
+export const isExternalPackage = id => !isAbsolute(id) && !id.startsWith('.') && !id.startsWith(SHARED)
+
+/** A rollup plugin. @param errors a module outside the bundle that supplies UsageError, so that there is one class */
+export const sharedModules = errors => ({
+  name: 'shared-modules',
+  resolveId(id) {
+    if (errors !== undefined && /\/usage-error(\.js)?$/.test(id)) return { id: errors, external: true }
+    return id.startsWith(SHARED) ? createRequire(import.meta.url).resolve(id) : null
+  },
+})

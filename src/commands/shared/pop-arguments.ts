@@ -1,0 +1,48 @@
+// The arguments of the commands that pop or move items out of a list, a set or a sorted set.
+
+import { ReplyError, replyErrors } from '../../base/errors.js'
+import type { Args } from '../table/args.js'
+
+const MUST_BE_POSITIVE = 'ERR value is out of range, must be positive'
+
+export interface PopOptions {
+  readonly key: string
+  /** Undefined when not given: then the reply is one item instead of a list. */
+  readonly count: number | undefined
+}
+
+/** @param surplus the error for further arguments */
+export function parsePop(args: Args, surplus: string = replyErrors.syntax): PopOptions {
+  const key = args.key()
+  if (args.remaining === 0) return { key, count: undefined }
+  if (args.remaining > 1) throw new ReplyError(surplus)
+  const count = args.integer(MUST_BE_POSITIVE)
+  if (count < 0) throw new ReplyError(MUST_BE_POSITIVE)
+  return { key, count }
+}
+
+/** The next argument, which must be at least 1. @param name as Redis' error has it */
+export function takePositive(args: Args, name: 'count' | 'numkeys'): number {
+  const error = `ERR ${name} should be greater than 0`
+  const value = args.integer(error)
+  if (value < 1) throw new ReplyError(error)
+  return value
+}
+
+export interface ManyPop<End> {
+  readonly keys: readonly string[]
+  readonly end: End
+  readonly count: number
+}
+
+/** `numkeys key [key ...] end [COUNT count]`, to the end. @throws ReplyError */
+export function parseManyPop<End>(args: Args, takeEnd: (args: Args) => End): ManyPop<End> {
+  const keyCount = takePositive(args, 'numkeys')
+  if (keyCount >= args.remaining) throw new ReplyError(replyErrors.syntax)
+  const keys: string[] = []
+  while (keys.length < keyCount) keys.push(args.key())
+  const end = takeEnd(args)
+  const count = args.remaining > 1 && args.take('COUNT') ? takePositive(args, 'count') : 1
+  args.end()
+  return { keys, end, count }
+}

@@ -1,0 +1,96 @@
+// The first stage of every delivery and claim: what a command will do to one group. Making a plan changes nothing, and
+// reads what the changes will need, so it may miss a page or meet a corrupt one. commit() then carries it out.
+
+import type { StreamId } from '../../../base/stream-id.js'
+import type { Located } from '../../../types/stream/pel/pending.js'
+import { mayBeCold, preloadAppend } from '../../../types/stream/preload.js'
+import type { Count, WireSlice } from '../../../types/stream/stream-api.js'
+import type { StreamReply } from '../read/replies.js'
+import type { KeyedGroup } from '../target.js'
+
+const NONE: readonly never[] = []
+
+export interface Recipient {
+  readonly group: string
+  readonly consumer: string
+  readonly noAck?: boolean
+}
+
+/** A pending entry as it will be. */
+export interface Claim {
+  readonly id: StreamId
+  readonly deliveries: Count
+  /** Saves a search, unless the plan also makes other entries pending. */
+  readonly found?: Located | undefined
+}
+
+/** The changes that a group's extension makes with a plan. It journals them itself. */
+export interface ExtensionChanges {
+  readonly journalBytes?: number
+  before?(): void
+  after?(): void
+}
+
+export class DeliveryPlan {
+  target!: KeyedGroup
+  recipient!: Recipient
+  /** The group moves past so many entries. They become pending, unless `noAck` is set. */
+  unread = 0
+  noAck = false
+  /** Those entries, if the plan holds them. */
+  runs: readonly WireSlice[] = NONE
+  claims: readonly Claim[] = NONE
+  /** Pending entries that end, because their entries are deleted. */
+  removed: readonly StreamId[] = NONE
+  /** The delivery time of the claims, if that is not now. */
+  claimedMs: number | undefined = undefined
+  /** The claims are the consumer's own entries, so they do not make it active. */
+  isHistory = false
+  /** The group's new last delivered ID, as XCLAIM LASTID sets it. */
+  lastId: StreamId | undefined = undefined
+  /** A new consumer needs no effect of its own if the delivery or a claim is journaled. */
+  impliesConsumer = false
+  extension: ExtensionChanges | undefined = undefined
+  /** It also writes to other keys, so a plan that was made beside it could be outdated. */
+  writesElsewhere = false
+  /** What XREADGROUP sends for this stream. A reply that holds a snapshot is opened only after the commit. */
+  reply: StreamReply | (() => StreamReply | undefined) | undefined = undefined
+  /** Makes the plan that follows, if this one only clears the way. */
+  next: (() => DeliveryPlan) | undefined = undefined
+
+  constructor(target: KeyedGroup, recipient: Recipient) {
+    this.restart(target, recipient)
+  }
+
+  /** Makes it an empty plan again. Nothing but takeUnread() may have filled it. @throws PageMiss, CorruptionError */
+  restart(target: KeyedGroup, recipient: Recipient): this {
+    this.target = target
+    this.recipient = recipient
+    this.unread = 0
+    this.runs = NONE
+    this.noAck = recipient.noAck === true
+    if (mayBeCold(target.stream)) target.group.consumer(recipient.consumer)
+    return this
+  }
+
+  /**
+   * Takes the group's next `max` entries.
+   * @param runs those entries, if the caller has them
+   * @throws PageMiss, CorruptionError
+   */
+  takeUnread(max: number, runs?: readonly WireSlice[]): this {
+    const { stream, group } = this.target
+    this.runs = runs ??= max > 0 ? group.nextEntries(max) : NONE
+    for (let i = 0; i < runs.length; i++) this.unread += runs[i].entries
+    if (this.unread > 0 && mayBeCold(stream))
+      preloadAppend(stream, group, group.consumer(this.recipient.consumer), runs, this.noAck)
+    return this
+  }
+
+  /** A plan that is reused must not keep the entries in memory. */
+  giveUpRuns(): readonly WireSlice[] {
+    const { runs } = this
+    this.runs = NONE
+    return runs
+  }
+}

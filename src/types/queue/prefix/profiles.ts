@@ -1,0 +1,197 @@
+// The profiles of one database: what its prefixes give a key, and how many streams have each.
+
+import type { AdoptionState } from './adoption-state.js'
+import type { Catalog, Definition, GroupDefinition } from './catalog.js'
+import { hasOriginUnder, NO_ORIGINS, overlap } from './letter-origins.js'
+import type { Profile } from './membership.js'
+import { contentOf, updatedContent } from './profile-content.js'
+import type { ProfileContent } from './profile-content.js'
+import type { ReadyQueue } from './ready-queue.js'
+import { isLetterTarget } from './resolve.js'
+
+/**
+ * Each change that needs a pass can add a profile to a prefix. The streams of the smallest ones are adopted instead.
+ */
+const UPDATED_PROFILES_MAX = 16
+
+export interface ProfileOwner {
+  /** Of all databases, by number. */
+  readonly profiles: Map<number, CountedProfile>
+  newNumber(): number
+  markDirty(): void
+}
+
+/** The prefixes that the profiles derive from. */
+interface ProfileSource {
+  readonly catalog: Catalog
+  readonly adoption: AdoptionState
+  longest(key: string): Definition | undefined
+  queue(prefix: string, group: string): ReadyQueue | undefined
+}
+
+export interface CountedProfile extends Profile {
+  /** Several profiles may have the same. */
+  readonly content: string
+  /** The longest prefix of its streams. */
+  readonly prefix: string
+  /** Counted streams that have it. */
+  streams: number
+}
+
+export type StoredProfile = [number: number, streams: number, content: string]
+
+/** The keys whose longest prefix is one definition. */
+interface Branch {
+  /** Shortest first. */
+  readonly chain: readonly Definition[]
+  /** The groups whose dead letters must not come back to them through these keys. */
+  readonly senders: readonly GroupDefinition[]
+  /** By the prefixes and groups that a dead-letter stream goes without. */
+  readonly profiles: Map<string, CountedProfile>
+}
+
+export class Profiles {
+  readonly #owner: ProfileOwner
+  readonly #source: ProfileSource
+  readonly #byNumber = new Map<number, CountedProfile>()
+  readonly #branches = new Map<Definition, Branch>()
+  /** What contentAfterPass() has found under the present catalog. */
+  readonly #contentsAfterPass = new Map<CountedProfile, string | undefined>()
+  readonly #queueIdOf = (prefix: string, group: string): number => this.#source.queue(prefix, group)!.id
+
+  constructor(owner: ProfileOwner, source: ProfileSource) {
+    this.#owner = owner
+    this.#source = source
+  }
+
+  load(stored: readonly StoredProfile[]): void {
+    for (const [number, streams, content] of stored) this.#add(number, content).streams = streams
+  }
+
+  stored(): StoredProfile[] {
+    return Array.from(this.#byNumber.values(), ({ number, streams, content }) => [number, streams, content])
+  }
+
+  /** Call when the catalog or its queues change. */
+  clearCaches(): void {
+    this.#branches.clear()
+    this.#contentsAfterPass.clear()
+  }
+
+  clearCounts(): void {
+    for (const profile of this.#byNumber.values()) profile.streams = 0
+  }
+
+  /** Call clearCaches() too. */
+  remove(isChosen: (profile: CountedProfile) => boolean): void {
+    for (const profile of [...this.#byNumber.values()].filter(isChosen)) {
+      this.#byNumber.delete(profile.number)
+      this.#owner.profiles.delete(profile.number)
+    }
+  }
+
+  /** The definitions that apply to a key under a prefix, shortest first. */
+  chainOf(key: string): readonly Definition[] {
+    return this.#branchOf(key)!.chain
+  }
+
+  /** The streams that have adopted the prefix. */
+  streamCount(prefix: string): number {
+    let streams = 0
+    for (const profile of this.#byNumber.values()) if (profile.prefix.startsWith(prefix)) streams += profile.streams
+    return streams
+  }
+
+  /** What the definitions give a stream with this key; undefined if no prefix applies. */
+  of(key: string, origins = NO_ORIGINS): CountedProfile | undefined {
+    const branch = this.#branchOf(key)
+    const skipped = branch?.chain.findIndex(({ prefix }) => !hasOriginUnder(origins, prefix)) ?? -1
+    if (branch === undefined || skipped < 0) return undefined
+    const excluded = branch.senders
+      .filter(({ settings }) => isLetterTarget(this.#source.catalog, settings, key))
+      .map(({ name }) => name)
+    const variant = skipped + excluded.length === 0 ? '' : JSON.stringify([skipped, excluded])
+    let profile = branch.profiles.get(variant)
+    if (profile === undefined)
+      branch.profiles.set(variant, (profile = this.#resolve(branch.chain.slice(skipped), excluded)))
+    return profile
+  }
+
+  /** The content that updateAfterPass() will give a profile; undefined if its streams have to be adopted. */
+  contentAfterPass(profile: CountedProfile): string | undefined {
+    if (this.#contentsAfterPass.has(profile)) return this.#contentsAfterPass.get(profile)
+    const larger = [...this.#byNumber.values()].filter(
+      ({ prefix, streams }) => prefix === profile.prefix && streams >= profile.streams,
+    )
+    const content = larger.length > UPDATED_PROFILES_MAX ? undefined : this.#updatedContent(profile, false)
+    this.#contentsAfterPass.set(profile, content)
+    return content
+  }
+
+  /**
+   * Gives the new values to the streams that a complete pass has left alone, because nothing that they store depends on
+   * the old ones. Returns whether there were any.
+   */
+  updateAfterPass(): boolean {
+    this.#owner.markDirty()
+    return this.update(({ streams }) => streams > 0, false)
+  }
+
+  /** Replaces profiles under their numbers, so that their streams have the present values. False if none differs. */
+  update(isChosen: (profile: CountedProfile) => boolean, keepsCheckedValues: boolean): boolean {
+    let hasUpdated = false
+    for (const profile of [...this.#byNumber.values()].filter(isChosen)) {
+      const content = this.#updatedContent(profile, keepsCheckedValues)
+      if (content === undefined || content === profile.content) continue
+      profile.isReplaced = hasUpdated = true
+      this.#add(profile.number, content).streams = profile.streams
+      this.#source.adoption.noteUpdate(profile.prefix)
+    }
+    return hasUpdated
+  }
+
+  #updatedContent({ content }: CountedProfile, keepsCheckedValues: boolean): string | undefined {
+    return updatedContent(content, this.#source.catalog.definitions, this.#queueIdOf, keepsCheckedValues)
+  }
+
+  #branchOf(key: string): Branch | undefined {
+    const longest = this.#source.longest(key)
+    return longest && (this.#branches.get(longest) ?? this.#addBranch(longest))
+  }
+
+  #addBranch(longest: Definition): Branch {
+    const { definitions } = this.#source.catalog
+    const chain = definitions.filter(({ prefix }) => longest.prefix.startsWith(prefix))
+    const shares = (prefix: string, name: string): boolean =>
+      chain.some(one => overlap(one.prefix, prefix) && one.groups.some(group => group.name === name))
+    const senders = definitions.flatMap(({ prefix, groups }) =>
+      groups.filter(({ name, settings }) => settings.deadLetter !== undefined && shares(prefix, name)),
+    )
+    const branch = { chain, senders, profiles: new Map() }
+    this.#branches.set(longest, branch)
+    return branch
+  }
+
+  #resolve(chain: readonly Definition[], excluded: readonly string[]): CountedProfile {
+    const content = contentOf(chain, excluded, this.#queueIdOf)
+    for (const profile of this.#byNumber.values()) if (profile.content === content) return profile
+    return this.#add(this.#owner.newNumber(), content)
+  }
+
+  #add(number: number, content: string): CountedProfile {
+    const [settings, groups, queues, prefix] = JSON.parse(content) as ProfileContent
+    const profile = {
+      number,
+      settings,
+      groups: new Map(groups),
+      queues,
+      content,
+      prefix,
+      streams: 0,
+      isReplaced: false,
+    }
+    this.#byNumber.set(number, profile)
+    this.#owner.profiles.set(number, profile)
+    return profile
+  }
+}

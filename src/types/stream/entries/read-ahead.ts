@@ -1,0 +1,45 @@
+// Has the pages after a range read and decoded while its reader is busy with that range.
+
+import type { StreamId } from '../../../base/stream-id.js'
+import type { BlockBody } from '../../../storage/btree/block-body.js'
+import { DescriptorCursor } from '../../../storage/btree/descriptor-cursor.js'
+import { Requests } from '../../../storage/cache/requests.js'
+import type { WirePage } from '../../../storage/pages/wire-page.js'
+import { coldWindowPage } from '../../../storage/btree/entry-pages.js'
+import type { EntryTree } from '../../../storage/btree/entry-pages.js'
+import type { WindowPage } from '../../../storage/cache/window.js'
+
+/** A reader gets further ahead with each read, up to this much or its next read. */
+const AHEAD_BYTES_MAX = 1 << 20
+
+/**
+ * @param index of the last page of the range in `body`
+ * @param streak how many ranges the reader has read in a row
+ * @throws CorruptionError
+ */
+export function readOnFrom(
+  tree: EntryTree,
+  body: BlockBody<StreamId, WirePage>,
+  index: number,
+  rangeBytes: number,
+  streak: number,
+): void {
+  const windows = tree.rows.windows!
+  const wantedBytes = Math.max(Math.min(2 * streak * rangeBytes, AHEAD_BYTES_MAX), rangeBytes)
+  // With too many readers for the windows' memory, the kernel's cache takes the next range of each.
+  const hasRoom = windows.hasRoomAhead(wantedBytes)
+  const aheadBytes = hasRoom ? wantedBytes : rangeBytes
+  const requests = new Requests(tree.rows, true)
+  const cursor = new DescriptorCursor(tree, requests)
+  cursor.moveTo(body, index)
+  const pages: WindowPage[] = []
+  for (let bytes = 0; bytes < aheadBytes && cursor.next(); bytes += cursor.page.bodyBytes) {
+    // Pages are read in batches, so nothing happens while the next read and half of the distance are covered.
+    if (pages.length === 0 && bytes >= Math.max(aheadBytes / 2, rangeBytes)) return
+    if (cursor.node?.resident !== undefined || windows.find(tree.treeId, cursor.page.pageNo) !== undefined) continue
+    const page = hasRoom && cursor.page.bodyBytes <= 2 * AHEAD_BYTES_MAX ? coldWindowPage(tree, cursor.page) : undefined
+    if (page === undefined) requests.add(cursor.rows())
+    else pages.push(page)
+  }
+  if (pages.length > 0) windows.readAhead(tree.treeId, pages)
+}

@@ -1,0 +1,172 @@
+// All that unread replies keep counts against one bound. Beyond it their readers lose their connections, and nobody
+// else pays.
+
+import { execFileSync } from 'node:child_process'
+import { setTimeout as sleep } from 'node:timers/promises'
+import t from 'tap'
+import type { Test } from 'tap'
+import { adding, entries, run } from '../support/long-stream.js'
+import { encodeCommand, RespClient } from '../support/resp-client.js'
+import { noise } from '../support/seeded.js'
+import { SlowReader } from '../support/slow-reader.js'
+import { SLOW } from '../support/slow.js'
+import { MEASURES_MEMORY, startServer } from '../support/start-server.js'
+import { until } from '../support/until.js'
+
+const MIB = 1 << 20
+const BUDGET = 256 * MIB
+const NOISE = noise(2 * MIB)
+
+async function started(t: Test, flags = '') {
+  const args = `--bind 127.0.0.1 --memory-budget ${BUDGET} --appendfsync no ${flags}`.trim().split(' ')
+  const server = await startServer({ args })
+  const client = await RespClient.connect(server.port)
+  t.teardown(() => (client.close(), server.stop()))
+  const stat = async (name: string) => Number(new RegExp(`${name}:(\\d+)`).exec(await client.text('INFO', 'all'))![1])
+  /** Adds entries of 10 KB that do not compress, and returns the refusals. */
+  const churn = async (head: string, mib: number): Promise<string[]> => {
+    const refusals: string[] = []
+    for (let n = 0; n < mib; n++) {
+      const add = (i: number) =>
+        client.text('XADD', ...head.split(' '), 'f', NOISE.subarray(i * 9000, i * 9000 + 10_000))
+      const replies = await Promise.all(Array.from({ length: 100 }, (_, i) => add(i)))
+      refusals.push(...replies.filter(reply => reply.startsWith('-')))
+    }
+    return refusals
+  }
+  const reader = async (line: string): Promise<SlowReader> => {
+    const slow = await SlowReader.over(t, server.port)
+    slow.send(...line.split(' '))
+    return slow
+  }
+  const diskMib = (): number => parseInt(execFileSync('du', ['-sm', server.dir], { encoding: 'utf8' }))
+  return { server, client, stat, churn, reader, diskMib }
+}
+
+t.test('stopped readers of changing data are closed at the bound', { ...SLOW, ...MEASURES_MEMORY }, async t => {
+  const { server, client, stat, churn, reader } = await started(t)
+  let peakBytes = 0
+  for (let i = 0; i < 30; i++) {
+    await client.text('SAVE')
+    t.same(await churn('feed MAXLEN 1500 *', 15), [])
+    await reader('XRANGE feed - +')
+    await until(async () => (await stat('long_replies_started')) > i)
+    peakBytes = Math.max(peakBytes, server.residentBytes())
+  }
+  t.equal(await stat('reply_kept_bytes_max'), BUDGET / 4)
+  await until('the replies are within their bound', async () => (await stat('reply_kept_bytes')) <= BUDGET / 4)
+  t.ok((await stat('slow_reader_disconnections')) > 0)
+  t.match(server.output(), /Client id=\d+ addr=\S+ is closed, because it reads too slowly/)
+  t.ok(peakBytes < 1.5 * BUDGET, `${peakBytes} bytes`)
+})
+
+t.test('a slow reader keeps its reply while other data churns under a quota', SLOW, async t => {
+  const { client, stat, churn, reader, diskMib } = await started(t, '--max-disk-bytes 150mb')
+  await run(client, [...adding('archive', 1, 8000), 'SAVE'])
+  const slow = await reader('XRANGE archive - +')
+  await until(async () => (await stat('long_replies_running')) === 1)
+  await run(client, adding('archive', 8001, 8100))
+  t.same(await churn('feed MAXLEN 2000 *', 300), [])
+  t.ok(diskMib() < 150, `${diskMib()} MiB`)
+  t.ok((await slow.read(entries(1, 8000).length)) === entries(1, 8000))
+  t.equal(await stat('slow_reader_disconnections'), 0)
+})
+
+for (const change of ['XDEL archive 7000-1', 'XTRIM archive MAXLEN 10', 'FLUSHALL']) {
+  t.test(`after ${change}, a view that costs too much ends, and its reply is never mixed`, SLOW, async t => {
+    const { client, stat, churn, reader, diskMib } = await started(t, '--max-disk-bytes 150mb')
+    await run(client, [...adding('archive', 1, 8000), 'SAVE'])
+    const slow = await reader('XRANGE archive - +')
+    await until(async () => (await stat('long_replies_running')) === 1)
+    await run(client, [change, ...adding('archive', 8001, 8100)])
+    t.same(await churn('feed MAXLEN 2000 *', 200), [])
+    t.ok(diskMib() < 150, `${diskMib()} MiB`)
+    t.equal(await stat('slow_reader_disconnections'), 1)
+    t.ok(entries(1, 8000).startsWith(await slow.toEnd()))
+  })
+}
+
+t.test('a pipeline waits while its replies are unread, and then finishes', SLOW, async t => {
+  const { client, stat, reader } = await started(t)
+  await run(client, adding('s', 1, 300))
+  const slow = await reader('XRANGE s - +')
+  for (let i = 1; i < 200; i++) slow.send('XRANGE', 's', '-', '+')
+  slow.send('SET', 'finished', '1')
+  await until(async () => (await stat('reply_kept_bytes')) > 0)
+  await sleep(300)
+  t.equal(await client.text('EXISTS', 'finished'), ':0\r\n')
+  t.ok((await stat('reply_kept_bytes')) < 8 * MIB)
+  const wanted = entries(1, 300)
+  for (let i = 0; i < 200; i++) if ((await slow.read(wanted.length)) !== wanted) return void t.fail(`reply ${i}`)
+  t.equal(await slow.read(5), '+OK\r\n')
+})
+
+t.test('the commands behind replies that are never read run in the end', SLOW, async t => {
+  const { client, stat, reader } = await started(t, '--reply-stall-timeout 1')
+  await run(client, adding('s', 1, 100))
+  const slow = await reader('XRANGE s - +')
+  for (let i = 1; i < 100; i++) slow.send('XRANGE', 's', '-', '+')
+  slow.send('SET', 'finished', '1')
+  await until(async () => (await client.text('EXISTS', 'finished')) === ':1\r\n')
+  t.equal(await stat('slow_reader_disconnections'), 1)
+})
+
+for (const first of ['PING', 'XRANGE s - +']) {
+  t.test(`a client that writes more than the bound behind ${first} before it reads finishes`, SLOW, async t => {
+    const { client, reader } = await started(t)
+    await run(client, adding('s', 1, 5000))
+    const slow = await reader(first)
+    const text = 'x'.repeat(10_000)
+    const part = Buffer.concat(
+      Array(100)
+        .fill([encodeCommand(['SET', 'k', text]), encodeCommand(['GET', 'k'])])
+        .flat(),
+    )
+    for (let i = 0; i < 80; i++) await new Promise(resolve => slow.socket.write(part, () => setTimeout(resolve, 30)))
+    const wanted = (first === 'PING' ? '+PONG\r\n' : entries(1, 5000)) + `+OK\r\n$10000\r\n${text}\r\n`.repeat(8000)
+    t.ok((await slow.read(wanted.length)) === wanted)
+  })
+}
+
+t.test(
+  'a prompt reader and small reads go on while stopped readers, subscribed or not, fill the bound',
+  SLOW,
+  async t => {
+    const { server, client, stat, reader } = await started(t)
+    await run(client, adding('s', 1, 300))
+    const range = () => client.text('XRANGE', 's', '-', '+', 'COUNT', 20)
+    await range()
+    for (let i = 0; i < 200; i++) {
+      const slow = await reader('HELLO 3')
+      slow.send('SUBSCRIBE', 'news')
+      for (let n = 0; n < 10; n++) slow.send('XRANGE', 's', '-', '+')
+    }
+    await until('the bound is full', async () => (await stat('reply_kept_bytes')) > 0.95 * (BUDGET / 4))
+    const fresh = await RespClient.connect(server.port)
+    t.teardown(() => fresh.close())
+    t.same([await fresh.text('XLEN', 's'), await range()], [':300\r\n', entries(1, 20)])
+    await until('stopped readers are closed', async () => (await stat('slow_reader_disconnections')) > 0)
+  },
+)
+
+t.test('only a reader that takes nothing counts as stalled', SLOW, async t => {
+  const { client, stat, reader } = await started(t, '--reply-stall-timeout 2')
+  await run(client, adding('s', 1, 8000))
+  const [steady] = [await reader('XRANGE s - +'), await reader('XRANGE s - +')]
+  // This frees less of the kernel's send buffer than would make the socket writable again.
+  const timer = setInterval(() => steady.socket.read(15_000), 50)
+  await until('the stopped reader is closed', async () => (await stat('slow_reader_disconnections')) > 0)
+  await sleep(3000)
+  clearInterval(timer)
+  t.equal(await stat('slow_reader_disconnections'), 1)
+  t.ok((await steady.read(entries(1, 8000).length)) === entries(1, 8000))
+})
+
+t.test('a stepped read finishes beside more than a thousand slow replies', SLOW, async t => {
+  const { client, stat, reader } = await started(t, '--memory-budget 8gb --stream-step-entries 100')
+  await run(client, [...adding('s', 1, 3000), 'XGROUP CREATE s g 0', 'SAVE'])
+  for (let i = 0; i < 1050; i++) await reader('XRANGE s - +')
+  await until(async () => (await stat('long_replies_running')) === 1050)
+  const reply = await client.text(...'XREADGROUP GROUP g c STREAMS s >'.split(' '))
+  t.ok(reply === `*1\r\n*2\r\n$1\r\ns\r\n${entries(1, 3000)}`)
+})
