@@ -31,7 +31,7 @@ export interface AdmissionState {
   readonly pause: Pause
   readonly tick: { readonly gate: ReplyGate | undefined; readonly stableRun: number }
   readonly keyspace: Keyspace
-  readonly runner: { readonly context: { readonly output: OutputAdmission } }
+  readonly runner: { readonly keyspace: Keyspace; readonly context: { readonly output: OutputAdmission } }
   /** See Executor. */
   readonly loading: boolean
   readonly held: boolean
@@ -84,12 +84,12 @@ export class Admission {
   /** True when neither refusal() nor mustWait() has an objection. False says nothing. */
   admitsAtOnce(session: ClientSession, command: CommandEntry, request: Request): boolean {
     if (session.ordinaryInRun !== this.#state.tick.stableRun && !this.#findsOrdinary(session)) return false
-    if (!command.isData || !command.takes(request.argc) || request.large !== undefined) return false
+    if (!command.isStable || !command.takes(request.argc) || request.large !== undefined) return false
     if ((command.flags & Flag.Write) === 0) return true
     if (session.isScript && this.#overdraftRefusal(command, request) !== undefined) return false
-    const { server, keyspace } = this.#state
-    const refusal = server.durability.disk?.growthRefusal(storedBytes(command, request))
-    return refusal === undefined && fitsDirectory(keyspace, request)
+    const { server, runner } = this.#state
+    const refusal = server.durability.disk?.growthRefusal((1 + command.indexCopies) * (request.to - request.from))
+    return refusal === undefined && fitsDirectory(runner.keyspace, request)
   }
 
   #findsOrdinary(session: ClientSession): boolean {

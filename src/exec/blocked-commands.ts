@@ -15,9 +15,9 @@ import type { Request } from '../resp/request.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import { PageMiss } from '../storage/cache/page-misses.js'
 import type { Accounting } from './accounting.js'
-import { Waiter } from './clients/blocked-clients.js'
 import type { BlockedClients, Served } from './clients/blocked-clients.js'
 import type { ClientSession } from './clients/session.js'
+import { Waiter } from './clients/wait-queue.js'
 import { WaitingCommand } from './clients/waiting-command.js'
 import type { CommandClock } from './command-clock.js'
 import { NO_REQUEST } from './context.js'
@@ -48,10 +48,11 @@ export interface BlockingHost {
 }
 
 export class BlockedCommands {
+  /** The wait that the running command has asked for. */
+  requested: Wait | undefined = undefined
   readonly #host: BlockingHost
   readonly #stats: ServerStats
   readonly #shared: SharedResult = { value: undefined }
-  #requested: Wait | undefined
 
   constructor(host: BlockingHost, stats: ServerStats) {
     this.#host = host
@@ -60,29 +61,24 @@ export class BlockedCommands {
 
   /** The running command asks to block once it returns. */
   request(wait: Wait): void {
-    assert(this.#requested === undefined, 'a command waits once')
-    this.#requested = wait
-  }
-
-  get requested(): boolean {
-    return this.#requested !== undefined
+    assert(this.requested === undefined, 'a command waits once')
+    this.requested = wait
   }
 
   /** @param us what the command's first run took */
   block(session: ClientSession, command: CommandEntry, request: Request, us: number): void {
-    const wait = this.#requested!
-    this.#requested = undefined
+    const wait = this.requested!
+    this.requested = undefined
     const waiter = new Waiter(session, wait, session.databaseIndex, new WaitingCommand(command, request, us))
     session.beginWait({ kind: 'keys', waiter })
-    this.#host.blocked.add(
-      waiter,
-      late => this.#timeOut(late),
-      late => (this.#host.server.cluster?.router.isHandingOver ? 'later' : this.#host.wakeups.flushFor(late)),
-    )
+    this.#host.blocked.add(waiter, this.#timeOut, this.#beforeTimeout)
   }
 
+  readonly #beforeTimeout = (waiter: Waiter<ClientSession>): 'later' | void =>
+    this.#host.server.cluster?.router.isHandingOver ? 'later' : this.#host.wakeups.flushFor(waiter)
+
   serveReady(): void {
-    this.#host.blocked.serveReady((waiter, key) => this.#serve(waiter, key), this.#gaugesOf)
+    this.#host.blocked.serveReady(this.#serve, this.#gaugesOf)
     this.#shared.value = undefined
   }
 
@@ -106,7 +102,7 @@ export class BlockedCommands {
     return true
   }
 
-  #serve(waiter: Waiter<ClientSession>, key: string): Served {
+  readonly #serve = (waiter: Waiter<ClientSession>, key: string): Served => {
     const host = this.#host
     if (host.dead) return false
     // Time alone can wake a reader, for a retry or a claim, and serving it is a write.
@@ -124,6 +120,7 @@ export class BlockedCommands {
     host.bind(session, waiter.database)
     context.request = NO_REQUEST
     context.isTopLevel = false
+    context.isWoken = true
     context.begin()
     const position = session.reply.position
     const startUs = clock.lastUs
@@ -149,6 +146,7 @@ export class BlockedCommands {
         fenceIfTorn(host.keyspace, error, command.command, command.request, waiter.database)
       }
     }
+    context.isWoken = false
     host.keyspace.rows.misses.disarm()
     host.keyspace.lookups.commit()
     context.settle(failed)
@@ -178,7 +176,7 @@ export class BlockedCommands {
     return true
   }
 
-  #timeOut(waiter: Waiter<ClientSession>): void {
+  readonly #timeOut = (waiter: Waiter<ClientSession>): void => {
     this.#host.beginTick()
     const position = waiter.session.reply.position
     waiter.wait.onTimeout(waiter.session.reply)

@@ -11,7 +11,7 @@ import { Flag } from '../commands/table/spec.js'
 import type { CommandEntry } from '../commands/table/table.js'
 import { requestOf } from '../resp/request.js'
 import type { Request } from '../resp/request.js'
-import type { EffectArgument, EffectSink } from '../storage/wal/effects.js'
+import type { EffectSink } from '../storage/wal/effects.js'
 import { CommandEnd } from '../storage/cache/command-buffers.js'
 import { PageMiss } from '../storage/cache/page-misses.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
@@ -19,7 +19,7 @@ import { Accounting } from './accounting.js'
 import type { Admission } from './admission.js'
 import { BlockedClients } from './clients/blocked-clients.js'
 import { ExecContext } from './context.js'
-import type { ContextParts } from './context.js'
+import type { ContextParts, Preamble } from './context.js'
 import { ColdReads } from './scheduler/cold-reads.js'
 import { ColdWakeups } from './scheduler/cold-wakeups.js'
 import { preloadDeclared, requestRecords } from './scheduler/declared-keys.js'
@@ -66,6 +66,7 @@ export class CommandRunner implements ContextParts {
   readonly server: Server
   readonly clock: CommandClock
   readonly tick: Tick
+  readonly preamble: Preamble
   readonly scheduler: CommandScheduler
   readonly streams: ReplyStreams
   readonly tracking: Tracking
@@ -107,6 +108,7 @@ export class CommandRunner implements ContextParts {
     this.server = parts.server
     this.clock = new CommandClock(parts.clock)
     this.tick = services.tick
+    this.preamble = parts.preamble
     this.scheduler = services.scheduler
     this.streams = services.streams
     this.tracking = services.tracking
@@ -161,25 +163,26 @@ export class CommandRunner implements ContextParts {
 
   /** Runs a command that a client sent, then serves the blocked commands that it made ready. */
   run(session: ClientSession, command: CommandEntry, request: Request): void {
-    if (this.wakeups.size > 0 && (this.wakeups.holdsBack(session, command, request) || this.dead)) return
-    const context = this.context
+    if (this.wakeups.pending.size > 0 && (this.wakeups.holdsBack(session, command, request) || this.dead)) return
+    const { context, keyspace } = this
+    const { attempt } = keyspace.rows
+    const { retried } = session
     session.isWritingReply = true
     this.bind(session, session.databaseIndex)
     context.isTopLevel = true
     this.running = true
-    const { lookups } = this.keyspace
-    lookups.begin()
-    this.cold.begin(session, command)
-    const reads = this.keyspace.rows.attempt.reads.count
+    keyspace.lookups.begin()
+    if (retried === undefined ? session.replyMode === 'on' : this.cold.mayRetry(session))
+      attempt.arm(retried?.hasMissed === true ? retried.retry : undefined, retried?.kept, command.mayScan)
+    const reads = attempt.reads.count
     const startUs = this.clock.lastUs
     const us = this.#call(command, session, request)
-    const { attempt, misses } = this.keyspace.rows
-    misses.disarm()
-    const hasRead = attempt.reads.count !== reads
-    this.cold.ended(session, hasRead, hasRead ? this.clock.read() - startUs : 0)
-    lookups.commit()
+    attempt.armed = false
+    if (attempt.reads.count !== reads) this.cold.noteReader(session, this.clock.read() - startUs)
+    else if (session.readerCommandsLeft > 0) session.readerCommandsLeft--
+    keyspace.lookups.commit()
     this.running = false
-    if (this.waits.requested) this.waits.block(session, command, request, us)
+    if (this.waits.requested !== undefined) this.waits.block(session, command, request, us)
     if (this.blocked.hasReady) this.waits.serveReady()
   }
 
@@ -207,27 +210,30 @@ export class CommandRunner implements ContextParts {
   }
 
   bind(session: ClientSession, database: number): void {
-    const context = this.context
-    this.#client = session
-    context.session = session
-    context.reply = session.reply
-    context.db = this.keyspace.database(database)
-    context.nowMs = this.clock.nowMs
-    this.keyspace.nowMs = context.nowMs
-    this.keyspace.expiryHeld = this.#pause.mode !== undefined || this.server.replication.holdsExpiry
+    const { context, keyspace } = this
+    // Storing a reference costs more than comparing it, and a pipeline has one session.
+    if (context.session !== session || context.reply !== session.reply || this.#client !== session) {
+      this.#client = context.session = session
+      context.reply = session.reply
+    }
+    context.db = keyspace.databases[database] ?? keyspace.database(database)
+    keyspace.nowMs = context.nowMs = this.clock.nowMs
+    keyspace.expiryHeld = this.#pause.mode !== undefined || this.server.replication.holdsExpiry
   }
 
   /** Returns the microseconds it took. */
   #call(command: CommandEntry, session: ClientSession, request: Request): number {
-    const startUs = this.clock.lastUs
+    const { accounting, clock } = this
+    const startUs = clock.lastUs
     const failed = this.#run(command, session, request)
     if (typeof failed !== 'boolean') return 0
-    const us = this.clock.read() - startUs
-    this.accounting.called(command, us, failed)
+    const us = clock.read() - startUs
+    accounting.called(command, us, failed)
+    if (us < accounting.slowUs) return us
     // A blocked command is logged when it is served, with its whole time.
-    if (!this.waits.requested) this.accounting.noteIfSlow(command, session, request, us, this.context.nowMs)
+    if (this.waits.requested === undefined) accounting.noteIfSlow(command, session, request, us, this.context.nowMs)
     // A slow handshake counts as activity, because it changes the count of slow commands in INFO.
-    if (command.isHandshake && us >= this.accounting.slowUs) this.tick.noteActivity()
+    if (command.isHandshake) this.tick.noteActivity()
     return us
   }
 
@@ -259,7 +265,7 @@ export class CommandRunner implements ContextParts {
       else this.cold.missed(session, command, request, miss, position)
       return miss
     }
-    if (!command.isData) this.tick.interruptRun()
+    if (!command.isStable) this.tick.interruptRun()
     if (this.tracking.active) this.tracking.remember(session, command, request)
     if (this.#monitors.size > 0) this.#monitors.after(session, command, request)
     return stats.totalErrorReplies - context.caughtErrors > errors
@@ -285,9 +291,9 @@ export class CommandRunner implements ContextParts {
     if ((command.flags & Flag.Write) !== 0) context.reserveRequest()
     if (command.isData) buffers.open((command.flags & Flag.ReadOnly) !== 0)
     command.perform(context, request)
-    const miss = attempt.takeSuspension()
+    const miss = attempt.suspension && attempt.takeSuspension()
     if (miss === undefined) {
-      context.output.countIndexCopies(command, request)
+      if (command.indexCopies > 0) context.output.countIndexCopies(command, request)
       context.settle(false)
     }
     return context.continues ? NEXT_STEP : miss
@@ -313,14 +319,6 @@ export class CommandRunner implements ContextParts {
     this.context.closeRecord()
     if (this.blocked.hasReady) this.waits.serveReady()
     this.clock.read()
-  }
-
-  preamble(): readonly EffectArgument[] | undefined {
-    return this.#parts.preamble()
-  }
-
-  recorded(): void {
-    this.tick.schedule()
   }
 
   syncBeforeReply(): void {

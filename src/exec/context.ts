@@ -9,6 +9,7 @@ import { assert } from '../base/assert.js'
 import { ReplyError } from '../base/errors.js'
 import { settlePrefixes } from '../commands/queue/prefix/settling.js'
 import { queuesOf } from '../commands/queue/queues-of.js'
+import type { KeyspaceQueues } from '../commands/queue/queues-of.js'
 import type { Followers } from '../commands/stream/follow/followers.js'
 import type { CommandContext, Transaction, Wait } from '../commands/table/context.js'
 import type { LongReply } from '../commands/shared/long-reply.js'
@@ -17,6 +18,7 @@ import type { WriteSettings } from '../commands/table/settings.js'
 import type { LargeArgument } from '../resp/large-argument.js'
 import type { Reply } from '../resp/reply.js'
 import { Request } from '../resp/request.js'
+import type { UnjournaledChanges } from '../storage/cache/unjournaled-changes.js'
 import { verifiesCheckpoints } from '../storage/checkpoint/snapshot-verifier.js'
 import type { EffectArgument, EffectSink } from '../storage/wal/effects.js'
 import type { Database, Keyspace } from '../keyspace/keyspace.js'
@@ -28,6 +30,13 @@ import type { ClientSession } from './clients/session.js'
 import { argumentsOf, journaledForm } from './staged-arguments.js'
 import type { Tracking } from './clients/tracking.js'
 import type { WatchedKeys } from './clients/watched-keys.js'
+
+/** An effect that must precede the next one. Settings can change inside a transaction. */
+export interface Preamble {
+  readonly isDue: boolean
+  /** Afterwards it counts as journaled. */
+  take(): readonly EffectArgument[]
+}
 
 /** What contexts share; made once by the executor. */
 export interface ContextParts {
@@ -41,13 +50,10 @@ export interface ContextParts {
   /** Keyspace notifications; undefined while notify-keyspace-events is empty. */
   notifier: Notifier | undefined
   readonly streams: ReplyStreams
-  readonly tick: { readonly activity: number }
+  readonly tick: { readonly activity: number; recorded(): void }
+  readonly preamble: Preamble
   /** Takes the running command's wait. */
   park(wait: Wait): void
-  /** An effect that must precede the next one; usually undefined. Settings can change inside a transaction. */
-  preamble(): readonly EffectArgument[] | undefined
-  /** A journal record was closed, and needs a commit. */
-  recorded(): void
   /** The running command wrote to a stream with FSYNC ALWAYS. */
   syncBeforeReply(): void
 }
@@ -66,6 +72,7 @@ export class ExecContext implements CommandContext {
   /** The replayed effects come from a primary, so clients are notified of them. */
   live = false
   isTopLevel = false
+  isWoken = false
   /** The running command has called continueWith(). */
   continues = false
   /** Counts the error replies inside scripts and transactions that did not fail themselves. */
@@ -74,6 +81,8 @@ export class ExecContext implements CommandContext {
 
   readonly #parts: ContextParts
   readonly #sink: EffectSink
+  readonly #changes: UnjournaledChanges
+  readonly #queues: KeyspaceQueues
   readonly #verifies = verifiesCheckpoints()
   #recordOpen = false
   /** How deeply the running command is nested: 1 inside EXEC. */
@@ -88,6 +97,8 @@ export class ExecContext implements CommandContext {
   constructor(parts: ContextParts, transaction: Transaction) {
     this.#parts = parts
     this.#sink = parts.sink
+    this.#changes = parts.keyspace.rows.attempt.changes
+    this.#queues = queuesOf(parts.keyspace)
     this.server = parts.server
     this.settings = parts.server.config.values
     this.keyspace = parts.keyspace
@@ -106,10 +117,10 @@ export class ExecContext implements CommandContext {
     this.continues = false
     this.#commandDirty = 0
     this.#explicitEffects = 0
-    this.output.begin()
+    if (this.output.isUsed) this.output.begin()
     this.#reservedBytes = 0
-    this.keyspace.rows.attempt.changes.journaled()
-    this.keyspace.rows.packed?.bound.beginCommand()
+    this.#changes.journaled()
+    if (this.#verifies) this.keyspace.rows.packed?.bound.beginCommand()
   }
 
   /** Commands that follow belong to the running one, until leaveGroup(). */
@@ -117,6 +128,7 @@ export class ExecContext implements CommandContext {
     // Its commands cannot be retried one by one.
     this.keyspace.rows.misses.disarm()
     this.#depth++
+    this.output.isUsed = true
   }
   leaveGroup(): void {
     assert(this.#depth > 0, 'a group was entered')
@@ -134,15 +146,16 @@ export class ExecContext implements CommandContext {
   settle(failed: boolean): void {
     if (this.#verifies) this.#assertJournaled(failed)
     if (!failed) this.#addRequest()
-    this.output.settle(failed, this.#depth === 0)
+    if (this.output.isUsed) this.output.settle(failed, this.#depth === 0)
     this.#reservedBytes = 0
-    this.settlePrefixes()
-    if (queuesOf(this.keyspace).timers.written.length > 0) this.#settlePolicies()
+    const { prefixes, timers } = this.#queues
+    if (prefixes.spaces.size > 0 || this.#members.length > 0 || prefixes.needsSync) this.settlePrefixes()
+    if (timers.written.length > 0) this.#settlePolicies()
     if (this.#recordOpen && this.#depth === 0) this.closeRecord()
   }
 
   #assertJournaled(failed: boolean): void {
-    if (this.replaying || !this.keyspace.rows.attempt.changes.hasUnjournaled) return
+    if (this.replaying || !this.#changes.hasUnjournaled) return
     const journalsRequest = !failed && this.#commandDirty > 0 && this.#explicitEffects === 0
     assert(journalsRequest, `${this.session.lastCommand} journals all that it changes`)
   }
@@ -153,10 +166,10 @@ export class ExecContext implements CommandContext {
 
   /** Part of settle(), for work that does not end with that. */
   settlePrefixes(): void {
-    const registry = queuesOf(this.keyspace).prefixes
+    const registry = this.#queues.prefixes
     if (registry.spaces.size === 0 && this.#members.length === 0 && !registry.needsSync) return
     const hasChanged = this.#commandDirty > 0 || this.replaying
-    this.keyspace.rows.attempt.changes.exempt('prefix-state', () => settlePrefixes(this, this.#members, hasChanged))
+    this.#changes.exempt('prefix-state', () => settlePrefixes(this, this.#members, hasChanged))
     if (this.#members.length > 0) this.#members.length = 0
     if (!registry.needsSync) return
     registry.needsSync = false
@@ -173,15 +186,17 @@ export class ExecContext implements CommandContext {
   }
 
   #addRequest(): void {
-    this.keyspace.rows.attempt.changes.journaled()
+    this.#changes.journaled()
     if (this.#commandDirty === 0 || this.#explicitEffects > 0 || this.replaying) return
     const request = this.request
     assert(request.argc > 0, 'a command without a request of its own names its effects')
-    this.#record(request.large === undefined ? [request.encoded()] : argumentsOf(request))
+    if (request.large !== undefined) return this.#record(argumentsOf(request))
+    this.#open()
+    this.#sink.addRequest(this.db.index, request)
   }
 
   #settlePolicies(): void {
-    const needsSync = queuesOf(this.keyspace).timers.settleWrites(this.nowMs)
+    const needsSync = this.#queues.timers.settleWrites(this.nowMs)
     if (needsSync && this.#recordOpen) this.#parts.syncBeforeReply()
   }
 
@@ -191,7 +206,7 @@ export class ExecContext implements CommandContext {
     if (!this.#recordOpen) return
     this.#recordOpen = false
     this.#sink.end()
-    this.#parts.recorded()
+    this.#parts.tick.recorded()
   }
 
   /** Discards the open record. Memory then differs from the journal, so the server must stop. */
@@ -206,9 +221,9 @@ export class ExecContext implements CommandContext {
 
   effect(...args: (EffectArgument | LargeArgument)[]): void {
     this.#explicitEffects++
-    this.changed()
-    this.keyspace.rows.misses.disarm()
-    this.keyspace.rows.attempt.changes.journaled()
+    this.#commandDirty++
+    this.keyspace.rows.attempt.armed = false
+    this.#changes.journaled()
     if (!this.replaying) this.#record(args)
   }
 
@@ -369,8 +384,8 @@ export class ExecContext implements CommandContext {
       this.#recordOpen = true
       this.#sink.begin(this.nowMs, true)
     }
-    const preamble = this.#parts.preamble()
-    if (preamble !== undefined) this.#sink.add(0, preamble)
+    const { preamble } = this.#parts
+    if (preamble.isDue) this.#sink.add(0, preamble.take())
   }
 }
 

@@ -5,7 +5,7 @@ import type { CorruptionError } from '../base/errors.js'
 import type { Server } from '../commands/table/server.js'
 import type { CommandTable } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
-import type { EffectArgument, EffectSink } from '../storage/wal/effects.js'
+import type { EffectSink } from '../storage/wal/effects.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import type { ClientMemory } from './clients/client-memory.js'
 import type { Latency } from '../metrics/latency.js'
@@ -16,6 +16,7 @@ import type { ClientSession } from './clients/session.js'
 import type { SessionRegistry } from './clients/session-registry.js'
 import type { SlowlogList } from '../metrics/slowlog.js'
 import type { ServerStats } from '../metrics/stats.js'
+import type { Preamble } from './context.js'
 import type { Commit } from './tick.js'
 
 export interface ExecutorParts {
@@ -34,8 +35,7 @@ export interface ExecutorParts {
   readonly budget?: { enforce(): void }
   readonly clientMemory: ClientMemory
   readonly replies?: ReplyBudget
-  /** See ContextParts. */
-  preamble(): readonly EffectArgument[] | undefined
+  readonly preamble: Preamble
   /** An invariant of ours is broken: nothing more may be executed. Logs and stops the process. */
   panic(error: unknown, doing: string): void
   /** A client that reads nothing of a long reply for this long is closed; 0 for never. */

@@ -107,8 +107,8 @@ export class Executor implements SessionHost, AdmissionState {
       parts.clock,
       parts.commit,
       sessions => {
-        this.tracking.endTick()
-        this.scheduler.throttle.served(sessions)
+        if (this.tracking.active) this.tracking.endTick()
+        if (this.scheduler.throttle.isScanning) this.scheduler.throttle.served(sessions)
       },
       () => parts.server.durability.synced(),
     )
@@ -131,32 +131,53 @@ export class Executor implements SessionHost, AdmissionState {
     return this.runner.nowMs
   }
 
+  /** What holds for all requests of a session in one stable run is decided for the first of them. */
   execute(session: ClientSession, request: Request): void {
     if (this.runner.dead) return
-    if (this.busyClients.active) return this.busyClients.execute(session, request)
-    this.runner.beginTick()
-    if (--this.#untilBudgetCheck <= 0 && session.retried === undefined) this.#checkBudget()
-    // One step of a long command changes as much as thousands of short commands.
-    else if (session.progress !== undefined && session.retried?.hasMissed !== true) this.#checkBudget()
-    if (this.#clientMemory.over) this.#clientMemory.enforce()
-    if (session.closing) return
-    this.tick.enlist(session)
+    const { tick } = this
+    if (--this.#untilBudgetCheck <= 0 || session.plainInRun !== tick.stableRun || session.retried !== undefined) {
+      if (this.busyClients.active) return this.busyClients.execute(session, request)
+      if (!this.#enter(session)) return
+    }
     session.lastInteractionMs = this.#clock.nowMs
-    if (this.tracking.active) this.tracking.enter(session)
     const before = session.reply.position
     if (session.replyMode === 'on') this.#admit(session, request)
     else this.#admitQuietly(session, request)
-    if (session.waitsFor('records')) this.lookAhead(session)
-    else if (session.progress !== undefined && !session.waitsFor('admission')) session.progress = undefined
+    const isPlain = session.plainInRun === tick.stableRun && session.wait === undefined
+    if (isPlain && session.progress === undefined) session.endReply()
+    else this.#leave(session, request)
+    const { position } = session.reply
+    if (position > OUTPUT_CHECK_BYTES || session.keeper !== undefined || session.wait?.kind === 'output') {
+      this.#checkOutput(session, position - before, request)
+    } else if (session.largeRepliesLeft > 0 && position > before) session.largeRepliesLeft--
+    if (!isPlain) this.noteMemory(session)
+  }
+
+  /** False if the session's request must not run. */
+  #enter(session: ClientSession): boolean {
+    const { tick, tracking } = this
+    if (!tick.begun) this.runner.beginTick()
+    if (this.#untilBudgetCheck <= 0 && session.retried === undefined) this.#checkBudget()
+    // One step of a long command changes as much as thousands of short commands.
+    else if (session.progress !== undefined && session.retried?.hasMissed !== true) this.#checkBudget()
+    const countsMemory = this.#clientMemory.active
+    if (countsMemory && this.#clientMemory.over) this.#clientMemory.enforce()
+    if (session.closing) return false
+    tick.enlist(session)
+    if (tracking.active) tracking.enter(session)
+    const isPlain = tick.stableRun !== 0 && !tracking.active && !countsMemory && session.replyMode === 'on'
+    session.plainInRun = isPlain ? tick.stableRun : -1
+    return true
+  }
+
+  #leave(session: ClientSession, request: Request): void {
+    const kind = session.wait?.kind
+    if (kind === 'records') this.lookAhead(session)
+    else if (kind !== 'admission') session.progress = undefined
     // CLIENT REPLY SKIP silences the command after it, not itself.
     if (session.replyMode === 'skip-next') session.replyMode = 'skip'
     session.endReply()
     if (this.tracking.active) this.tracking.leave(session, request)
-    const { position } = session.reply
-    if (position > OUTPUT_CHECK_BYTES || session.keeper !== undefined || session.waitsFor('output')) {
-      this.#checkOutput(session, position - before, request)
-    } else if (session.largeRepliesLeft > 0 && position > before) session.largeRepliesLeft--
-    this.noteMemory(session)
   }
 
   #checkOutput(session: ClientSession, replyBytes: number, request: Request): void {
@@ -196,14 +217,11 @@ export class Executor implements SessionHost, AdmissionState {
   #admit(session: ClientSession, request: Request): void {
     const command = this.table.lookup(request)
     if (command?.isHandshake !== true) this.tick.noteActivity()
-    if (command !== undefined && this.admission.admitsAtOnce(session, command, request))
-      this.#run(session, command, request)
-    else this.#admitChecked(session, command, request)
-  }
-
-  #run(session: ClientSession, command: CommandEntry, request: Request): void {
+    if (command === undefined || (command.flags & Flag.Internal) !== 0) return this.#refuseUnknown(session, request)
+    if (!this.admission.admitsAtOnce(session, command, request) && !this.#admits(session, command, request)) return
     if (session.largeRepliesLeft > 0 && this.#waitsForReaders(session, command, request)) return
-    if (!this.runner.cold.yields(session, command, request)) this.runner.run(session, command, request)
+    if (session.readerCommandsLeft > 0 && this.runner.cold.yields(session, command, request)) return
+    this.runner.run(session, command, request)
   }
 
   /** Suspends a read while the replies of others fill their bound. */
@@ -215,29 +233,32 @@ export class Executor implements SessionHost, AdmissionState {
     return this.#replies.delays(session, () => cold.postpone(session, command, request))
   }
 
-  #admitChecked(session: ClientSession, command: CommandEntry | undefined, request: Request): void {
-    if (command === undefined || (command.flags & Flag.Internal) !== 0) {
-      if (closeIfHttp(this.#parts.server, session, request)) return
-      this.refuse(session, undefined, this.table.unknownText(request))
-      return
-    }
+  #refuseUnknown(session: ClientSession, request: Request): void {
+    if (!closeIfHttp(this.server, session, request)) this.refuse(session, undefined, this.table.unknownText(request))
+  }
+
+  /** False if the command was refused, postponed or queued. */
+  #admits(session: ClientSession, command: CommandEntry, request: Request): boolean {
     const refusal = this.admission.refusal(session, command, request)
-    if (refusal !== undefined) return this.refuse(session, command, refusal)
-    if (this.mustWait(session, command, request)) {
-      session.lastCommand = command.name
-      session.beginWait({ kind: 'admission', request: request.detach() })
-      // Nothing announces the end of a write fault.
-      if (this.admission.stepWaits(session, command)) this.deadlines.add(STEP_POLL_MS, () => this.tick.resume(session))
-      return
-    }
-    if (session.multi !== undefined && !command.unqueued) {
-      const refused = session.multi.add(command, request, this.admission.flagsOf(command, request))
-      if (refused !== undefined) return this.refuse(session, command, refused)
-      session.lastCommand = command.name
-      session.reply.status('QUEUED')
-      return
-    }
-    this.#run(session, command, request)
+    if (refusal !== undefined) this.refuse(session, command, refusal)
+    else if (this.mustWait(session, command, request)) this.#postpone(session, command, request)
+    else if (session.multi !== undefined && !command.unqueued) this.#queue(session, command, request)
+    else return true
+    return false
+  }
+
+  #postpone(session: ClientSession, command: CommandEntry, request: Request): void {
+    session.lastCommand = command.name
+    session.beginWait({ kind: 'admission', request: request.detach() })
+    // Nothing announces the end of a write fault.
+    if (this.admission.stepWaits(session, command)) this.deadlines.add(STEP_POLL_MS, () => this.tick.resume(session))
+  }
+
+  #queue(session: ClientSession, command: CommandEntry, request: Request): void {
+    const refused = session.multi!.add(command, request, this.admission.flagsOf(command, request))
+    if (refused !== undefined) return this.refuse(session, command, refused)
+    session.lastCommand = command.name
+    session.reply.status('QUEUED')
   }
 
   executeLarge(session: ClientSession, request: LargeRequest): void {

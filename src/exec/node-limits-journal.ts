@@ -4,25 +4,27 @@
 import { journaledLimits, NODE_LIMITS_COMMAND } from '../commands/stream/write/node-limits.js'
 import type { WriteSettings } from '../commands/table/settings.js'
 import type { EffectArgument } from '../storage/wal/effects.js'
+import type { Preamble } from './context.js'
 
-export class NodeLimitsJournal {
+export class NodeLimitsJournal implements Preamble {
+  isDue = true
   readonly #values: WriteSettings
-  #due = true
+  readonly #onTaken: () => void
 
   /** @param values the live configuration */
-  constructor(values: WriteSettings) {
+  constructor(values: WriteSettings, onTaken: () => void) {
     this.#values = values
+    this.#onTaken = onTaken
   }
 
   /** The next effect must be preceded by the limits. */
   makeDue(): void {
-    this.#due = true
+    this.isDue = true
   }
 
-  /** What must precede the next effect, if anything; then it counts as journaled. */
-  take(): readonly EffectArgument[] | undefined {
-    if (!this.#due) return undefined
-    this.#due = false
+  take(): readonly EffectArgument[] {
+    this.isDue = false
+    this.#onTaken()
     return [NODE_LIMITS_COMMAND, ...journaledLimits(this.#values)]
   }
 }

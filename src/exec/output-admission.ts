@@ -9,6 +9,8 @@ import type { Rows } from '../storage/rows.js'
 import { requestBytes } from './disk-admission.js'
 
 export class OutputAdmission {
+  /** Until it is set, begin() and settle() have nothing to do. */
+  isUsed = false
   /** The requests that the running transaction has yet to run. They are admitted already. */
   queuedBytes = 0
   /** Why a write was refused since the start of the outermost command. */
@@ -33,6 +35,7 @@ export class OutputAdmission {
 
   /** @throws ReplyError when `bytes` in the store and `journalBytes` in the journal do not fit */
   reserve(bytes: number, journalBytes: number, mayOverdraw: boolean): void {
+    this.isUsed = true
     // Half of the space that is kept for a journal record is the store's, and is not counted again.
     this.#plannedBytes = Math.max(Math.ceil(bytes - journalBytes / 2), 0)
     const refusal = mayOverdraw
@@ -45,6 +48,7 @@ export class OutputAdmission {
 
   /** Why the running script or transaction may not add `journalBytes`, although it would be left half done. */
   overdraftRefusal(journalBytes: number): string | undefined {
+    this.isUsed = true
     const outputBytes = this.#groupBytes + this.#plannedBytes
     const bytes = journalBytes + this.queuedBytes + this.#indexBytes
     const refusal = this.#server.durability.disk?.overdraftRefusal(bytes, outputBytes)
@@ -54,7 +58,8 @@ export class OutputAdmission {
 
   /** After a command has run. Its index copies were admitted with it, and now count against later writes. */
   countIndexCopies({ indexCopies }: CommandEntry, request: Request): void {
-    if (indexCopies > 0) this.#indexBytes += indexCopies * requestBytes(request)
+    this.isUsed = true
+    this.#indexBytes += indexCopies * requestBytes(request)
   }
 
   settle(failed: boolean, isOutermost: boolean): void {
@@ -65,5 +70,6 @@ export class OutputAdmission {
     if (bytes > 0) this.#rows.noteOutput?.(bytes)
     this.#groupBytes = this.#indexBytes = this.queuedBytes = 0
     this.refusal = undefined
+    this.isUsed = false
   }
 }

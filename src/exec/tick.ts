@@ -36,7 +36,7 @@ export class Tick {
   /** The reactor is delivering an iteration's input, and will end the tick afterwards. */
   #isReading = false
   #output: ClientSession[] = []
-  readonly #resumable: ClientSession[] = []
+  #resumable: ClientSession[] = []
   /** Sessions whose output of this tick waits for a journal sync, whatever `appendfsync` says. */
   #syncing: Set<ClientSession> | undefined
   readonly #synced: () => Promise<void>
@@ -58,6 +58,8 @@ export class Tick {
   activity = 0
   /** There was activity since the last flush. */
   #isActive = false
+  /** Commits that have not called back yet. */
+  #unfinished = 0
 
   /** @param beforeOutput called at the end of each tick, while output can still be added */
   constructor(
@@ -85,6 +87,7 @@ export class Tick {
   /** Lets the session run its next commands at the end of a tick, so that commands never nest. */
   resume(session: ClientSession): void {
     this.#resumable.push(session)
+    this.#isActive = true
     this.schedule()
   }
 
@@ -99,6 +102,12 @@ export class Tick {
     if (this.#scheduled) return
     this.#scheduled = true
     if (!this.#isReading && this.#immediate === undefined) this.#immediate = setImmediate(this.#run)
+  }
+
+  /** A journal record was closed, and needs a commit. */
+  recorded(): void {
+    this.#isActive = true
+    this.schedule()
   }
 
   noteActivity(): void {
@@ -133,8 +142,17 @@ export class Tick {
     this.#beforeOutput(this.#output)
     this.#scheduled = false
     this.begun = false
-    this.flush()
+    if (this.#isActive || this.#unfinished > 0 || this.gate !== undefined) this.flush()
+    else this.#sendIdle()
     if (this.#resumable.length > 0) this.schedule()
+  }
+
+  /** A tick without activity has recorded nothing and shown no data, so it needs no commit. */
+  #sendIdle(): void {
+    const sessions = this.#output
+    this.#output = NO_SESSIONS
+    const outputs = sealAll(sessions, true)
+    for (let i = 0; i < outputs.length; i++) outputs[i].session.release(outputs[i].sealed)
   }
 
   #resumeSome(): void {
@@ -144,7 +162,8 @@ export class Tick {
     while (done < resumable.length && (done < RESUMED_AT_ONCE || this.#clock.monotonicUs() < untilUs)) {
       resumable[done++].resume()
     }
-    resumable.splice(0, done)
+    if (done === resumable.length) this.#resumable = []
+    else resumable.splice(0, done)
   }
 
   /**
@@ -171,8 +190,10 @@ export class Tick {
     if (this.lastIdBeforeStall !== undefined) sessions = releaseAbove(this.lastIdBeforeStall, sessions)
     let outputs: readonly Output[] | undefined
     const wasActive = this.#isActive
-    this.#isActive = false
+    this.#isActive = except !== undefined
+    this.#unfinished++
     this.#commit(fault => {
+      this.#unfinished--
       if (wasActive) this.activity++
       this.gate?.journaled()
       if (held !== undefined) this.#releaseAfterSync(held, fault)

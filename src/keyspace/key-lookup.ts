@@ -49,6 +49,11 @@ export class KeyLookup {
   /** The latin1 string of bytes[from, from + length), of which the next find() costs nothing. */
   nameOf(bytes: Buffer, from: number, length: number): string {
     if (length > KEPT_LENGTH_MAX) return latin1Of(bytes, from, from + length)
+    const last = this.#lastEntry
+    // Names of one application mostly differ at their ends.
+    if (last?.name.length === length && last.name.charCodeAt(length - 1) === bytes[from + length - 1]) {
+      if (this.#host.directory.records.hasNameBytes(last.ref, bytes, from, length)) return this.#lastName!
+    }
     const hash = hashBytes(bytes, from, length)
     return (
       this.#existing(hash, bytes, from, length) ?? this.#remember(latin1Of(bytes, from, from + length), hash, undefined)

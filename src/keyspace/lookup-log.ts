@@ -47,12 +47,17 @@ export class LookupLog {
   begin(): void {
     assert(this.#accesses === 0 && this.#events.length === 0, 'the log is empty between commands')
     this.#isOpen = true
-    this.#save(this.#run)
+    this.#run.hits = this.#counts.hits
+    this.#run.misses = this.#counts.misses
   }
 
   /** Sets a savepoint before a command that the running script calls. */
   beginCall(): void {
-    this.#save(this.#call)
+    const point = this.#call
+    point.hits = this.#counts.hits
+    point.misses = this.#counts.misses
+    point.accesses = this.#accesses
+    point.events = this.#events.length
   }
 
   /** Call before the entry's access stamp changes. */
@@ -88,14 +93,7 @@ export class LookupLog {
     this.#isOpen = false
     while (this.#accesses > 0) this.#entries[--this.#accesses] = undefined
     if (this.#entries.length > KEPT_MAX) this.#entries.length = this.#stamps.length = 0
-    this.publish()
-  }
-
-  #save(point: Savepoint): void {
-    point.hits = this.#counts.hits
-    point.misses = this.#counts.misses
-    point.accesses = this.#accesses
-    point.events = this.#events.length
+    if (this.#events.length > 0) this.publish()
   }
 
   #restore(point: Savepoint): void {

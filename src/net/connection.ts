@@ -335,10 +335,11 @@ export class Connection implements Transport, SocketHandler, Sender {
     const parser = this.#parser
     const { traffic } = this
     const before = traffic.requests
-    const bytesLeftMin = parser.bufferedBytes - BATCH_BYTES
-    while (!this.#stopped && !this.#ending) {
-      const isBatchFull = traffic.requests - before >= BATCH_REQUESTS || parser.bufferedBytes <= bytesLeftMin
-      if (isBatchFull && parser.bufferedBytes > 0 && (isBuffered || this.#handler.readsStore?.() === true)) {
+    let bytesLeft = parser.bufferedBytes
+    const bytesLeftMin = bytesLeft - BATCH_BYTES
+    for (; bytesLeft > 0 && !this.#stopped && !this.#ending; bytesLeft = parser.bufferedBytes) {
+      const isBatchFull = traffic.requests - before >= BATCH_REQUESTS || bytesLeft <= bytesLeftMin
+      if (isBatchFull && (isBuffered || this.#handler.readsStore?.() === true)) {
         this.#isCatchingUp = true
         queueBatch(() => this.#catchUp())
         break

@@ -156,7 +156,7 @@ export class Applier {
     const { runner, keyspace } = executor
     let more = true
     let failure: Error | undefined
-    if (runner.wakeups.size > 0) runner.wakeups.flush()
+    if (runner.wakeups.pending.size > 0) runner.wakeups.flush()
     runner.background(() => {
       const { nowMs } = keyspace
       keyspace.replaying = true

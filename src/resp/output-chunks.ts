@@ -60,14 +60,9 @@ export class OutputChunks {
   readonly #deferredChunks: number[] = []
   readonly #deferredOffsets: number[] = []
 
-  /** Bytes written and not taken. */
-  get pendingBytes(): number {
-    return this.#closedBytes + this.#at - this.#start
-  }
-
-  /** The same, as a place to truncate to. */
+  /** The bytes that are written and not taken, which is also a place to truncate to. */
   get position(): number {
-    return this.pendingBytes
+    return this.#closedBytes + this.#at - this.#start
   }
 
   /** Hands over everything written. The bytes never change afterwards; the list is the caller's. */
@@ -96,7 +91,7 @@ export class OutputChunks {
 
   /** Takes back everything written since `position`, deferred headers included. */
   truncate(position: number): void {
-    let excess = this.pendingBytes - position
+    let excess = this.position - position
     assert(excess >= 0, 'truncate beyond the end of the output')
     this.loans?.truncated()
     const written = Math.min(excess, this.#at - this.#start)
@@ -209,7 +204,7 @@ export class OutputChunks {
 
   #mayPool(bytes: number): boolean {
     if (this.loans !== undefined) return bytes <= POOLED_BYTES_MAX
-    return this.#closed.length === 0 && this.pendingBytes + bytes <= POOLED_BYTES_MAX
+    return this.#closed.length === 0 && this.position + bytes <= POOLED_BYTES_MAX
   }
 
   /** Starts over in `chunk`, forgetting everything written: for output that is read where it was written. */
@@ -284,7 +279,7 @@ export class OutputChunks {
     const isLong = bytes >= BY_REFERENCE_BYTES || this.#pooled !== undefined
     if (isLong && this.#mayPool(bytes)) return this.#pool(bytes)
     // Grows for those who write much at once, and shrinks for those whose chunk was used up by small replies.
-    const factor = this.pendingBytes > 0 ? 2 : 0.5
+    const factor = this.position > 0 ? 2 : 0.5
     this.#chunkBytes = Math.min(Math.max(this.#chunkBytes * factor, CHUNK_BYTES_MIN), CHUNK_BYTES_MAX)
     this.#closeChunk()
     this.#spilled = true

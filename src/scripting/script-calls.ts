@@ -157,7 +157,7 @@ export class ScriptCalls {
 
   #joinedReply(): number | Buffer {
     try {
-      const joined = allocate(this.#reply.pendingBytes)
+      const joined = allocate(this.#reply.position)
       let at = 0
       for (const chunk of this.#reply.take()) at += chunk.copy(joined, at)
       return joined

@@ -24,7 +24,6 @@ import { recoverySteps } from '../recovery/recovery-steps.js'
 import type { Store, StoreOptions } from '../storage/store.js'
 import { SyncWatch } from '../storage/sync-watch.js'
 import { Keyspace } from '../keyspace/keyspace.js'
-import type { EffectArgument } from '../storage/wal/effects.js'
 import type { Done } from '../storage/wal/acknowledgements.js'
 
 /** Parts of the store that tests and imports replace. */
@@ -71,7 +70,8 @@ export class Dataset {
   /** @throws UsageError, CorruptionError */
   constructor(parts: DatasetParts) {
     this.#parts = parts
-    this.nodeLimits = new NodeLimitsJournal(parts.config.values)
+    // Applying a primary's records makes the limits due, so the first local write begins an epoch.
+    this.nodeLimits = new NodeLimitsJournal(parts.config.values, () => this.store.sink.journal.ownEpoch())
     this.integrity = new Integrity({
       dir: parts.config.values.dir,
       log: parts.log,
@@ -180,13 +180,6 @@ export class Dataset {
   cancelLoading(): void {
     this.#closing = true
     this.loading?.cancel()
-  }
-
-  /** See ContextParts. Applying a primary's records makes it due, so the first local write begins an epoch. */
-  preamble(): readonly EffectArgument[] | undefined {
-    const limits = this.nodeLimits.take()
-    if (limits !== undefined) this.store.sink.journal.ownEpoch()
-    return limits
   }
 
   /** As Store.commit, in every phase of the dataset's life. */

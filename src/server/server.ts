@@ -380,7 +380,7 @@ export class MillraceServer implements Server {
       budget: this.memory.budget,
       clientMemory: this.memory.clients,
       replies: this.memory.replies,
-      preamble: () => this.#dataset.preamble(),
+      preamble: dataset.nodeLimits,
       panic: (error, doing) => this.#shutdown.panic(error, doing),
       corrupt: (error, doing, request) => this.#corruptionLog.refuse(error, doing, request),
       fenced: (database, key, error) => this.#corruptionLog.fenced(database, key, error),

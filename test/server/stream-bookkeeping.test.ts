@@ -1,7 +1,8 @@
 // Bookkeeping is exact although it reads no large entry, and costs what it touches.
 
 import t from 'tap'
-import { BlockedClients, Waiter } from '../../src/exec/clients/blocked-clients.js'
+import { BlockedClients } from '../../src/exec/clients/blocked-clients.js'
+import { Waiter } from '../../src/exec/clients/wait-queue.js'
 import { Meter } from '../fault/stream-costs/meter.js'
 import { SLOW } from '../support/slow.js'
 import { unloadEverything } from '../support/unload.js'

@@ -20,6 +20,7 @@ import { SlowlogList } from '../../src/metrics/slowlog.js'
 import { ServerStats } from '../../src/metrics/stats.js'
 import type { Transport } from '../../src/exec/clients/transport.js'
 import { requestOf } from '../../src/resp/request.js'
+import type { Request } from '../../src/resp/request.js'
 import type { EffectArgument, EffectSink } from '../../src/storage/wal/effects.js'
 import { effectWords } from './effect-words.js'
 import { STANDALONE } from './standalone.js'
@@ -74,6 +75,9 @@ export class FakeSink implements EffectSink {
   }
   add(database: number, args: readonly EffectArgument[]): void {
     this.#open!.push(`${database}:${effectWords(args).map(String).join(' ')}`)
+  }
+  addRequest(database: number, request: Request): void {
+    this.add(database, [request.encoded()])
   }
   end(): void {
     this.records.push(this.#open!)
@@ -169,7 +173,7 @@ export class ExecHarness {
       outputLimits: new OutputLimits(this.config.values.clientOutputBufferLimit, () => undefined),
       memory: this.memory,
       clientMemory: this.clientMemory,
-      preamble: () => undefined,
+      preamble: { isDue: false, take: () => [] },
       panic: error => this.panics.push(error),
       corrupt: error => {
         this.damages.push(error.message)

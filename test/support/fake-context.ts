@@ -44,6 +44,7 @@ export class FakeContext implements CommandContext {
   settings: CommandContext['settings'] = this.config.values
   replaying = false
   isTopLevel = true
+  isWoken = false
   mayStream = false
   readonly mayContinue = false
   readonly progress = undefined

@@ -7,12 +7,13 @@ import { limitAgeMarks } from '../../types/queue/policy/arrival.js'
 import type { CommandExtension } from '../stream/extension.js'
 import { PolicyClaim } from './delivery/claim-rules.js'
 import { HeldEntries } from './delivery/deleted-entries.js'
-import { wakeLimitedReaders } from './delivery/failures.js'
+import { growsByDraining } from './delivery/disk-limits.js'
+import { failExhausted, wakeLimitedReaders } from './delivery/failures.js'
 import { startReindexing } from './delivery/group-timer.js'
 import { takeBack } from './delivery/idle-consumers.js'
 import { requireOrdinaryStream } from './delivery/namesakes.js'
 import { FailureOptions, runNack } from './delivery/nack.js'
-import { policyReads } from './delivery/policy-read.js'
+import { canProgress, choose, nextPollMs } from './delivery/policy-read.js'
 import { PURGE_RUNS } from './delivery/purging.js'
 import { prepareGroupDestroy } from './jobs/group-destroy.js'
 import { arrivalOf, countDuplicates } from './jobs/job-arrival.js'
@@ -72,5 +73,9 @@ export const queueExtension: CommandExtension = {
   },
   nackOptions: () => new FailureOptions(),
   nack: runNack,
-  reads: policyReads,
+  choose,
+  canProgress,
+  nextPollMs,
+  failSpent: failExhausted,
+  growsByDraining,
 }

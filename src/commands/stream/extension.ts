@@ -5,11 +5,10 @@ import type { StreamIdList } from '../../base/stream-id-list.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { PelMatches, Pending, StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
-import type { DeliveryPlan } from './groups/delivery-plan.js'
+import type { ChosenTarget } from './groups/delivery-plan.js'
 import type { Nack, NackOptions } from './groups/nack-request.js'
-import type { ReadBudget } from './read/budget.js'
 import type { ReadOptions } from './read/options.js'
-import type { FoundGroup, KeyedGroup, ReadTarget } from './target.js'
+import type { KeyedGroup, ReadTarget } from './target.js'
 
 export interface CommandExtension {
   /** A command has found the stream, and may change it. */
@@ -41,7 +40,19 @@ export interface CommandExtension {
   nackOptions(): NackOptions
   /** Runs XNACK, and replies. */
   nack(ctx: CommandContext, target: KeyedGroup, nack: Nack): void
-  readonly reads: ReadRules
+  /**
+   * Chooses the entries of an XREADGROUP, after any work that is due. Returns the streams to serve, which replace
+   * `targets`. One without a `plan` is read plainly. @throws PageMiss
+   */
+  choose(ctx: CommandContext, options: ReadOptions, targets: readonly ReadTarget[]): readonly ChosenTarget[]
+  /** Whether a blocked reader would get something, or get closer to it. Undefined if the group reads plainly. */
+  canProgress(ctx: CommandContext, group: StreamGroup, options: ReadOptions): boolean | undefined
+  /** Milliseconds until a blocked reader checks again unasked. @param claimMs that time for CLAIM alone */
+  nextPollMs(ctx: CommandContext, group: StreamGroup, options: ReadOptions, claimMs: number): number
+  /** Ends pending entries that GroupExtension.isSpent() names. */
+  failSpent(ctx: CommandContext, target: KeyedGroup, spent: readonly Pending[]): void
+  /** Whether finishing the group's entries may take more disk space than it frees. */
+  growsByDraining(group: StreamGroup): boolean
 }
 
 export interface Addition {
@@ -49,8 +60,8 @@ export interface Addition {
   readonly duplicateId: StreamId | undefined
   /** @throws ReplyError if the stream takes no such entry now */
   admit(): void
-  /** @param append adds the entry */
-  add(id: StreamId, append: () => void): void
+  /** Reads what it needs for the entry. Returns its own change, which follows the append. @throws PageMiss */
+  prepare(id: StreamId): (() => void) | undefined
   /** As the command's last change. */
   finish(): void
 }
@@ -78,28 +89,6 @@ export interface ClaimRules {
   filter(matches: PelMatches, minIdleMs: number, hasEarlier: boolean): PelMatches
   /** After the claim is journaled. */
   after(): void
-}
-
-/** What an extension changes about XREADGROUP. */
-export interface ReadRules {
-  /** For a read of several streams, which may change one another. Gives the targets as they are afterwards. */
-  isolate(ctx: CommandContext, targets: readonly ReadTarget[]): readonly ReadTarget[]
-  /** Fetches what the extension delivers before new entries. @throws PageMiss */
-  preload(found: FoundGroup, options: ReadOptions, nowMs: number): void
-  /** Does the work that is due before the read. Gives the targets to serve, or undefined if all read plainly. */
-  prepare(ctx: CommandContext, options: ReadOptions, targets: readonly ReadTarget[]): readonly ReadTarget[] | undefined
-  /** Whether the extension chooses the entries for `>`. The next two apply only then. */
-  chooses(ctx: CommandContext, target: ReadTarget, options: ReadOptions): boolean
-  /** Whether plan() would deliver something, or get closer to it. */
-  canProgress(ctx: CommandContext, group: StreamGroup, options: ReadOptions): boolean
-  /** Changes nothing. @throws PageMiss, CorruptionError */
-  plan(ctx: CommandContext, options: ReadOptions, target: ReadTarget, budget: ReadBudget | undefined): DeliveryPlan
-  /** Milliseconds until a blocked reader checks again unasked. @param claimMs that time for CLAIM alone */
-  nextPollMs(ctx: CommandContext, group: StreamGroup, options: ReadOptions, claimMs: number): number
-  /** Ends pending entries that GroupExtension.isSpent() names. */
-  failSpent(ctx: CommandContext, target: KeyedGroup, spent: readonly Pending[]): void
-  /** Whether finishing the group's entries may take more disk space than it frees. */
-  growsByDraining(group: StreamGroup): boolean
 }
 
 let registered: CommandExtension | undefined

@@ -33,10 +33,9 @@ export class Args {
 
   /** The next argument as a key: a latin1 string, one character per byte. */
   key(): string {
-    this.#need()
-    const i = this.at++
+    const i = this.#next()
     const { request } = this
-    const interned = request.interned(i)
+    const interned = request.internTable?.at(i, request)
     if (interned !== undefined) return this.names === undefined ? interned.text : this.names.expect(interned)
     return this.names?.nameOf(request.buffer, request.starts[i], request.lengths[i]) ?? request.text(i)
   }
@@ -51,8 +50,7 @@ export class Args {
 
   /** The next argument as a latin1 string. */
   text(): string {
-    this.#need()
-    return this.request.text(this.at++)
+    return this.request.text(this.#next())
   }
 
   /** All arguments that are left, as latin1 strings. */
@@ -66,13 +64,13 @@ export class Args {
 
   /** The next argument, copied. */
   bytes(): Buffer {
-    this.#need()
-    return this.request.copy(this.at++)
+    return this.request.copy(this.#next())
   }
 
   /** Takes the next argument if it is `word` (upper case) in any case. */
   take(word: string): boolean {
-    if (this.at >= this.request.argc || !this.request.is(this.at, word)) return false
+    const { request, at } = this
+    if (at >= request.argc || request.lengths[at] !== word.length || !request.is(at, word)) return false
     this.at++
     return true
   }
@@ -84,8 +82,7 @@ export class Args {
 
   /** A signed 64-bit integer; beyond 2^53 a bigint. */
   int64(error: string = replyErrors.notAnInteger): number | bigint {
-    this.#need()
-    const i = this.at++
+    const i = this.#next()
     const value = readInt64(
       this.request.buffer,
       this.request.starts[i],
@@ -102,8 +99,7 @@ export class Args {
   }
 
   double(error: string = replyErrors.notAFloat): number {
-    this.#need()
-    const i = this.at++
+    const i = this.#next()
     const value = readDouble(
       this.request.buffer,
       this.request.starts[i],
@@ -118,7 +114,8 @@ export class Args {
     if (this.remaining > 0) throw new ReplyError(replyErrors.syntax)
   }
 
-  #need(): void {
+  #next(): number {
     if (this.at >= this.request.argc) throw new ReplyError(replyErrors.syntax)
+    return this.at++
   }
 }

@@ -31,6 +31,8 @@ export interface CommandContext {
    * replay, in a timer, and while a woken client is served.
    */
   readonly isTopLevel: boolean
+  /** A blocked command is being served. */
+  readonly isWoken: boolean
   /** If false, a command that would wait answers as if its time were up. */
   readonly mayBlock: boolean
   /** Tick.activity. Undefined inside MULTI and scripts, whose commands that counter does not count one by one. */

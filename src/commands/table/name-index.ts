@@ -4,6 +4,7 @@
 // names are no longer, and are gone through once.
 
 const PACKED_BYTES = 8
+const LOWER = Uint8Array.from({ length: 256 }, (_, byte) => (byte >= 65 && byte <= 90 ? byte + 32 : byte))
 
 interface Named<T> {
   readonly first: number
@@ -51,18 +52,15 @@ export class NameIndex<T> {
 
 /** Up to four bytes from `from` on, none from `end` on. */
 function wordOf(bytes: Uint8Array, from: number, end: number): number {
-  let word = 0
-  for (let at = from, to = Math.min(from + 4, end); at < to; at++) word = (word << 8) | lower(bytes[at])
-  return word
+  let word = from < end ? LOWER[bytes[from]] : 0
+  if (from + 1 < end) word |= LOWER[bytes[from + 1]] << 8
+  if (from + 2 < end) word |= LOWER[bytes[from + 2]] << 16
+  return from + 3 < end ? word | (LOWER[bytes[from + 3]] << 24) : word
 }
 
 function hasRest(name: Buffer, bytes: Uint8Array, start: number): boolean {
-  for (let i = PACKED_BYTES; i < name.length; i++) if (lower(bytes[start + i]) !== name[i]) return false
+  for (let i = PACKED_BYTES; i < name.length; i++) if (LOWER[bytes[start + i]] !== name[i]) return false
   return true
-}
-
-function lower(byte: number): number {
-  return byte >= 65 && byte <= 90 ? byte + 32 : byte
 }
 
 function hashOf(first: number, second: number, length: number): number {

@@ -39,6 +39,10 @@ export class CommandEntry {
   readonly isData: boolean
   /** A command that clients send when they connect, and that changes nothing but their session. */
   readonly isHandshake: boolean
+  /** It changes nothing that the admission of a later command depends on. */
+  readonly isStable: boolean
+  /** Its long range reads are throttled. Consumer group commands are writes, so they never are. */
+  readonly mayScan: boolean
   /** A container's subcommands. */
   readonly children: NameIndex<CommandEntry> | undefined
   // Specs have many shapes, so reading these from the spec is a megamorphic load.
@@ -64,6 +68,8 @@ export class CommandEntry {
     this.isData =
       spec.keys.length > 0 && !OTHER_GROUPS.has(spec.group) && (spec.flags & (Flag.Internal | Flag.Admin)) === 0
     this.isHandshake = HANDSHAKE.has(spec.name)
+    this.isStable = this.isData || spec.name === 'ping'
+    this.mayScan = (spec.flags & Flag.ReadOnly) !== 0 && !this.runsCommands
     this.children = spec.subcommands === undefined ? undefined : new NameIndex()
   }
 

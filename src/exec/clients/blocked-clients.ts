@@ -8,99 +8,28 @@
 
 import { assert } from '../../base/assert.js'
 import type { Wait } from '../../commands/table/context.js'
-import type { Gauges } from '../../commands/table/session.js'
-import type { Deadline, Deadlines } from '../scheduler/deadlines.js'
+import type { Deadlines } from '../scheduler/deadlines.js'
 import { Thresholds } from './thresholds.js'
-import type { WaitingCommand } from './waiting-command.js'
-
-export class Waiter<S> {
-  deadline: Deadline | undefined = undefined
-  /** When it is to be served although nothing touched its keys. */
-  retry: Deadline | undefined = undefined
-  /** It has a retry, or is being served for one, which others of its pool may rely on. */
-  keepsTime = false
-  /** It may not be served at present, and is tried again shortly. */
-  postponed = false
-  /** False once it was served, timed out or left. */
-  waiting = true
-  /** How many queues had been served when it began to wait. */
-  turn = 0
-  constructor(
-    readonly session: S,
-    readonly wait: Wait,
-    readonly database: number,
-    readonly command: WaitingCommand,
-  ) {}
-
-  get pool(): string {
-    return this.wait.pool ?? this.wait.kind
-  }
-}
-
-/** The waiters of one key. */
-class Queue<S> {
-  /** In the order of their arrival. */
-  readonly waiters = new Set<Waiter<S>>()
-  /** How many of them each pool has. */
-  readonly #pools = new Map<string, number>()
-  /** The list of ready keys that has this key, if any. */
-  readyIn: ReadyKey[] | undefined = undefined
-  /** The thresholds that waiters have set for this key. */
-  thresholds: Thresholds<Waiter<S>> | undefined = undefined
-
-  add(waiter: Waiter<S>): void {
-    if (this.waiters.has(waiter)) return
-    this.waiters.add(waiter)
-    this.#pools.set(waiter.pool, (this.#pools.get(waiter.pool) ?? 0) + 1)
-  }
-
-  delete(waiter: Waiter<S>): boolean {
-    if (!this.waiters.delete(waiter)) return false
-    this.thresholds?.delete(waiter)
-    const left = this.#pools.get(waiter.pool)! - 1
-    if (left === 0) this.#pools.delete(waiter.pool)
-    else this.#pools.set(waiter.pool, left)
-    return true
-  }
-
-  /** The waiters that a change of the key may serve. If any waiter has no threshold, all waiters are returned. */
-  candidates(gaugesOf: GaugesOf<S> | undefined): Iterable<Waiter<S>> {
-    if (gaugesOf === undefined || this.thresholds?.size !== this.waiters.size) return this.waiters
-    const [first] = this.waiters
-    return this.thresholds.reached(gaugesOf(first))
-  }
-
-  firstOf(pool: string): Waiter<S> | undefined {
-    if (this.#pools.has(pool)) for (const waiter of this.waiters) if (waiter.pool === pool) return waiter
-    return undefined
-  }
-
-  hasOnly(pools: ReadonlySet<string>): boolean {
-    if (pools.size < this.#pools.size) return false
-    for (const pool of this.#pools.keys()) if (!pools.has(pool)) return false
-    return true
-  }
-}
+import { WaitQueue } from './wait-queue.js'
+import type { GaugesOf, Waiter } from './wait-queue.js'
 
 /** 'later' stops serving the key's queue; whoever returns it makes the key ready again. */
 export type Served = boolean | 'later'
-
-/** Returns the gauges of the key that a waiter's threshold refers to. */
-type GaugesOf<S> = (waiter: Waiter<S>) => Gauges
 
 const POSTPONED_MS = 50
 /** The retryMs of a wait that has more work to do at once. */
 const NEXT_STEP_MS = 1
 
-interface ReadyKey {
-  readonly database: number
-  readonly key: string
-}
+/** Queues stay for so many short keys that nobody waits for, since a worker comes back to its key at once. */
+const EMPTY_QUEUES_MAX = 256
+const KEPT_KEY_LENGTH_MAX = 256
 
 export class BlockedClients<S> {
-  readonly #queues = new Map<number, Map<string, Queue<S>>>()
+  readonly #queues = new Map<number, Map<string, WaitQueue<S>>>()
   readonly #deadlines: Deadlines
-  #ready: ReadyKey[] = []
+  /** The queues that have been empty since the last sweep. */
+  #emptied: WaitQueue<S>[] = []
+  #ready: WaitQueue<S>[] = []
   readonly #due: Waiter<S>[] = []
   readonly #onDue: (waiter: Waiter<S>) => void
   /** Counts the queues served. */
@@ -110,6 +39,8 @@ export class BlockedClients<S> {
    * waiter would otherwise wake itself until the search ends, and no other client would run.
    */
   readonly #yielded = new Set<Waiter<S>>()
+  /** serveReady() has something to do. */
+  hasReady = false
   /** Clients that wait. */
   count = 0
   /** Keys somebody waits for. */
@@ -119,10 +50,6 @@ export class BlockedClients<S> {
   constructor(deadlines: Deadlines, onDue: (waiter: Waiter<S>) => void) {
     this.#deadlines = deadlines
     this.#onDue = onDue
-  }
-
-  get hasReady(): boolean {
-    return this.#ready.length > 0 || this.#due.length > 0
   }
 
   /**
@@ -147,7 +74,7 @@ export class BlockedClients<S> {
       }
       waiter.deadline = this.#deadlines.add(waiter.wait.timeoutMs, timeOut)
     }
-    this.#arm(waiter)
+    if (waiter.wait.retryMs !== undefined) this.#arm(waiter)
   }
 
   #enqueue(waiter: Waiter<S>): void {
@@ -158,14 +85,11 @@ export class BlockedClients<S> {
     }
     for (const key of waiter.wait.keys) {
       let queue = queues.get(key)
-      if (queue === undefined) {
-        queue = new Queue()
-        queues.set(key, queue)
-        this.keyCount++
-      }
+      if (queue === undefined) queues.set(key, (queue = new WaitQueue(waiter.database, key)))
+      if (queue.size === 0) this.keyCount++
       queue.add(waiter)
     }
-    this.#noteThreshold(waiter)
+    if (waiter.wait.threshold !== undefined) this.#noteThreshold(waiter)
   }
 
   #noteThreshold(waiter: Waiter<S>): void {
@@ -179,7 +103,7 @@ export class BlockedClients<S> {
 
   /** The time has come for `waiter`, which serveReady() will serve. */
   makeDue(waiter: Waiter<S>): void {
-    if (waiter.waiting) this.#due.push(waiter)
+    if (waiter.waiting) this.hasReady = this.#due.push(waiter) > 0
   }
 
   remove(waiter: Waiter<S>): void {
@@ -188,41 +112,49 @@ export class BlockedClients<S> {
     this.count--
     if (waiter.deadline !== undefined) this.#deadlines.cancel(waiter.deadline)
     if (waiter.retry !== undefined) this.#deadlines.cancel(waiter.retry)
-    const queues = this.#queues.get(waiter.database)
-    assert(queues !== undefined, 'a waiter stands in a queue')
+    assert(waiter.places !== undefined || waiter.wait.keys.length === 0, 'a waiter stands in a queue')
     const handsOver = waiter.wait.takesTurns === true || (waiter.keepsTime && waiter.wait.pool !== undefined)
-    for (const key of waiter.wait.keys) {
-      const queue = queues.get(key)
-      if (queue === undefined || !queue.delete(waiter)) continue
+    for (let place = waiter.places; place !== undefined; place = place.sibling) {
+      const { queue } = place
+      queue.delete(place)
       const next = handsOver ? queue.firstOf(waiter.pool) : undefined
       if (next !== undefined) this.#arm(next, 1)
-      if (queue.waiters.size > 0) continue
-      queues.delete(key)
+      if (queue.size > 0) continue
       this.keyCount--
+      if (!queue.wasEmptied) this.#noteEmptied(queue)
     }
+    waiter.places = undefined
+  }
+
+  #noteEmptied(emptied: WaitQueue<S>): void {
+    emptied.wasEmptied = true
+    if (this.#emptied.push(emptied) <= EMPTY_QUEUES_MAX && emptied.key.length <= KEPT_KEY_LENGTH_MAX) return
+    for (const queue of this.#emptied) {
+      queue.wasEmptied = false
+      if (queue.size === 0) this.#queues.get(queue.database)!.delete(queue.key)
+    }
+    this.#emptied = []
   }
 
   signalModified(database: number, key: string): void {
     const queue = this.#queues.get(database)?.get(key)
-    if (queue !== undefined) this.#makeReady(database, key, queue)
+    if (queue !== undefined) this.#makeReady(queue)
   }
 
   waitsOn(database: number, key: string): Wait[] {
-    return Array.from(this.#queues.get(database)?.get(key)?.waiters ?? [], waiter => waiter.wait)
+    return (this.#queues.get(database)?.get(key)?.waiters() ?? []).map(({ wait }) => wait)
   }
 
   firstWaitOn(database: number, key: string): Wait | undefined {
-    return this.#queues.get(database)?.get(key)?.waiters.values().next().value?.wait
+    return this.#queues.get(database)?.get(key)?.first?.waiter.wait
   }
 
   countOn(database: number, key: string): number {
-    return this.#queues.get(database)?.get(key)?.waiters.size ?? 0
+    return this.#queues.get(database)?.get(key)?.size ?? 0
   }
 
   signalAllModified(database: number): void {
-    const queues = this.#queues.get(database)
-    if (queues === undefined) return
-    for (const [key, queue] of queues) this.#makeReady(database, key, queue)
+    for (const queue of this.#queues.get(database)?.values() ?? []) this.#makeReady(queue)
   }
 
   /**
@@ -232,34 +164,27 @@ export class BlockedClients<S> {
    */
   serveReady(serve: (waiter: Waiter<S>, key: string) => Served, gaugesOf?: GaugesOf<S>): void {
     while (this.hasReady) {
-      for (const waiter of this.#due.splice(0)) this.#serveDue(waiter, serve)
+      if (this.#due.length > 0) for (const waiter of this.#due.splice(0)) this.#serveDue(waiter, serve)
       const ready = this.#ready
       this.#ready = []
-      for (const { database, key } of ready) {
-        const queue = this.#queues.get(database)?.get(key)
-        if (queue === undefined) continue
-        if (queue.readyIn === ready) queue.readyIn = undefined
-        this.#serveQueue(queue, queue.candidates(gaugesOf), key, serve)
-      }
+      this.hasReady = this.#due.length > 0
+      for (let i = 0; i < ready.length; i++) this.#serveQueue(ready[i], serve, gaugesOf)
     }
     if (this.#yielded.size > 0) this.#yielded.clear()
   }
 
-  #serveQueue(
-    queue: Queue<S>,
-    candidates: Iterable<Waiter<S>>,
-    key: string,
-    serve: (waiter: Waiter<S>, key: string) => Served,
-  ): void {
+  #serveQueue(queue: WaitQueue<S>, serve: (waiter: Waiter<S>, key: string) => Served, gaugesOf?: GaugesOf<S>): void {
+    queue.isReady = false
     const turn = ++this.#turn
     let emptyPools: Set<string> | undefined
-    for (const waiter of candidates) {
+    for (let place = queue.candidates(gaugesOf); place !== undefined; place = place.next) {
+      const { waiter } = place
       // Who was served may have come back to the queue, and waits for the next turn then.
       if (waiter.turn >= turn) return
       if (emptyPools?.has(waiter.pool) === true) continue
       // Serving an earlier one may have sent this one away.
       if (!waiter.waiting) continue
-      const served = this.#try(waiter, key, serve)
+      const served = this.#try(waiter, queue.key, serve)
       if (served === 'later') return
       if (served) {
         this.remove(waiter)
@@ -269,12 +194,12 @@ export class BlockedClients<S> {
       this.#arm(waiter)
       // Where all of a kind are one pool, the others stay behind a postponed one, so that they keep their order.
       if (waiter.wait.exclusive !== true || (waiter.postponed && waiter.wait.pool !== undefined)) continue
-      if (queue.hasOnly((emptyPools ??= new Set()).add(waiter.pool))) return
+      if (place.next === undefined || queue.hasOnly((emptyPools ??= new Set()).add(waiter.pool))) return
     }
   }
 
   #try(waiter: Waiter<S>, key: string, serve: (waiter: Waiter<S>, key: string) => Served): Served {
-    if (this.#yielded.has(waiter)) return false
+    if (this.#yielded.size > 0 && this.#yielded.has(waiter)) return false
     const served = serve(waiter, key)
     if (served === false && waiter.wait.retryMs === NEXT_STEP_MS) this.#yielded.add(waiter)
     return served
@@ -303,9 +228,9 @@ export class BlockedClients<S> {
     })
   }
 
-  #makeReady(database: number, key: string, queue: Queue<S>): void {
-    if (queue.readyIn === this.#ready) return
-    queue.readyIn = this.#ready
-    this.#ready.push({ database, key })
+  #makeReady(queue: WaitQueue<S>): void {
+    if (queue.isReady || queue.size === 0) return
+    queue.isReady = this.hasReady = true
+    this.#ready.push(queue)
   }
 }

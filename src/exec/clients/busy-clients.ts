@@ -23,16 +23,14 @@ export interface BusyHost {
 }
 
 export class BusyClients {
-  /** What clients are answered; undefined while no script is being waited for. */
-  #text: string | undefined
+  /** A script is being waited for. */
+  active = false
+  /** What clients are answered then. */
+  #text = ''
   readonly #host: BusyHost
 
   constructor(host: BusyHost) {
     this.#host = host
-  }
-
-  get active(): boolean {
-    return this.#text !== undefined
   }
 
   /** Hears clients: `look` brings their requests to execute(). `client` is the one whose command runs. */
@@ -43,11 +41,13 @@ export class BusyClients {
     // cannot be cut from what would be written.
     if (!context.recordIsOpen) tick.flush(client)
     const { session, reply, request, db, isTopLevel } = context
+    tick.interruptRun()
+    this.active = true
     this.#text = text
     try {
       poll()
     } finally {
-      this.#text = undefined
+      this.active = false
       context.session = session
       context.reply = reply
       context.request = request

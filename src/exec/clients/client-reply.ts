@@ -44,7 +44,7 @@ export class ClientReply extends ReplyWriter {
 
   /** Whether the output so far leaves too little memory to run another command of the same transaction. */
   exhaustsMemory(): boolean {
-    const { pendingBytes } = this
+    const pendingBytes = this.position
     this.#checkedBytes = Math.min(this.#checkedBytes, pendingBytes)
     if (pendingBytes - this.#checkedBytes < BYTES_PER_CHECK) return false
     // Later than a single reply is refused, so that one long read does not fail the writes after it.
@@ -54,12 +54,12 @@ export class ClientReply extends ReplyWriter {
   }
 
   protected override beforeGrowth(bytes: number): void {
-    if (this.pendingBytes < BYTES_PER_CHECK || this.#writingError) return
+    if (this.position < BYTES_PER_CHECK || this.#writingError) return
     this.#uncheckedBytes += bytes
     if (this.#uncheckedBytes < BYTES_PER_CHECK) return
     // The count stays after a refusal, so that the next command of a transaction is checked at once.
     const mayFail = this.#refusable || this.#mayFail()
-    if (mayFail && !buffersMayGrow(this.pendingBytes)) throw new ReplyError(replyErrors.noMemory)
+    if (mayFail && !buffersMayGrow(this.position)) throw new ReplyError(replyErrors.noMemory)
     this.#uncheckedBytes = 0
   }
 }

@@ -7,7 +7,7 @@
 import type { Request } from '../../resp/request.js'
 import type { ColdRead } from '../scheduler/cold-reads.js'
 import type { RunningReply } from '../scheduler/reply-streams.js'
-import type { Waiter } from './blocked-clients.js'
+import type { Waiter } from './wait-queue.js'
 
 /** While a client's commands wait for the disk or for their turn, input beyond this stays in the socket. */
 export const DELAYED_INPUT_BYTES_MAX = 1024 * 1024

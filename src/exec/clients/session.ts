@@ -14,7 +14,7 @@ import type { Session, TrackingState } from '../../commands/table/session.js'
 import type { LargeRequest } from '../../resp/large-request.js'
 import { Loans } from '../../resp/loans.js'
 import type { Request } from '../../resp/request.js'
-import type { Waiter } from './blocked-clients.js'
+import type { Waiter } from './wait-queue.js'
 import { ClientReply } from './client-reply.js'
 import type { ColdRead } from '../scheduler/cold-reads.js'
 import type { TransactionQueue } from '../multi.js'
@@ -105,7 +105,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   progress: object | undefined = undefined
   /** Valid while there is progress. */
   hasStepChanges = false
-  /** Above 0 if one of the last few commands has read the store; cold-reads.ts counts it down. */
+  /** Above 0 if one of the last few commands has read the store. */
   readerCommandsLeft = 0
   /** Set from MULTI to EXEC. */
   multi: TransactionQueue | undefined = undefined
@@ -145,7 +145,11 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   hadLargeReply = false
   /** In a cluster: its next output answers a command that used data. */
   showsData = false
-  /** See Admission. */
+  /** Only beginWait() and endWait() change it from outside. */
+  wait: SessionWait<ClientSession> | undefined = undefined
+  /** The Tick.stableRun in which Executor has found that its requests need no special handling. */
+  plainInRun = -1
+  /** The same for Admission. */
   ordinaryInRun = -1
   /** Already in the tick's list. */
   enlisted = false
@@ -153,7 +157,6 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   closed = false
 
   readonly #host: SessionHost
-  #wait: SessionWait<ClientSession> | undefined = undefined
   #authenticated: boolean
   /** Its connection was given up: what was buffered is gone. */
   #ended = false
@@ -215,7 +218,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     return this.subscribed.shard.size
   }
   get blocked(): boolean {
-    return this.#wait !== undefined && WAIT_RULES[this.#wait.kind].isBlocked
+    return this.wait !== undefined && WAIT_RULES[this.wait.kind].isBlocked
   }
   get inMulti(): boolean {
     return this.multi !== undefined
@@ -264,32 +267,29 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   }
   /** True while no further command may be executed. */
   get halted(): boolean {
-    return this.closing || this.#wait !== undefined
+    return this.closing || this.wait !== undefined
   }
 
-  get wait(): SessionWait<ClientSession> | undefined {
-    return this.#wait
-  }
   get waiter(): Waiter<ClientSession> | undefined {
-    return this.#wait?.kind === 'keys' ? this.#wait.waiter : undefined
+    return this.wait?.kind === 'keys' ? this.wait.waiter : undefined
   }
   get longReply(): RunningReply | undefined {
-    return this.#wait?.kind === 'output' ? this.#wait.reply : undefined
+    return this.wait?.kind === 'output' ? this.wait.reply : undefined
   }
 
   waitsFor(kind: WaitKind): boolean {
-    return this.#wait?.kind === kind
+    return this.wait?.kind === kind
   }
 
   beginWait(wait: SessionWait<ClientSession>): void {
-    assert(this.#wait === undefined, 'a session has one wait at a time')
-    this.#wait = wait
+    assert(this.wait === undefined, 'a session has one wait at a time')
+    this.wait = wait
   }
 
   /** Does nothing if closing the session has cancelled the wait. */
   endWait(kind: WaitKind): void {
-    assert(this.#wait === undefined || this.#wait.kind === kind, 'a wait is ended by its owner')
-    this.#wait = undefined
+    assert(this.wait === undefined || this.wait.kind === kind, 'a wait is ended by its owner')
+    this.wait = undefined
     this.stallWatch?.stop()
     this.stallWatch = undefined
   }
@@ -305,7 +305,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
       this.#host.execute(this, request)
     else this.#executeIfItFits(request)
     if (this.#hasHungUp) this.#endIfBlocked()
-    return this.halted ? 'stop' : 'go-on'
+    return this.closing || this.wait !== undefined ? 'stop' : 'go-on'
   }
 
   #executeIfItFits(request: Request): void {
@@ -372,7 +372,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     // A closing transport drops new output while it keeps the old.
     if (this.reply.loans !== undefined && this.reply.loans.bytes > 0 && !this.closing)
       this.reply.loans.settle(this.outputBytes)
-    if (this.#wait?.kind === 'reader') this.#resumeIfRead()
+    if (this.wait?.kind === 'reader') this.#resumeIfRead()
     this.#host.noteMemory(this)
   }
 
@@ -388,7 +388,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
    * a hang-up must cancel a blocked command, and a client may send everything before it reads a reply.
    */
   #applyBackPressure(): void {
-    const isDelayed = this.#wait !== undefined && WAIT_RULES[this.#wait.kind].runsAgain && this.waitsForServer()
+    const isDelayed = this.wait !== undefined && WAIT_RULES[this.wait.kind].runsAgain && this.waitsForServer()
     this.transport.pauseReading(isDelayed && this.transport.bufferedInputBytes > DELAYED_INPUT_BYTES_MAX)
   }
 
@@ -423,7 +423,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   }
 
   mayIdle(): boolean {
-    if (this.#wait !== undefined && WAIT_RULES[this.#wait.kind].mayIdle) return true
+    if (this.wait !== undefined && WAIT_RULES[this.wait.kind].mayIdle) return true
     return this.subscriber || this.monitoring || this.following
   }
 
@@ -447,7 +447,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
 
   /** Its command has ended, and what was written of it is final. */
   endReply(): void {
-    if (this.waitsFor('output')) return
+    if (this.wait?.kind === 'output') return
     this.isWritingReply = false
     if (this.#heldMessages.length === 0) return
     const held = this.#heldMessages
@@ -489,18 +489,18 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   /** Runs the postponed command, and those that the client has sent meanwhile. Between commands only. */
   resume(): void {
     if (this.closing) return
-    if (this.#wait === undefined) this.transport.resume()
-    else if (this.#wait.kind === 'admission') this.#runAgain(this.#wait.request, undefined)
+    if (this.wait === undefined) this.transport.resume()
+    else if (this.wait.kind === 'admission') this.#runAgain(this.wait.request, undefined)
   }
 
   /** As resume(), for the command whose records have arrived. */
   retry(): void {
-    assert(this.#wait?.kind === 'records', 'only a command that waits for records is retried')
-    if (!this.closing) this.#runAgain(this.#wait.read.request, this.#wait.read)
+    assert(this.wait?.kind === 'records', 'only a command that waits for records is retried')
+    if (!this.closing) this.#runAgain(this.wait.read.request, this.wait.read)
   }
 
   #runAgain(request: Request, retried: ColdRead | undefined): void {
-    this.#wait = undefined
+    this.wait = undefined
     this.retried = retried
     if (isToBeStaged(request)) this.#host.executeLarge(this, request)
     else this.#host.execute(this, request)
@@ -529,7 +529,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
 
   /** End of a tick that waits for nothing: true when all its output has left, so that nothing is to be sealed. */
   sendAtOnce(): boolean {
-    if (this.#sealed.length > 0 || this.closing || this.waitsFor('output')) return false
+    if (this.#sealed.length > 0 || this.closing || this.wait?.kind === 'output') return false
     if (!this.reply.drainTo(this.transport)) return false
     this.enlisted = false
     this.#outputLeft()

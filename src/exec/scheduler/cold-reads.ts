@@ -75,21 +75,11 @@ export class ColdReads {
     return replyMode === 'on' && (retried === undefined || (retried.retry.mayMiss && retried.attempts < ATTEMPTS_MAX))
   }
 
-  /** A command of a client begins. */
-  begin(session: ClientSession, command: CommandEntry): void {
-    if (!this.mayRetry(session)) return
-    const { retried } = session
-    const arrived = retried?.hasMissed === true ? retried.retry : undefined
-    this.#host.keyspace.rows.attempt.arm(arrived, retried?.kept, mayScan(command))
-  }
-
-  /** A command of a client has run for `us`, and has read the store if `hasRead`. */
-  ended(session: ClientSession, hasRead: boolean, us: number): void {
-    if (hasRead) {
-      session.readerCommandsLeft = READER_COMMANDS
-      this.#readingUs += us
-      this.#lastReaderId = session.id
-    } else if (session.readerCommandsLeft > 0) session.readerCommandsLeft--
+  /** A command of a client has run for `us`, and has read the store. */
+  noteReader(session: ClientSession, us: number): void {
+    session.readerCommandsLeft = READER_COMMANDS
+    this.#readingUs += us
+    this.#lastReaderId = session.id
   }
 
   tickBegins(): void {
@@ -141,11 +131,11 @@ export class ColdReads {
   }
 
   /**
-   * Suspends a command that will probably read the store if such commands have had their time, so that clients whose
+   * Suspends a command of a recent reader of the store if such commands have had their time, so that clients whose
    * data is in memory are served in between. A read from the kernel's cache does not wait, but still costs CPU time.
    */
   yields(session: ClientSession, command: CommandEntry, request: Request): boolean {
-    if (session.readerCommandsLeft === 0 || !command.isData || session.retried !== undefined) return false
+    if (!command.isData || session.retried !== undefined) return false
     if (!this.#isOutOfTime(session) || !this.mayRetry(session)) return false
     this.postpone(session, command, request)()
     return true
@@ -210,11 +200,6 @@ interface Suspension {
   readonly isMiss: boolean
   /** Of the request, if an earlier step has made one. */
   readonly copy?: Request | undefined
-}
-
-/** Consumer group commands are writes, so they are never throttled. */
-function mayScan(command: CommandEntry): boolean {
-  return (command.flags & Flag.ReadOnly) !== 0 && !command.runsCommands
 }
 
 /** Values that are kept from unloading. */

@@ -6,7 +6,8 @@ import type { CommandEntry } from '../../commands/table/table.js'
 import type { Request } from '../../resp/request.js'
 import type { PageMiss } from '../../storage/cache/page-misses.js'
 import { Retry } from '../../storage/cache/retry.js'
-import type { BlockedClients, Waiter } from '../clients/blocked-clients.js'
+import type { BlockedClients } from '../clients/blocked-clients.js'
+import type { Waiter } from '../clients/wait-queue.js'
 import type { ClientSession } from '../clients/session.js'
 import { namedKeys } from '../named-keys.js'
 import { Pins } from './cold-reads.js'
@@ -33,7 +34,7 @@ interface Wakeup {
 
 export class ColdWakeups {
   readonly #host: WakeupHost
-  readonly #pending = new Map<string, Wakeup>()
+  readonly pending = new Map<string, Wakeup>()
   #lastOrder = 0
   #flushing = false
 
@@ -41,18 +42,14 @@ export class ColdWakeups {
     this.#host = host
   }
 
-  get size(): number {
-    return this.#pending.size
-  }
-
   /** Before a woken client is served. False when it must wait, and the rest of the key's queue with it. */
   begin({ database, wait }: Waiter<ClientSession>, key: string): boolean {
     let own: Wakeup | undefined
-    if (this.#pending.size > 0) {
-      own = this.#pending.get(idOf(database, key))
+    if (this.pending.size > 0) {
+      own = this.pending.get(idOf(database, key))
       if (own?.state === 'waiting') return false
       for (const other of wait.keys) {
-        const earlier = this.#pending.get(idOf(database, other))
+        const earlier = this.pending.get(idOf(database, other))
         if (earlier === undefined || earlier.order >= (own?.order ?? Infinity)) continue
         const wakeup = this.#suspend(database, key)
         earlier.followers.push(() => this.#resume(wakeup))
@@ -87,13 +84,13 @@ export class ColdWakeups {
 
   /** Before a blocked client times out: what arrived in time is delivered. */
   flushFor({ database, wait }: Waiter<ClientSession>): void {
-    if (this.#pending.size > 0 && wait.keys.some(key => this.#pending.has(idOf(database, key)))) this.flush()
+    if (this.pending.size > 0 && wait.keys.some(key => this.pending.has(idOf(database, key)))) this.flush()
   }
 
   /** Serves all pending keys now, with blocking reads. Between commands only. */
   flush(): void {
     this.#flushing = true
-    for (const wakeup of this.#pending.values()) this.#resume(wakeup)
+    for (const wakeup of this.pending.values()) this.#resume(wakeup)
     this.#flushing = false
   }
 
@@ -103,7 +100,7 @@ export class ColdWakeups {
       if (keys.length === 0 && (call.command.runsCommands || (call.command.flags & (Flag.Write | Flag.Admin)) !== 0))
         return 'all'
       for (const { database, name } of keys) {
-        const wakeup = this.#pending.get(idOf(database, name))
+        const wakeup = this.pending.get(idOf(database, name))
         if (wakeup !== undefined) return wakeup
       }
     }
@@ -111,7 +108,7 @@ export class ColdWakeups {
   }
 
   #suspend(database: number, key: string): Wakeup {
-    const wakeup: Wakeup = this.#pending.get(idOf(database, key)) ?? {
+    const wakeup: Wakeup = this.pending.get(idOf(database, key)) ?? {
       database,
       key,
       order: ++this.#lastOrder,
@@ -121,7 +118,7 @@ export class ColdWakeups {
       state: 'waiting',
     }
     wakeup.state = 'waiting'
-    this.#pending.set(idOf(database, key), wakeup)
+    this.pending.set(idOf(database, key), wakeup)
     return wakeup
   }
 
@@ -135,7 +132,7 @@ export class ColdWakeups {
     if (host.blocked.hasReady && !host.held) host.background(() => undefined)
     if (wakeup.state !== 'serving') return
     wakeup.state = 'ended'
-    this.#pending.delete(idOf(database, key))
+    this.pending.delete(idOf(database, key))
     wakeup.pins.release()
     for (const follower of wakeup.followers) host.scheduler.addForeground(follower)
   }

@@ -15,12 +15,13 @@ const SCANNER_US = 100_000
 export class ScanThrottle {
   /** scan-share-percent. */
   percent = 100
+  /** A scan has run lately. */
+  isScanning = false
   readonly #clock: Clock
   readonly #scannedUs = new WeakMap<object, number>()
   #creditUs = CREDIT_US_MAX
   #creditedUs = -Infinity
   #othersUs = -Infinity
-  #scanning = false
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -30,16 +31,15 @@ export class ScanThrottle {
   scanned(client: object, fromUs: number): void {
     const nowUs = this.#clock.monotonicUs()
     this.#scannedUs.set(client, nowUs)
-    this.#scanning = true
+    this.isScanning = true
     this.#creditUs = Math.max(this.#creditAt(nowUs) - (nowUs - fromUs), -DEBT_US_MAX)
     this.#creditedUs = nowUs
   }
 
-  /** At the end of each tick. */
+  /** At the end of each tick while `isScanning`. */
   served(clients: readonly object[]): void {
-    if (!this.#scanning) return
     const nowUs = this.#clock.monotonicUs()
-    this.#scanning = nowUs - this.#creditedUs < SCANNER_US
+    this.isScanning = nowUs - this.#creditedUs < SCANNER_US
     if (clients.some(one => nowUs - (this.#scannedUs.get(one) ?? -Infinity) > SCANNER_US)) this.#othersUs = nowUs
   }
 

@@ -35,7 +35,7 @@ export class Attempt {
   /** @param mayScan whether the command's long range reads are throttled */
   arm(arrived: ArrivedRows | undefined, kept?: unknown, mayScan = false): void {
     assert(this.suspension === undefined, 'whoever runs a command takes its suspension')
-    this.reads.commandBegins()
+    if (this.reads.coldCommandsLeft > 0) this.reads.coldCommandsLeft--
     this.armed = true
     this.#mayScan = mayScan
     this.directReadsLeft = DIRECT_READS_PER_RUN

@@ -34,7 +34,8 @@ export class ColdAccess {
 
   /** Whether requesting rows in advance is worth its cost: the store was read recently, or the command is a retry. */
   get isCold(): boolean {
-    return this.#attempt.reads.areLikely || this.retrying
+    const attempt = this.#attempt
+    return attempt.reads.coldCommandsLeft > 0 || (attempt.armed && attempt.arrived !== undefined)
   }
 
   // --- reading before the first change

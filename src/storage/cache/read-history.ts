@@ -14,19 +14,12 @@ export class ReadHistory {
   count = 0
   /** Counts the reads of work that could not be retried, which block if the record is cold. */
   blockingCount = 0
-  #coldCommandsLeft = 0
-
-  get areLikely(): boolean {
-    return this.#coldCommandsLeft > 0
-  }
+  /** Above 0 while further reads are likely. Each command counts it down. */
+  coldCommandsLeft = 0
 
   add(isBlocking: boolean): void {
     this.count++
     if (isBlocking) this.blockingCount++
-    this.#coldCommandsLeft = COLD_COMMANDS
-  }
-
-  commandBegins(): void {
-    if (this.#coldCommandsLeft > 0) this.#coldCommandsLeft--
+    this.coldCommandsLeft = COLD_COMMANDS
   }
 }

@@ -14,6 +14,12 @@ export interface Staging {
   holders: number
 }
 
+export interface EncodedCommand {
+  readonly buffer: Buffer
+  readonly from: number
+  readonly to: number
+}
+
 export interface EffectSink {
   /** Undefined while an observer reads the effects, since it needs each command in one piece. */
   readonly usableStaging?: Staging | undefined
@@ -27,6 +33,8 @@ export interface EffectSink {
   begin(nowMs: number, mayShare?: boolean): void
   /** The arguments are copied. */
   add(database: number, args: readonly EffectArgument[]): void
+  /** As add(), for a command that is a complete RESP array already. */
+  addRequest(database: number, request: EncodedCommand): void
   /** A record without effects is not written. */
   end(): void
   /** Discards the effects since `begin`. */

@@ -16,7 +16,7 @@ import { ID_BULK_BYTES_MAX, putIdWords } from '../../base/id-bulk.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { crc32c } from '../../native/crc32c.js'
 import { RECORD } from '../../native/journal-write.js'
-import type { EffectArgument } from './effects.js'
+import type { EffectArgument, EncodedCommand } from './effects.js'
 
 /** Offsets inside one effect of a record. On disk, so frozen. */
 export const EFFECT = { DATABASE: 0, LENGTH: 4, BODY: 8 } as const
@@ -75,6 +75,12 @@ export class RecordBuffer {
 
   get isReopened(): boolean {
     return this.#start < this.used
+  }
+
+  /** Of the complete record at `at`. */
+  sequenceAt(at: number): number {
+    const view = this.#view
+    return view.getUint32(at + RECORD.SEQUENCE, true) + view.getUint32(at + RECORD.SEQUENCE + 4, true) * TWO_32
   }
 
   /** What was added since begin() or reopen(). */
@@ -138,6 +144,19 @@ export class RecordBuffer {
       else if (isList(arg)) for (let k = 0; k < arg.length; k++) this.#addValue(arg[k])
       else this.#addId(arg)
     }
+    return this.#endEffect(database, from)
+  }
+
+  /** As add(), for a command that is a complete RESP array already. */
+  addRequest(database: number, { buffer, from, to }: EncodedCommand): number {
+    assert(this.#at !== 0, 'no journal record is open')
+    const at = this.#at + EFFECT.BODY
+    this.#reserve(at, to - from)
+    this.#at = copyIntoView(buffer, from, to, this.bytes, this.#view, at)
+    return this.#endEffect(database, at)
+  }
+
+  #endEffect(database: number, from: number): number {
     this.#view.setUint32(from - EFFECT.BODY + EFFECT.DATABASE, database, true)
     this.#view.setUint32(from - EFFECT.BODY + EFFECT.LENGTH, this.#at - from, true)
     this.#effects++

@@ -1,7 +1,7 @@
 // The sink for effects. It exists before the journal does, which opens for writing only after replay.
 
 import { assert } from '../../base/assert.js'
-import type { EffectArgument, EffectObserver, EffectSink, Staging } from './effects.js'
+import type { EffectArgument, EffectObserver, EffectSink, EncodedCommand, Staging } from './effects.js'
 import type { Journal } from './journal.js'
 
 export class JournalSink implements EffectSink {
@@ -37,6 +37,12 @@ export class JournalSink implements EffectSink {
     const { records } = this.journal
     const from = records.add(database, args)
     this.observer?.effect(database, records.copyFrom(from), this.#nowMs, args.length === 2 && args[0] === 'DEL')
+  }
+
+  addRequest(database: number, request: EncodedCommand): void {
+    const { records } = this.journal
+    const from = records.addRequest(database, request)
+    this.observer?.effect(database, records.copyFrom(from), this.#nowMs, false)
   }
 
   end(): void {

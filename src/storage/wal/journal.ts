@@ -19,7 +19,7 @@ import type { Done } from './acknowledgements.js'
 import { newEpoch, withEpoch } from './history.js'
 import type { Epoch, History } from './history.js'
 import { JournalHealth } from './journal-health.js'
-import { RecordBuffer, sequenceAt } from './journal-record.js'
+import { RecordBuffer } from './journal-record.js'
 import type { JournalFiles } from './journal-segment.js'
 import { SegmentChain } from './segment-chain.js'
 import type { FoundSegment } from './segment-chain.js'
@@ -176,7 +176,7 @@ export class Journal {
     this.#sequenceAtCommit = this.nextSequence
     // A tick without records queues too, since it may have read data that is not durable yet.
     if (!recorded) return this.#waiting.needsNoSync(done)
-    if (this.writeFault !== undefined || !this.#write()) return this.#waiting.hold(this.#whenDurable(done))
+    if (this.#health.fault !== undefined || !this.#write()) return this.#waiting.hold(this.#whenDurable(done))
     assert(!this.#waiting.anyHeld, 'no tick with records overtakes a held tick')
     if (this.policy !== 'always') this.#waiting.needsNoSync(done)
     else this.#awaitSync(this.#whenDurable(done), clients, bytes)
@@ -228,14 +228,14 @@ export class Journal {
     this.#written = 0
     this.#discardedBelow = this.nextSequence
     this.#segments.reserveAhead()
-    if (this.policy === 'everysec') this.#scheduleSync()
+    if (this.policy === 'everysec' && this.#everysecTimer === undefined) this.#scheduleSync()
     return true
   }
 
   /** On failure the records stay in memory, and the write fault is set. */
   #writeRecords(): boolean {
     const { records } = this
-    const first = records.used === this.#written ? this.nextSequence : sequenceAt(records.bytes, this.#written)
+    const first = records.used === this.#written ? this.nextSequence : records.sequenceAt(this.#written)
     assert(first === this.#writtenBelow, 'records are written without a gap')
     try {
       if (this.#health.state === 'sync-failed') this.#rewriteRecords()
@@ -253,7 +253,7 @@ export class Journal {
   /** The oldest record in memory. */
   get #firstRetained(): number {
     const older = this.#syncing.used > 0 ? this.#syncing : this.records
-    return older.used > 0 ? sequenceAt(older.bytes, 0) : this.nextSequence
+    return older.used > 0 ? older.sequenceAt(0) : this.nextSequence
   }
 
   // --- syncing

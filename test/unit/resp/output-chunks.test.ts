@@ -12,7 +12,7 @@ t.test('long wire goes by reference, short wire is copied', async t => {
   writer.integer(1)
   writer.wire(LONG, 10, 10 + BY_REFERENCE_BYTES)
   writer.wire(LONG, 0, 8)
-  t.equal(writer.pendingBytes, 4 + BY_REFERENCE_BYTES + 8)
+  t.equal(writer.position, 4 + BY_REFERENCE_BYTES + 8)
   const pieces = writer.take()
   t.equal(pieces.length, 3)
   t.equal(pieces[1].buffer, LONG.buffer)
@@ -39,7 +39,7 @@ t.test('what was taken never changes afterwards', async t => {
     taken.map(piece => piece.toString('latin1')),
     seen,
   )
-  t.equal(writer.pendingBytes, 0)
+  t.equal(writer.position, 0)
   t.same(writer.take(), [])
 })
 
@@ -133,7 +133,7 @@ t.test('random writing, deferring and taking back equals the obvious model', asy
         model.texts = []
         marks.length = 0
       }
-      if (writer.pendingBytes !== model.length) t.fail(`pendingBytes, round ${round} step ${step}`)
+      if (writer.position !== model.length) t.fail(`position, round ${round} step ${step}`)
     }
   }
 })
@@ -164,7 +164,7 @@ t.test('what is drained makes room for the next reply, and what is not stays', a
   t.same([writer.drainTo({}), writer.drainTo(taking(2)), String(writer.take())], [false, false, 'ONG\r\n'])
   writer.wire(LONG, 0, LONG.length)
   writer.ok()
-  t.same([writer.drainTo(taking(Infinity)), writer.pendingBytes], [false, LONG.length + 5], 'none overtakes a piece')
+  t.same([writer.drainTo(taking(Infinity)), writer.position], [false, LONG.length + 5], 'none overtakes a piece')
 })
 
 t.test(

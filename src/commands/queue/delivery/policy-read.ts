@@ -9,25 +9,25 @@ import { HOLD_NEW, Queue } from '../../../types/queue/scheduler/hold.js'
 import { Allowance } from '../../../types/queue/scheduler/allowance.js'
 import { laneOf } from '../../../types/queue/scheduler/route.js'
 import type { Turns } from '../../../types/queue/scheduler/turns.js'
-import { mayBeCold, preloadDelivery, preloadEntries, preloadPending } from '../../../types/stream/preload.js'
+import { hasChunks, mayBeCold, preloadDelivery, preloadEntries, preloadPending } from '../../../types/stream/preload.js'
 import { preloadTurns } from '../../../types/queue/scheduler/preload-turns.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Stream, StreamGroup } from '../../../types/stream/stream-api.js'
-import type { ReadRules } from '../../stream/extension.js'
 import { pagedGroup } from '../../stream/forms.js'
 import { EntriesReply } from '../../stream/read/replies.js'
 import type { StreamReply } from '../../stream/read/replies.js'
-import type { FoundGroup, KeyedGroup, ReadTarget } from '../../stream/target.js'
+import type { KeyedGroup, ReadTarget } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
 import { queuesOf } from '../queues-of.js'
 import { attemptsOf } from './attempts.js'
-import { growsByDraining, nextRoomMs } from './disk-limits.js'
+import { nextRoomMs } from './disk-limits.js'
 import { catchUpWithTimer, reindexPending } from './group-timer.js'
 import { jobsToChange } from '../jobs/job-store.js'
 import { endRemovedAmong } from '../jobs/removed-jobs.js'
 import { NumberedReply } from '../../stream/read/numbered-reply.js'
 import { DeliveriesReply } from '../../stream/groups/claim-read.js'
 import { DeliveryPlan } from '../../stream/groups/delivery-plan.js'
+import type { ChosenTarget } from '../../stream/groups/delivery-plan.js'
 import { hasDelivered } from '../../stream/groups/read-steps.js'
 import type { ReadBudget } from '../../stream/read/budget.js'
 import { ID_NEW } from '../../stream/read/options.js'
@@ -49,34 +49,48 @@ const CLEANUPS_MAX = 1000
 /** A read that finds nothing takes so many further steps of indexing. */
 const INDEX_STEPS_MAX = 16
 
-/** A single target may come with its plan. */
-type PlannedTarget = ReadTarget & { readonly plan?: ReadPlan }
+/** A single target may come with its choice. */
+type PlannedTarget = ReadTarget & { readonly choice?: ReadPlan }
 
-export const policyReads: ReadRules = {
-  isolate: withLettersInPages,
-  preload: preloadHeld,
-  prepare: prepareTargets,
-  chooses: (ctx, { group, plan }: PlannedTarget, options) =>
-    plan !== undefined || readPathOf(ctx, group, options) !== 'plain',
-  canProgress,
-  plan: planWithPolicy,
-  nextPollMs,
-  failSpent: failExhausted,
-  growsByDraining,
+/** See CommandExtension.choose(). */
+export function choose(ctx: CommandContext, options: ReadOptions, found: readonly ReadTarget[]): readonly ChosenTarget[] {
+  const letterKeys = found.length > 1 ? new Set(found.map(target => letterKeyOf(ctx, target))) : undefined
+  // A dead letter promotes its stream, which must not happen while the read holds that.
+  const targets = found.map(target =>
+    letterKeys?.has(target.key) === true ? { ...target, ...pagedGroup(ctx, target.key, target.group.name) } : target,
+  )
+  if (targets.some(mayHaveColdHolds))
+    ctx.keyspace.rows.misses.gather(targets.length, i => preloadHeld(targets[i], options, ctx.nowMs))
+  const prepared = prepareTargets(ctx, options, targets)
+  if (prepared === undefined) return targets
+  const keys = new Set<string>()
+  return prepared.map(target => {
+    // The plan of an earlier stream may change this one.
+    const mayChange = letterKeys !== undefined && (letterKeys.has(target.key) || keys.has(target.key))
+    if (letterKeys !== undefined) keys.add(target.key)
+    if (target.id !== ID_NEW || target.covered !== undefined) return target
+    const isChosen =
+      target.choice !== undefined ||
+      (mayChange && hasDelivery(target)) ||
+      readPathOf(ctx, target.group, options) !== 'plain'
+    return isChosen ? { ...target, plan: (read, budget) => planWithPolicy(ctx, read, target, budget) } : target
+  })
 }
 
-/** A dead letter promotes its stream, which must not happen while the read holds that. */
-function withLettersInPages(ctx: CommandContext, targets: readonly ReadTarget[]): ReadTarget[] {
-  const queues = queuesOf(ctx.db)
-  const keys = new Set(targets.map(({ key, group }) => letterTargetOf(queues, key, deliveryOf(group)?.policy)))
-  return targets.map(target =>
-    keys.has(target.key) ? { ...target, ...pagedGroup(ctx, target.key, target.group.name) } : target,
-  )
+function letterKeyOf(ctx: CommandContext, { key, group }: ReadTarget): string | undefined {
+  return letterTargetOf(queuesOf(ctx.db), key, deliveryOf(group)?.policy)
+}
+
+function mayHaveColdHolds({ id, stream, group }: ReadTarget): boolean {
+  if (id !== ID_NEW) return false
+  if (mayBeCold(stream)) return !group.isIndexed || group.extension!.isAllPlain
+  return hasChunks(stream) && !group.isIndexed && !isQuiet(stream)
 }
 
 /** Fetches the pages of the held entries that are due, and of the next cancelled entry. */
-function preloadHeld({ stream, group }: FoundGroup, options: ReadOptions, nowMs: number): void {
-  const scheduler = mayBeCold(stream) || !isQuiet(stream) ? deliveryOf(group)?.scheduler : undefined
+function preloadHeld(target: ReadTarget, options: ReadOptions, nowMs: number): void {
+  const { stream, group } = target
+  const scheduler = mayHaveColdHolds(target) ? deliveryOf(group)?.scheduler : undefined
   if (scheduler === undefined) return
   scheduler.skips.isAmongNext(options.count)
   if (scheduler.heldCount === 0) return
@@ -90,7 +104,7 @@ function preloadHeld({ stream, group }: FoundGroup, options: ReadOptions, nowMs:
   if (options.withDelivery) group.rows.misses.gather(ids.length, i => void scheduler.marks.of(ids[i]))
 }
 
-/** Applies the timeouts and does the indexing that the timer has not reached yet. See ReadRules.prepare(). */
+/** Applies the timeouts and does the indexing that the timer has not reached yet. Undefined if all read plainly. */
 export function prepareTargets(
   ctx: CommandContext,
   options: ReadOptions,
@@ -114,7 +128,7 @@ export function prepareTargets(
     // Claims come first, and use up tokens.
     const decided = options.claimIdleMs === undefined ? turns : undefined
     // Now, while the read can still wait for pages.
-    if (isAlone) return [{ ...target, plan: new ReadPlan(ctx, target.group, options, undefined, decided) }]
+    if (isAlone) return [{ ...target, choice: new ReadPlan(ctx, target.group, options, undefined, decided) }]
   }
   return isSingle || options.noAck ? targets : takeTurns(ctx, options, targets)
 }
@@ -149,7 +163,8 @@ function preloadNextTurns(ctx: CommandContext, { stream, group }: KeyedGroup, op
   })
 }
 
-function canProgress(ctx: CommandContext, group: StreamGroup, options: ReadOptions): boolean {
+export function canProgress(ctx: CommandContext, group: StreamGroup, options: ReadOptions): boolean | undefined {
+  if (readPathOf(ctx, group, options) === 'plain') return undefined
   const delivery = deliveryOf(group)!
   if (delivery.tokensLeft(ctx.nowMs) < 1) return false
   if (options.claimIdleMs === undefined && delivery.awaitsMatch) return false
@@ -169,11 +184,11 @@ function policyPollMs(ctx: CommandContext, delivery: GroupDelivery, group: Strea
   if (delivery.reindexFrom !== undefined) return Infinity
   const tokenMs = delivery.nextTokenMs(ctx.nowMs)
   if (tokenMs > 0) return tokenMs
-  if (readPathOf(ctx, group, options) !== 'plain' && canProgress(ctx, group, options)) return 1
+  if (canProgress(ctx, group, options) === true) return 1
   return Math.min(Math.max(delivery.scheduler.firstDueMs(Queue.Retry) - ctx.nowMs, 1), nextRoomMs(ctx, group))
 }
 
-/** See ReadRules.plan(). @param cleanups the entries that earlier plans of this read have disposed of */
+/** See ChosenTarget.plan. @param cleanups the entries that earlier plans of this read have disposed of */
 export function planWithPolicy(
   ctx: CommandContext,
   options: ReadOptions,
@@ -182,7 +197,7 @@ export function planWithPolicy(
   cleanups = 0,
 ): DeliveryPlan {
   const { key, stream, group } = target
-  const choice = (cleanups === 0 ? target.plan : undefined) ?? new ReadPlan(ctx, group, options, budget)
+  const choice = (cleanups === 0 ? target.choice : undefined) ?? new ReadPlan(ctx, group, options, budget)
   const plan = new DeliveryPlan(target, options)
   if (choice.isEmpty) return plan
   const { deliveries, usesIndex, advance } = choice

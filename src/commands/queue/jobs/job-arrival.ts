@@ -32,7 +32,7 @@ import type { CommandContext } from '../../table/context.js'
 import { changeState } from '../policy/policies.js'
 import { BAD_JOB_ID } from './job-arguments.js'
 import { cancelJobs } from './job-events.js'
-import { changeJobs, jobsToChange } from './job-store.js'
+import { changeJobs, prepareJobChanges, jobsToChange } from './job-store.js'
 import type { JobStream } from './job-store.js'
 
 export const NAME_FIELD = 'name'
@@ -148,15 +148,15 @@ export function arrivalOf(
   return id === undefined ? undefined : lookUpArrival(ctx, target, request, id)
 }
 
-/** @param add adds the job's entry at `location` */
-export function admitJob<T>(ctx: CommandContext, arrival: JobArrival, location: string, add: () => T): T {
+/** Returns what records the job, once its entry is at `location`. @throws as prepareJobChanges() */
+export function admitJob(ctx: CommandContext, arrival: JobArrival, location: string): () => void {
   const { target, request, id, stored } = arrival
   const labels = labelsIn(target, ctx.request, request.from, request.to)
   const job = newJob(id, location, ctx.nowMs, labels, request.maxDeliver)
   const dead = stored && detached(stored)
   const changes = [{ before: stored, after: dead ?? job }]
   if (dead !== undefined) changes.push({ before: undefined, after: job })
-  return changeJobs(ctx, target, changes, add)
+  return prepareJobChanges(ctx, target, changes)
 }
 
 /** As a write, the reply waits for the sync and the replicas that the first request may still be waiting for. */

@@ -62,6 +62,14 @@ export function changeJobs<T = void>(
   work?: () => T,
 ): T {
   if (changes.length === 0) return work?.() as T
+  const apply = prepareJobChanges(ctx, target, changes)
+  const result = work?.() as T
+  apply()
+  return result
+}
+
+/** The reads and reservations of changeJobs(). Returns what changes the records. @throws PageMiss, ReplyError */
+export function prepareJobChanges(ctx: CommandContext, target: JobStream, changes: readonly JobChange[]): () => void {
   assert(!ctx.replaying, 'replay finds every record in the journal')
   const { jobs } = target
   const { attempt, misses } = target.stream.rows
@@ -74,17 +82,17 @@ export function changeJobs<T = void>(
     bytes += ROW_FRAMING_BYTES + (value?.length ?? 0) + (failure?.length ?? 0)
   }
   reserveRows(ctx, target, bytes)
-  const result = work?.() as T
-  const { hasUnjournaled } = attempt.changes
-  const { lastEnding } = jobs
-  misses.disarm()
-  for (let i = 0; i < changes.length; i++) store(jobs, changes[i], values[i])
-  // A change that is complete will be journaled, whatever follows.
-  attempt.changes.hasUnjournaled = hasUnjournaled
-  jobs.batch.bytes += bytes
-  if (!jobs.batch.isOpen || jobs.batch.bytes > BATCH_BYTES_MAX) journalJobs(ctx, target)
-  if (jobs.lastEnding !== lastEnding) ctx.wake(target.key)
-  return result
+  return () => {
+    const { hasUnjournaled } = attempt.changes
+    const { lastEnding } = jobs
+    misses.disarm()
+    for (let i = 0; i < changes.length; i++) store(jobs, changes[i], values[i])
+    // A change that is complete will be journaled, whatever follows.
+    attempt.changes.hasUnjournaled = hasUnjournaled
+    jobs.batch.bytes += bytes
+    if (!jobs.batch.isOpen || jobs.batch.bytes > BATCH_BYTES_MAX) journalJobs(ctx, target)
+    if (jobs.lastEnding !== lastEnding) ctx.wake(target.key)
+  }
 }
 
 function store(jobs: JobRecords, { before, after, failure }: JobChange, value: Buffer | undefined): void {

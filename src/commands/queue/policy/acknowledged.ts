@@ -68,12 +68,19 @@ export function afterAcknowledgement(
 
 /**
  * Whether the stream's timer could trim it now, without an adoption first. No timer runs inside a transaction or a
- * script, or between the readers that one write has woken, so a trim must not happen there either.
+ * script, so a trim must not happen there either.
  */
 function mayTrim(ctx: CommandContext, key: string): boolean {
-  const { db, server, isTopLevel } = ctx
-  if (!isTopLevel || server.timers?.mayRun !== true || !db.mayChange(key)) return false
+  const { db, server } = ctx
+  if (!(ctx.isTopLevel || (ctx.isWoken && hasOnlyGroupReaders(ctx, key)))) return false
+  if (server.timers?.mayRun !== true || !db.mayChange(key)) return false
   return !queuesOf(db).mayBeOutdated(key) && !awaitsCheck(ctx, key)
+}
+
+/** The same write may have woken an XREAD or a follower, whose entries no group keeps for it. */
+function hasOnlyGroupReaders(ctx: CommandContext, key: string): boolean {
+  for (const { reader } of ctx.waitsOn(key)) if (reader === undefined) return false
+  return !ctx.server.followers.has(ctx.db.index, key)
 }
 
 /** Cancels the timers of a paged stream and of its group if they have no work left. Reads no pages. */

@@ -44,9 +44,8 @@ export class PolicyAddition implements Addition {
     throw new ReplyError(refusal)
   }
 
-  add(id: StreamId, append: () => void): void {
-    if (this.arrival === undefined) append()
-    else admitJob(this.ctx, this.arrival, entryLocation(id), append)
+  prepare(id: StreamId): (() => void) | undefined {
+    return this.arrival && admitJob(this.ctx, this.arrival, entryLocation(id))
   }
 
   finish(): void {
@@ -71,9 +70,9 @@ export function addJob(ctx: CommandContext, arrival: JobArrival): void {
   if (fields.to - fields.from > FIELD_BYTES_MAX) throw new ReplyError(streamErrors.tooLarge)
   const addition = new PolicyAddition(ctx, key, stream, from, to, arrival)
   addition.admit()
-  addition.add(id, () =>
-    stream.append(id, (to - from) / 2, ctx.request.buffer, fields.from, fields.to, nodeLimits(ctx)),
-  )
+  const record = addition.prepare(id)!
+  stream.append(id, (to - from) / 2, ctx.request.buffer, fields.from, fields.to, nodeLimits(ctx))
+  record()
   ctx.effect('XADD', key, id, fields)
   ctx.signalModified(key)
   ctx.notify('t', 'xadd', key)

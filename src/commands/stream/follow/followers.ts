@@ -42,6 +42,10 @@ export class Followers {
     return first === undefined || first.set === set ? first : set.later.get(key)
   }
 
+  has(database: number, key: string): boolean {
+    return this.#tables[database]?.has(key) === true
+  }
+
   keysIn(database: number): Iterable<string> {
     return this.#tables[database]?.keys() ?? []
   }

@@ -5,8 +5,10 @@ import type { StreamId } from '../../../base/stream-id.js'
 import type { Located } from '../../../types/stream/pel/pending.js'
 import { mayBeCold, preloadAppend } from '../../../types/stream/preload.js'
 import type { Count, WireSlice } from '../../../types/stream/stream-api.js'
+import type { ReadBudget } from '../read/budget.js'
+import type { ReadOptions } from '../read/options.js'
 import type { StreamReply } from '../read/replies.js'
-import type { KeyedGroup } from '../target.js'
+import type { KeyedGroup, ReadTarget } from '../target.js'
 
 const NONE: readonly never[] = []
 
@@ -29,6 +31,11 @@ export interface ExtensionChanges {
   readonly journalBytes?: number
   before?(): void
   after?(): void
+}
+
+export interface ChosenTarget extends ReadTarget {
+  /** Set if the extension chooses the entries. Changes nothing. @throws PageMiss, CorruptionError */
+  readonly plan?: (options: ReadOptions, budget: ReadBudget | undefined) => DeliveryPlan
 }
 
 export class DeliveryPlan {

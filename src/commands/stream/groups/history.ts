@@ -74,7 +74,7 @@ function planOf(
   plan.claims = rows.filter((_, i) => exists(i)).map(({ id, deliveries }) => ({ id, deliveries: oneMore(deliveries) }))
   plan.writesElsewhere = exhausted.length > 0
   if (exhausted.length > 0)
-    plan.extension = { before: () => extensionOf(target.stream)?.reads.failSpent(ctx, target, exhausted) }
+    plan.extension = { before: () => extensionOf(target.stream)?.failSpent(ctx, target, exhausted) }
   return plan
 }
 

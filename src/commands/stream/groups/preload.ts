@@ -16,7 +16,6 @@ import {
 import type { PackedGroup } from '../../../types/stream/packed/packed-group.js'
 import type { Consumer, ConsumerGroup, Pending, StreamValue } from '../../../types/stream/stream-api.js'
 import type { Database } from '../../../keyspace/keyspace.js'
-import { extensionOf } from '../extension.js'
 import type { FoundGroup } from '../target.js'
 import { claimable } from './claim-read.js'
 import { ReadBudget } from '../read/budget.js'
@@ -59,7 +58,6 @@ export function preloadRead(found: FoundGroup, id: StreamId, options: ReadOption
     return preloadHistory(stream, group as ConsumerGroup, ids)
   }
   if (group.isIndexed && !(mayBeCold(stream) && group.extension!.isAllPlain)) return
-  extensionOf(stream)?.reads.preload(found, options, nowMs)
   const idleMsMin = options.claimIdleMs
   if (idleMsMin !== undefined) {
     if (stream.rows.misses.retrying) preloadEntriesOf(stream, group.oldestUnheld(nowMs - idleMsMin), count)

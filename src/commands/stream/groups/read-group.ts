@@ -16,7 +16,7 @@ import type { ReadTarget } from '../target.js'
 import { isOverdrawn, newEntriesMax, requireConsumerRoom, requireNothingWithheld } from './disk-limits.js'
 import { openGroup, preloadRead } from './preload.js'
 import { ReadGroupWait } from './read-wait.js'
-import { rulesOf, serveRead } from './serve-read.js'
+import { serveRead } from './serve-read.js'
 
 function parseReadGroup(a: Args): ReadOptions {
   const options = parseRead(a, true)
@@ -50,7 +50,7 @@ function targetsOf(ctx: CommandContext, options: ReadOptions): readonly ReadTarg
   const { misses } = ctx.keyspace.rows
   if (misses.retrying) misses.gather(options.keys.length, i => void openGroup(ctx.db, options.keys[i], options.group))
   for (let i = 0; i < options.keys.length; i++) targets.push(targetOf(ctx, options, i))
-  return rulesOf(targets)?.isolate(ctx, targets) ?? targets
+  return targets
 }
 
 function targetOf(ctx: CommandContext, options: ReadOptions, i: number): ReadTarget {
@@ -108,8 +108,10 @@ export const xreadgroup = defineCommand<ReadOptions>({
     const served = serveRead(ctx, options, targets)
     if (served === 'replied') slice?.end()
     if (served !== 'nothing') return
-    if (ctx.isTopLevel) for (const { group } of targets) requireNothingWithheld(ctx, group, options)
+    // The extension may have changed the form of a stream.
+    const groups = targets.length === 1 ? targets : options.keys.map(key => openGroup(ctx.db, key, options.group)!)
+    if (ctx.isTopLevel) for (const { group } of groups) requireNothingWithheld(ctx, group, options)
     if (options.blockMs === BLOCK_NOT || !ctx.mayBlock) ctx.reply.nullArray()
-    else ctx.block(new ReadGroupWait(options, ctx, targets))
+    else ctx.block(new ReadGroupWait(options, ctx, groups))
   },
 })

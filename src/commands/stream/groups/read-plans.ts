@@ -4,7 +4,6 @@ import { nextId } from '../../../base/stream-id.js'
 import { oneMore } from '../../../types/stream/count.js'
 import { preloadClaims } from '../../../types/stream/preload.js'
 import type { CommandContext } from '../../table/context.js'
-import type { ReadRules } from '../extension.js'
 import type { ReadBudget } from '../read/budget.js'
 import { NumberedReply } from '../read/numbered-reply.js'
 import { ID_NEW } from '../read/options.js'
@@ -13,6 +12,7 @@ import { EntriesReply, rangeReply } from '../read/replies.js'
 import type { FoundGroup, ReadTarget } from '../target.js'
 import { claimable, DELIVERY_BYTES, DeliveriesReply, MemoryBudget } from './claim-read.js'
 import { DeliveryPlan } from './delivery-plan.js'
+import type { ChosenTarget } from './delivery-plan.js'
 import { newEntriesMax } from './disk-limits.js'
 import { planHistory } from './history.js'
 import { heldEntriesMax } from './read-steps.js'
@@ -21,12 +21,11 @@ import { heldEntriesMax } from './read-steps.js'
 export function planRead(
   ctx: CommandContext,
   options: ReadOptions,
-  target: ReadTarget,
+  target: ChosenTarget,
   budget: ReadBudget | undefined,
-  rules: ReadRules | undefined,
 ): DeliveryPlan {
   if (target.id !== ID_NEW) return planHistory(ctx, options, target, budget)
-  if (rules?.chooses(ctx, target, options) === true) return rules.plan(ctx, options, target, budget)
+  if (target.plan !== undefined) return target.plan(options, budget)
   if (options.claimIdleMs !== undefined) return planWithClaims(ctx, options, target, budget)
   const plan = new DeliveryPlan(target, options)
   const max = target.group.hasNew() ? Math.min(options.count, newEntriesMax(ctx, target.group, options)) : 0

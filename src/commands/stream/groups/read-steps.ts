@@ -11,7 +11,6 @@ import { ownedIds } from '../../../types/stream/id-source.js'
 import { mayBeCold } from '../../../types/stream/preload.js'
 import type { Consumer, ConsumerGroup, Stream } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
-import { extensionOf } from '../extension.js'
 import { commit } from './commit.js'
 import { DeliveryPlan } from './delivery-plan.js'
 import { LongEntriesReply } from '../read/replies.js'
@@ -95,7 +94,7 @@ export function takeSteps(
   })
 }
 
-/** How many of the next `max` entries a plan may hold. Steps take a longer range, unless a policy was in the way. */
+/** How many of the next `max` entries a plan may hold. Steps take a longer range of a plain group. */
 export function heldEntriesMax(ctx: CommandContext, options: ReadOptions, target: ReadTarget, max: number): number {
   if (!isTooLong(ctx, options, target, max)) return max
   return target.stream.countFitting(nextId(target.group.lastDeliveredId)!, max, atOnceBytesMax(ctx, streamsOf(options)))
@@ -139,18 +138,15 @@ function begin(ctx: CommandContext, options: ReadOptions, target: ReadTarget, st
       ? { groupId, after: id, last: id, count: 0, left: options.count }
       : undefined
   }
+  // Another run may find that the extension chooses other entries, so such a read takes only what a reply may hold.
+  if (group.extension !== undefined) return undefined
   const max = Math.min(options.count, newEntriesMax(ctx, group, options))
   const isStreamed = isTooLong(ctx, options, target, max)
   // A read with NOACK changes no pending entry.
   if (!isStreamed && (options.noAck || Math.min(max, stream.length) <= step)) return undefined
   const after = group.lastDeliveredId
   const left = Math.min(max, stream.countAfter(after))
-  if ((!isStreamed && left <= step) || !readsPlainly(ctx, target, options)) return undefined
-  return { groupId, after, last: after, count: 0, left }
-}
-
-function readsPlainly(ctx: CommandContext, target: ReadTarget, options: ReadOptions): boolean {
-  return extensionOf(target.stream)?.reads.chooses(ctx, target, options) !== true
+  return !isStreamed && left <= step ? undefined : { groupId, after, last: after, count: 0, left }
 }
 
 /** @param hasChanged this run has committed a plan, so it cannot wait for a page */
@@ -163,9 +159,8 @@ function deliverSome(
 ): void {
   const { group } = target
   const { misses, windows } = ctx.keyspace.rows
-  extensionOf(target.stream)?.reads.prepare(ctx, options, [target])
   // One reply is one range, so the read ends when somebody else has moved the group.
-  const isNext = equalIds(group.lastDeliveredId, covered.last) && readsPlainly(ctx, target, options)
+  const isNext = equalIds(group.lastDeliveredId, covered.last) && group.extension === undefined
   let max = isNext ? Math.min(covered.left, step, newEntriesMax(ctx, group, options)) : 0
   const planNext = (): DeliveryPlan => planWindow(options, target, max)
   const deliverWindow = (): boolean => {
@@ -206,7 +201,7 @@ function passVerified(
   const after = group.lastDeliveredId
   const unread = stream.countAfter(after)
   const count = unread - stream.countAfter(covered.last)
-  if (count <= 0 || compareIds(after, covered.after) < 0 || !readsPlainly(ctx, target, options)) return undefined
+  if (count <= 0 || compareIds(after, covered.after) < 0 || group.extension !== undefined) return undefined
   // The commit needs the first and the last ID.
   stream.rows.misses.readFirst(2, i => void stream.idAtRank(stream.length - unread + i * (count - 1)))
   commit(ctx, Object.assign(new DeliveryPlan(target, options), { unread: count }))

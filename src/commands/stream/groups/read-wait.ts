@@ -10,7 +10,7 @@ import { withRoom } from '../forms.js'
 import { streamIfAny } from '../lookup.js'
 import { ID_NEW } from '../read/options.js'
 import type { ReadOptions } from '../read/options.js'
-import type { ReadTarget } from '../target.js'
+import type { FoundGroup } from '../target.js'
 import { hasClaimable, nextClaimMs } from './claim-read.js'
 import { limitsConsumers, requireNothingWithheld } from './disk-limits.js'
 import { serveRead, serveShortRead } from './serve-read.js'
@@ -20,10 +20,10 @@ export class ReadGroupWait implements Wait {
   readonly kind = 'stream'
   readonly keys: readonly string[]
   readonly timeoutMs: number
-  readonly pool: string
   readonly clearsShared = true
   exclusive = true
   retryMs: number | undefined
+  #pool: string | undefined = undefined
   #isExtended: boolean
   /** With several keys: when the earliest of those that were served since the first key is due, in Unix ms. */
   #roundDueMs = Infinity
@@ -34,13 +34,17 @@ export class ReadGroupWait implements Wait {
   constructor(
     readonly options: ReadOptions,
     ctx: CommandContext,
-    targets: readonly ReadTarget[],
+    targets: readonly FoundGroup[],
   ) {
     this.keys = options.keys.length === 1 ? options.keys : [...new Set(options.keys)]
     this.timeoutMs = options.blockMs
-    this.pool = `${options.noAck} ${options.claimIdleMs} ${options.group}`
     this.#isExtended = targets.some(({ group }) => group.extension !== undefined)
-    for (const key of this.keys) this.#lookAhead(ctx, key)
+    if (this.#isExtended || options.claimIdleMs !== undefined) for (const key of this.keys) this.#lookAhead(ctx, key)
+  }
+
+  get pool(): string {
+    const { noAck, claimIdleMs, group } = this.options
+    return (this.#pool ??= `${noAck} ${claimIdleMs} ${group}`)
   }
 
   get reader(): ReadOptions {
@@ -69,11 +73,9 @@ export class ReadGroupWait implements Wait {
       shared!.value = woken
       return serveShortRead(ctx, options, target, woken.runs) !== 'nothing'
     }
-    const rules = extensionOf(stream)?.reads
     const hasWork =
-      rules?.chooses(ctx, target, options) === true
-        ? rules.canProgress(ctx, group, options)
-        : (options.claimIdleMs !== undefined && hasClaimable(ctx, group, options.claimIdleMs)) || group.hasNew()
+      extensionOf(stream)?.canProgress(ctx, group, options) ??
+      ((options.claimIdleMs !== undefined && hasClaimable(ctx, group, options.claimIdleMs)) || group.hasNew())
     if (hasWork && serveRead(ctx, options, [target]) !== 'nothing') return true
     requireNothingWithheld(ctx, group, options)
     this.exclusive = !limitsConsumers(ctx)
@@ -104,7 +106,7 @@ export class ReadGroupWait implements Wait {
     const stream = streamIfAny(ctx, key)
     const group = stream?.group(name)
     const claimMs = claimIdleMs === undefined ? Infinity : nextClaimMs(stream, name, ctx.nowMs, claimIdleMs)
-    return (group && extensionOf(stream)?.reads.nextPollMs(ctx, group, this.options, claimMs)) ?? claimMs
+    return (group && extensionOf(stream)?.nextPollMs(ctx, group, this.options, claimMs)) ?? claimMs
   }
 
   onTimeout(reply: Reply): void {

@@ -9,7 +9,6 @@ import { hasChunks, mayBeCold } from '../../../types/stream/preload.js'
 import type { WireSlice } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { commandExtension, extensionOf } from '../extension.js'
-import type { ReadRules } from '../extension.js'
 import { budgetOf, ID_NEW } from '../read/options.js'
 import type { ReadOptions } from '../read/options.js'
 import { closeReplies, EntriesReply, writeStreamCount, writeStreamReplies, writeStreamReply } from '../read/replies.js'
@@ -18,6 +17,7 @@ import { fittingRead } from '../read/reply-size.js'
 import type { ReadTarget } from '../target.js'
 import { commit, commitAll } from './commit.js'
 import { DeliveryPlan } from './delivery-plan.js'
+import type { ChosenTarget } from './delivery-plan.js'
 import { DISK_WINDOW, newEntriesMax } from './disk-limits.js'
 import { preloadRead, waitsForEntries } from './preload.js'
 import { planRead } from './read-plans.js'
@@ -43,31 +43,38 @@ export function serveRead(ctx: CommandContext, options: ReadOptions, found: read
       if (targets[i].covered === undefined) preloadRead(targets[i], targets[i].id, wanted, ctx.nowMs)
     })
   }
-  const [read, served] = admit(ctx, wanted, targets)
-  const replies = read.deliver(served)
+  const [fitting, served] = admit(ctx, wanted, targets)
+  const replies = new GroupRead(ctx, fitting).deliver(served)
   if (replies.length === 0) return 'nothing'
   writeStreamReplies(ctx, replies)
   if (options.noAck) {
-    for (const target of targets)
+    for (const target of served)
       if (target.id === ID_NEW) extensionOf(target.stream)?.afterAcknowledgement(ctx, target, 0)
   }
   return 'replied'
 }
 
-/** Does the extension's due work, and checks that the reply fits. Returns the read, and the streams that it serves. */
+/** Lets the extension choose, and checks that the reply fits. Returns the read, and the streams that it serves. */
 function admit(
   ctx: CommandContext,
   options: ReadOptions,
   targets: readonly ReadTarget[],
-): [GroupRead, readonly ReadTarget[]] {
+): [ReadOptions, readonly ChosenTarget[]] {
   try {
-    const prepared = rulesOf(targets)?.prepare(ctx, options, targets)
-    const served = prepared ?? targets
-    return [new GroupRead(ctx, fittingRead(ctx, options, served), prepared && rulesOf(prepared)), served]
+    const served = targets.some(isExtended) ? commandExtension()!.choose(ctx, options, targets) : targets
+    return [fittingRead(ctx, options, served), served]
   } catch (error) {
-    if (!targets.some(hasDelivered) || !(error instanceof ReplyError)) throw error
-    return [new GroupRead(ctx, options, undefined), targets.filter(({ covered }) => covered !== undefined)]
+    if (!targets.some(hasDelivered) || !isRefusal(error)) throw error
+    return [options, targets.filter(({ covered }) => covered !== undefined)]
   }
+}
+
+function isExtended({ stream }: ReadTarget): boolean {
+  return stream.isExtended
+}
+
+function isRefusal(error: unknown): boolean {
+  return error instanceof CorruptionError || error instanceof ReplyError
 }
 
 /** Each server reuses one plan, because a short read is the most frequent command. */
@@ -92,12 +99,6 @@ export function serveShortRead(
   return 'replied'
 }
 
-/** Undefined if all streams are plain. */
-export function rulesOf(targets: readonly ReadTarget[]): ReadRules | undefined {
-  for (let i = 0; i < targets.length; i++) if (targets[i].stream.isExtended) return commandExtension()!.reads
-  return undefined
-}
-
 /** Stands in the order of the plans for a stream whose entries earlier steps have committed. */
 type Planned = DeliveryPlan | (() => StreamReply | undefined)
 
@@ -110,10 +111,9 @@ class GroupRead {
   constructor(
     private readonly ctx: CommandContext,
     private readonly options: ReadOptions,
-    private readonly rules: ReadRules | undefined,
   ) {}
 
-  deliver(targets: readonly ReadTarget[]): readonly StreamReply[] {
+  deliver(targets: readonly ChosenTarget[]): readonly StreamReply[] {
     this.#hasDelivered = targets.some(hasDelivered)
     try {
       this.#planAll(targets)
@@ -125,7 +125,7 @@ class GroupRead {
     }
   }
 
-  #planAll(targets: readonly ReadTarget[]): void {
+  #planAll(targets: readonly ChosenTarget[]): void {
     const { ctx, options } = this
     const budget = budgetOf(options)
     const keys = targets.length > 1 ? new Set<string>() : undefined
@@ -144,7 +144,7 @@ class GroupRead {
       if (target.id === ID_NEW && !buffersFit(heldBytes)) continue
       budget?.begin(target.key, ctx.reply.protocol)
       try {
-        const plan = planRead(ctx, options, target, budget, this.rules)
+        const plan = planRead(ctx, options, target, budget)
         this.#plans.push(plan)
         const last = plan.next !== undefined || plan.writesElsewhere ? this.#commitPlans() : heldReplyOf(plan)[0]
         if (keys !== undefined) for (const { from, to } of last?.slices ?? []) heldBytes += to - from
@@ -183,7 +183,7 @@ class GroupRead {
   }
 
   #leaveOut(error: unknown): void {
-    if (!this.#hasDelivered || !(error instanceof CorruptionError || error instanceof ReplyError)) throw error
+    if (!this.#hasDelivered || !isRefusal(error)) throw error
   }
 }
 

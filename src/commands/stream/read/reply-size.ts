@@ -10,8 +10,7 @@ import { ConsumerGroup, Stream } from '../../../types/stream/stream-api.js'
 import type { Consumer, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import { LONG_REPLY_BYTES } from '../../shared/long-reply.js'
 import type { CommandContext } from '../../table/context.js'
-import { extensionOf } from '../extension.js'
-import type { ReadTarget } from '../target.js'
+import type { ChosenTarget } from '../groups/delivery-plan.js'
 import { isStreamable } from './entries-by-id.js'
 import { CHANGED_ROW_BYTES, PAGED_ROW_BYTES } from '../steps.js'
 import { ID_NEW } from './options.js'
@@ -28,7 +27,7 @@ const CLAIMED_ENTRIES = 10_000
 /** The share of the replies' bound, and of the longest range in windows, up to which longer ranges are read at once. */
 const AT_ONCE_SHARE = 1 / 4
 
-type Source = { readonly stream: StreamValue | undefined; readonly after: StreamId } | ReadTarget
+type Source = { readonly stream: StreamValue | undefined; readonly after: StreamId } | ChosenTarget
 
 /**
  * A range of more bytes than this is read from a snapshot while it is sent. Reading it at once is faster, because the
@@ -70,7 +69,7 @@ export function requireReadFits(ctx: CommandContext, options: ReadOptions, sourc
  * As requireReadFits(), but a read with CLAIM gets a smaller count instead. Such a read is ordered by idle time, and
  * cannot be streamed. The next read gets what this one leaves.
  */
-export function fittingRead(ctx: CommandContext, options: ReadOptions, sources: readonly ReadTarget[]): ReadOptions {
+export function fittingRead(ctx: CommandContext, options: ReadOptions, sources: readonly ChosenTarget[]): ReadOptions {
   if (readFits(ctx, options, sources)) return options
   if (options.claimIdleMs === undefined || !ctx.isTopLevel) throw new ReplyError(replyErrors.noMemory)
   let count = Math.min(options.count, CLAIMED_ENTRIES)
@@ -106,7 +105,8 @@ function readFits(ctx: CommandContext, options: ReadOptions, sources: readonly S
   // A group gets each new entry once, however often its stream is named. CLAIM may take it again.
   const delivered = new Map<StreamGroup, number>()
   for (const source of sources) {
-    if ('group' in source && (source.covered !== undefined || isChosen(ctx, options, source))) continue
+    // An extension bounds what it delivers of one stream.
+    if ('group' in source && (source.covered !== undefined || source.plan !== undefined)) continue
     const group = 'group' in source && source.id === ID_NEW && claimIdleMs === undefined ? source.group : undefined
     const before = (group && delivered.get(group)) ?? 0
     const entries = countOf(source, options, ctx.nowMs, before + Math.min(count, left)) - before
@@ -122,11 +122,6 @@ function readFits(ctx: CommandContext, options: ReadOptions, sources: readonly S
     if (held <= heldMax) bytes += held
   }
   return buffersFit(Math.min(bytes, sizeMax))
-}
-
-/** An extension bounds what it delivers of one stream. */
-function isChosen(ctx: CommandContext, options: ReadOptions, target: ReadTarget): boolean {
-  return target.id === ID_NEW && extensionOf(target.stream)?.reads.chooses(ctx, target, options) === true
 }
 
 /** At least the bytes that a read of `count` entries takes from this source. Reads no page. */

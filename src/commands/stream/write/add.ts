@@ -21,7 +21,6 @@ import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
 import { idAt } from '../arguments.js'
 import { extensionToAdd } from '../extension.js'
-import type { CommandExtension } from '../extension.js'
 import { putStream, withRoom } from '../forms.js'
 import { streamToWrite } from '../lookup.js'
 import { nodeLimits } from './node-limits.js'
@@ -54,7 +53,8 @@ function parseAdd(a: Args): AddOptions {
   let trim: TrimClause | undefined
   let makeStream = true
   let idempotence: IdempotentAdd | undefined
-  while (a.remaining > 0 && mayBeOption(a)) {
+  // Options begin with a letter; an ID begins with a digit or '*'.
+  while (a.at < request.argc && request.buffer[request.starts[a.at]] > NINE) {
     const idempotent = takeIdempotence(a, idempotence)
     if (idempotent !== undefined) {
       idempotence = idempotent
@@ -73,7 +73,7 @@ function parseAdd(a: Args): AddOptions {
     checkAdd(options, request.argc - idIndex - 1)
   } catch (error) {
     // Only the journal may name the ID of an idempotent entry, and Redis says that first.
-    throw namesIdempotentId(options) ? new ReplyError(streamErrors.idempotenceNeedsStar) : error
+    throw idempotence !== undefined && options.id !== undefined ? new ReplyError(streamErrors.idempotenceNeedsStar) : error
   }
   return options
 }
@@ -82,15 +82,6 @@ function checkAdd({ trim, id, autoSeq }: AddOptions, fields: number): void {
   trim?.check(false)
   if (fields < 2 || fields % 2 === 1) throw new ReplyError(replyErrors.wrongArity('xadd'))
   if (id !== undefined && !autoSeq && isZeroId(id)) throw new ReplyError(streamErrors.idIsZero)
-}
-
-function namesIdempotentId({ idempotence, id }: AddOptions): boolean {
-  return idempotence !== undefined && id !== undefined
-}
-
-/** Options begin with a letter; an ID begins with a digit or '*'. */
-function mayBeOption(a: Args): boolean {
-  return a.request.buffer[a.request.starts[a.at]] > NINE
 }
 
 function isStar(a: Args): boolean {
@@ -134,74 +125,39 @@ function roomFor({ starts, to, argc }: Request, { idIndex, idempotence }: AddOpt
   return bytes
 }
 
-/** @throws ReplyError */
-function requireFieldsFit({ request }: CommandContext, { idIndex }: AddOptions): void {
-  if (request.to - request.headerOf(idIndex + 1) > FIELD_BYTES_MAX) throw new ReplyError(streamErrors.tooLarge)
-}
-
-/** Appends the entry of the request; gives the stream, new if there was none. */
-function append(ctx: CommandContext, options: AddOptions, present: StreamValue | undefined, id: StreamId): StreamValue {
-  const { idIndex } = options
-  const { request } = ctx
-  const from = request.headerOf(idIndex + 1)
-  const stream = present ?? putStream(ctx, options.key, roomFor(request, options))
-  stream.append(id, (request.argc - idIndex - 1) / 2, request.buffer, from, request.to, nodeLimits(ctx))
-  return stream
-}
-
-function journalAdd(ctx: CommandContext, { id: asked, autoSeq, idIndex }: AddOptions, id: StreamId): void {
-  if (asked !== undefined && !autoSeq) ctx.changed()
-  else journalWithId(ctx, idIndex, id)
-}
-
-function journalWithId(ctx: CommandContext, idIndex: number, id: StreamId): void {
-  ctx.effect(ctx.request.encoded(0, idIndex), id, ctx.request.encoded(idIndex + 1))
-}
-
-/** The plain XADD. The others are handled apart, so that this stays small enough to be inlined. */
+/** Checks, appends, and then journals and notifies. Nothing is changed before the append, except by a trim's steps. */
 function runAdd(ctx: CommandContext, options: AddOptions): void {
-  const { key, idempotence } = options
-  if (namesIdempotentId(options) && !ctx.replaying) throw new ReplyError(streamErrors.idempotenceNeedsStar)
-  const stream = withRoom(ctx, key, streamToWrite(ctx, key), roomFor(ctx.request, options))
-  if (stream === undefined && !options.makeStream) return ctx.reply.nullBulk()
-  const extension = extensionToAdd(key, stream)
-  if ((extension ?? idempotence ?? options.trim) !== undefined) return runAddWith(ctx, options, stream, extension)
-  const id = newId(options, stream, ctx.nowMs)
-  requireFieldsFit(ctx, options)
-  append(ctx, options, stream, id)
-  ctx.reply.streamId(id)
-  journalAdd(ctx, options, id)
-  ctx.signalModified(key)
-  ctx.notify('t', 'xadd', key)
-}
-
-function runAddWith(
-  ctx: CommandContext,
-  options: AddOptions,
-  present: StreamValue | undefined,
-  extension: CommandExtension | undefined,
-): void {
   const { key, idIndex, idempotence } = options
-  const digest = idempotence === undefined ? undefined : digestOfAdd(idempotence, ctx.request, idIndex + 1)
-  if (digest !== undefined && answersDuplicate(ctx, options, present, digest)) return
-  const addition = extension?.beforeAdd(ctx, key, present!, idIndex + 1)
+  const { request } = ctx
+  if (idempotence !== undefined && options.id !== undefined && !ctx.replaying)
+    throw new ReplyError(streamErrors.idempotenceNeedsStar)
+  let stream = streamToWrite(ctx, key)
+  if (stream?.record !== undefined) stream = withRoom(ctx, key, stream, roomFor(request, options))
+  if (stream === undefined && !options.makeStream) return ctx.reply.nullBulk()
+  const digest = idempotence && digestOfAdd(idempotence, request, idIndex + 1)
+  if (digest !== undefined && answersDuplicate(ctx, options, stream, digest)) return
+  const addition = extensionToAdd(key, stream)?.beforeAdd(ctx, key, stream!, idIndex + 1)
   if (addition?.duplicateId !== undefined) return ctx.reply.streamId(addition.duplicateId)
-  const id = newId(options, present, ctx.nowMs)
-  // This comes before any change, because with very many groups the command may yield and be retried.
-  const trim = options.trim && new PlannedTrim(ctx, key, options.trim, present, 1)
-  requireFieldsFit(ctx, options)
-  if (ctx.progress === undefined) addition?.admit()
+  const id = newId(options, stream, ctx.nowMs)
+  const trim = options.trim && new PlannedTrim(ctx, key, options.trim, stream, 1)
+  const fields = request.encoded(idIndex + 1)
+  if (fields.to - fields.from > FIELD_BYTES_MAX) throw new ReplyError(streamErrors.tooLarge)
+  if (addition !== undefined && ctx.progress === undefined) addition.admit()
   // The entry comes with the last step, so a command that is cut off has added nothing.
-  if (trim?.isStep === true) return trim.takeStep(present!)
-  addition?.add(id, append.bind(undefined, ctx, options, present, id))
-  const stream = addition === undefined ? append(ctx, options, present, id) : present!
-  if (digest !== undefined) {
+  if (trim?.isStep === true) return trim.takeStep(stream!)
+  const record = addition?.prepare(id)
+
+  stream ??= putStream(ctx, key, roomFor(request, options))
+  stream.append(id, fields.count / 2, fields.bytes, fields.from, fields.to, nodeLimits(ctx))
+  record?.()
+  if (digest !== undefined)
     stream.idempotence.add(idempotence!.producer, digest, id, ctx.nowMs, idempotenceDefaults(ctx))
-  }
   trim?.apply(stream)
+
   ctx.reply.streamId(id)
   if (options.trim?.needsOutcome === true) journalTrimmedAdd(ctx, options, id, trim!)
-  else journalAdd(ctx, options, id)
+  else if (options.id !== undefined && !options.autoSeq) ctx.changed()
+  else ctx.effect(request.encoded(0, idIndex), id, fields)
   ctx.signalModified(key)
   ctx.notify('t', 'xadd', key)
   trim?.finish()
@@ -234,7 +190,7 @@ function answersDuplicate(
   if (known === undefined) return false
   stream.idempotence.countDuplicate()
   ctx.reply.streamId(known)
-  journalWithId(ctx, idIndex, known)
+  ctx.effect(ctx.request.encoded(0, idIndex), known, ctx.request.encoded(idIndex + 1))
   return true
 }
 

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { FakeClock } from 'millrace-client/shared/clock'
-import { BlockedClients, Waiter } from '../../../../src/exec/clients/blocked-clients.js'
+import { BlockedClients } from '../../../../src/exec/clients/blocked-clients.js'
+import { Waiter } from '../../../../src/exec/clients/wait-queue.js'
 import type { WaitingCommand } from '../../../../src/exec/clients/blocked-clients.js'
 import { Deadlines } from '../../../../src/exec/scheduler/deadlines.js'
 

@@ -33,17 +33,17 @@ t.test(
       for (const write of writes) writer.send(...write.split(' '))
       const settle = async (isBusy: () => boolean): Promise<void> => {
         while (isBusy()) {
-          delayed += runner.wakeups.size
+          delayed += runner.wakeups.pending.size
           fetches.splice(rng.below(fetches.length + 1), 1)[0]?.()
           await turn()
         }
       }
       await settle(() => writer.session.halted)
       // Otherwise the timeouts meet pending wake-ups.
-      if (rng.chance(0.5)) await settle(() => runner.wakeups.size > 0)
+      if (rng.chance(0.5)) await settle(() => runner.wakeups.pending.size > 0)
       harness.clock.advance(60_001)
       deadlines.run()
-      await settle(() => runner.wakeups.size > 0)
+      await settle(() => runner.wakeups.pending.size > 0)
       harness.endTick()
       harness.rows.flushAndEvict()
       keyspace.unloadAll()
