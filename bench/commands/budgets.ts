@@ -4,10 +4,10 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import type { Output } from '../harness/benchmark.js'
 import { findProgram } from '../harness/programs.js'
-import { countAllocatedBytes, countInstructions, REQUESTS } from './request-costs.js'
+import { countAllocatedBytes, countFunctions, countInstructions, REQUESTS } from './request-costs.js'
 import type { Costs } from './request-costs.js'
 
-const UNITS = ['instructions', 'allocated bytes'] as const
+const UNITS = ['instructions', 'allocated bytes', 'functions'] as const
 export type Budgets = Partial<Record<(typeof UNITS)[number], Costs>>
 
 /** Processes of one build differ by less, because V8 does not always inline the same functions. */
@@ -21,11 +21,11 @@ function readBudgets(): Record<string, Budgets | undefined> {
 }
 
 async function measure(output: Output): Promise<Budgets> {
-  const costs: Budgets = { 'allocated bytes': await countAllocatedBytes() }
+  const costs: Budgets = { 'allocated bytes': await countAllocatedBytes(), functions: await countFunctions() }
   if (findProgram('valgrind') !== undefined) costs.instructions = await countInstructions()
   else output.paragraph('Instructions were not counted: install the package valgrind.')
   for (const unit of UNITS) {
-    const figures = costs[unit] && REQUESTS.map(name => `${name} ${costs[unit]![name]}`)
+    const figures = costs[unit] && Object.entries(costs[unit]).map(([name, cost]) => `${name} ${cost}`)
     if (figures !== undefined) output.paragraph(`${unit} for each request: ${figures.join(', ')}`)
   }
   return costs

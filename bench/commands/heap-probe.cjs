@@ -11,7 +11,7 @@ function report() {
   let bytes = used - usedBefore
   for (const { beforeGC, afterGC } of profiler?.stop().statistics ?? [])
     bytes += beforeGC.heapStatistics.usedHeapSize - afterGC.heapStatistics.usedHeapSize
-  console.log(`allocated ${++turn}: ${bytes}`)
+  console.log(`report ${++turn}: ${bytes}`)
   profiler = new GCProfiler()
   profiler.start()
   usedBefore = getHeapStatistics().used_heap_size

@@ -186,7 +186,10 @@ export const benchmark: Benchmark<Options> = {
     option('--out <dir>', 'write tables (Markdown), samples (JSON) and plots (SVG) to this folder'),
     option('--json <file>', 'write every sample to this file'),
     option('--check', 'name what costs more than in the baseline, and exit with 1 if anything does'),
-    option('--budgets', 'only the instructions and allocated bytes of plain requests, which --check includes'),
+    option(
+      '--budgets',
+      'only the instructions, allocated bytes and functions of plain requests, which --check includes',
+    ),
     option('--keep', `run each row ${RUNS} times and keep its ratios as this machine's baseline`),
     option('--no-restart', 'leave out the restart and memory measurement'),
     option(

@@ -1,5 +1,6 @@
 // What the main thread spends on a plain request once V8 has compiled its code: instructions outside the kernel, which
-// callgrind counts, and bytes on the heap. Unlike times, these figures hardly depend on the machine or its load.
+// callgrind counts, bytes on the heap, and the distinct functions that run. Unlike times, these figures hardly depend on
+// the machine or its load.
 
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -9,13 +10,12 @@ import { fileURLToPath } from 'node:url'
 import { Peer } from '../harness/peer.js'
 import { encode, WireClient } from '../harness/wire-client.js'
 
-/** The first three are pipelined. `iteration` is an add that has an event-loop iteration to itself. */
-export const REQUESTS = ['add', 'read', 'ack', 'iteration'] as const
+/** `iteration` is an add that has an event-loop iteration to itself, as `ping` has. The others are pipelined. */
+export const REQUESTS = ['ping', 'add', 'read', 'ack', 'iteration'] as const
 export type RequestName = (typeof REQUESTS)[number]
 /** For one request. */
-export type Costs = Record<RequestName, number>
+export type Costs = Partial<Record<RequestName, number>>
 
-const PROBE = fileURLToPath(new URL('heap-probe.cjs', import.meta.url))
 /** Background work would be counted too. */
 const QUIET = '--checkpoint-interval 100000 --checkpoint-replay-records 0 --slowlog-log-slower-than -1'.split(' ')
 const PIPELINE = 100
@@ -25,6 +25,9 @@ const MEASURED_BATCHES = 10
 const WARM_UP_ROUNDS = 16
 /** The least of so many rounds counts, because the others may include a collection or a compilation. */
 const ROUNDS = 3
+const SINGLE_REQUESTS = 2000
+/** A function counts if it runs for most requests. */
+const CALLS_MIN = 0.9 * SINGLE_REQUESTS
 const BODY = 'x'.repeat(100)
 
 class Meter extends Peer {
@@ -60,16 +63,22 @@ class Callgrind extends Meter {
   }
 }
 
-class HeapProbe extends Meter {
+/** A server with a preloaded file, which prints a report on each SIGWINCH. */
+class Probe extends Meter {
   #turn = 0
 
-  protected override environment(): NodeJS.ProcessEnv {
-    return { ...process.env, NODE_OPTIONS: `--require ${JSON.stringify(PROBE)}` }
+  constructor(private readonly file: string) {
+    super()
   }
 
-  /** Since the last call. */
-  async allocatedBytes(): Promise<number> {
-    const line = new RegExp(`^allocated ${++this.#turn}: (-?\\d+)\n`, 'm')
+  protected override environment(): NodeJS.ProcessEnv {
+    const path = fileURLToPath(new URL(this.file, import.meta.url))
+    return { ...process.env, NODE_OPTIONS: `--require ${JSON.stringify(path)}`, CALLS_MIN: `${CALLS_MIN}` }
+  }
+
+  /** Of the time since the last call. */
+  async report(): Promise<number> {
+    const line = new RegExp(`^report ${++this.#turn}: (-?\\d+)\n`, 'm')
     process.kill(this.pid, 'SIGWINCH')
     while (!line.test(this.log) && process.kill(this.pid, 0)) await sleep(5)
     return Number(line.exec(this.log)![1])
@@ -98,12 +107,13 @@ class Load {
       return await spent()
     }
     await spent()
-    const costs = { add: (await each(BATCHES, add)) / count, read: 0, ack: 0, iteration: 0 }
+    const costs = { add: (await each(BATCHES, add)) / count, read: 0, ack: 0, iteration: 0, ping: 0 }
     for (let i = MEASURED_BATCHES; i < BATCHES; i++) await read().then(ack)
     await spent()
     costs.read = (await each(MEASURED_BATCHES, read)) / (MEASURED_BATCHES * PIPELINE)
     costs.ack = (await each(MEASURED_BATCHES, ack)) / (MEASURED_BATCHES * PIPELINE)
     costs.iteration = (await each(count / 2, () => this.client.send(single, 1))) / (count / 2)
+    costs.ping = (await each(count / 2, () => this.client.send(encode('PING'), 1))) / (count / 2)
     return costs
   }
 }
@@ -117,7 +127,7 @@ async function leastCosts(peer: Peer, begin: () => void, spent: () => number | P
   const rounds: Costs[] = []
   for (let i = 0; i < ROUNDS; i++) rounds.push(await load.round(spent))
   client.close()
-  const least = (name: RequestName) => [name, Math.round(Math.min(...rounds.map(costs => costs[name])))]
+  const least = (name: RequestName) => [name, Math.round(Math.min(...rounds.map(costs => costs[name]!)))]
   return Object.fromEntries(REQUESTS.map(least)) as Costs
 }
 
@@ -129,12 +139,36 @@ export function countInstructions(): Promise<Costs> {
 }
 
 export function countAllocatedBytes(): Promise<Costs> {
-  const server = new HeapProbe()
+  const server = new Probe('heap-probe.cjs')
   return server.use(() =>
     leastCosts(
       server,
       () => undefined,
-      () => server.allocatedBytes(),
+      () => server.report(),
     ),
   )
+}
+
+/** From the socket to the reply, for requests that come one by one. */
+export function countFunctions(): Promise<Costs> {
+  const server = new Probe('function-probe.cjs')
+  return server.use(async () => {
+    const client = await WireClient.connect(server.port)
+    const functionsOf = async (request: (i: number) => Buffer): Promise<number> => {
+      await server.report()
+      for (let i = 1; i <= SINGLE_REQUESTS; i++) await client.send(request(i), 1)
+      return server.report()
+    }
+    await client.send(encode('XGROUP', 'CREATE', 'q', 'g', 0, 'MKSTREAM'), 1)
+    // The stream leaves its packed form.
+    await functionsOf(i => encode('XADD', 'q', `${i}-0`, 'b', BODY))
+    const costs = {
+      ping: await functionsOf(() => encode('PING')),
+      add: await functionsOf(() => encode('XADD', 'q', '*', 'b', BODY)),
+      read: await functionsOf(() => encode('XREADGROUP', 'GROUP', 'g', 'w', 'COUNT', 1, 'STREAMS', 'q', '>')),
+      ack: await functionsOf(i => encode('XACK', 'q', 'g', `${i}-0`)),
+    }
+    client.close()
+    return costs
+  })
 }

@@ -13,6 +13,18 @@ export const enum DiskLevel {
   Stalled,
 }
 
+/**
+ * What a write needs space for.
+ * - `growth`: new data.
+ * - `move`: a copy that replaces stored data. It may use the reserve. The other bytes are the command's earlier moves.
+ * - `later-move`: such a copy in the future. If it is granted, producers leave room for it.
+ * - `overdraft`: the next write of a script or transaction that should finish. It may use the reserve. The other bytes
+ *   are its output.
+ * - `optional`: what a consumer could do without. It may use the reserve, but not what open jobs have claimed.
+ * - `unclaimed`: what must leave their claims unused, together with all that no checkpoint has stored yet.
+ */
+export type DiskUse = 'growth' | 'move' | 'later-move' | 'overdraft' | 'optional' | 'unclaimed'
+
 export interface Headroom {
   /** Under the tightest limit, which may be a quota. At most Spent. */
   readonly level: DiskLevel

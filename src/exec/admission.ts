@@ -88,7 +88,7 @@ export class Admission {
     if ((command.flags & Flag.Write) === 0) return true
     if (session.isScript && this.#overdraftRefusal(command, request) !== undefined) return false
     const { server, runner } = this.#state
-    const refusal = server.durability.disk?.growthRefusal((1 + command.indexCopies) * (request.to - request.from))
+    const refusal = server.durability.disk.refusal('growth', (1 + command.indexCopies) * (request.to - request.from))
     return refusal === undefined && fitsDirectory(runner.keyspace, request)
   }
 
@@ -254,16 +254,16 @@ export class Admission {
     if (mode === 'all') return !isAcknowledgement(session, command)
     const queued = command === this.#exec ? session.multi : undefined
     const flags = queued?.flags ?? this.flagsOf(command, request)
-    if (state.server.durability.holdsReads === true) return (flags & TOUCHES_KEYS) !== 0 || command.runsCommands
+    if (state.server.durability.holdsReads) return (flags & TOUCHES_KEYS) !== 0 || command.runsCommands
     return (flags & (Flag.Write | Flag.MayReplicate)) !== 0
   }
 
   #isCongested({ large }: Request): boolean {
     const { durability } = this.#state.server
-    if (large === undefined || durability.syncWatch?.isStalled === true) return durability.congested
+    if (large === undefined || durability.syncWatch.isStalled) return durability.congested
     // A staged command that waited for a checkpoint would have to be journaled again.
     if (Array.from(large.values()).every(({ staged }) => staged !== undefined)) return false
-    return durability.congested || durability.checkpointOverdue === true
+    return durability.congested || durability.checkpointOverdue
   }
 
   /** The command's flags, or those that the script or function which it runs has declared. */

@@ -1,7 +1,7 @@
 // Which writes run when disk space is short. Those that `maxmemory` would refuse are refused, except what a consumer
 // needs to drain a backlog. Stream reads limit themselves: see commands/stream/groups/disk-limits.ts.
 
-import { AMPLE_HEADROOM, DiskLevel } from '../base/disk-headroom.js'
+import { DiskLevel } from '../base/disk-headroom.js'
 import type { Durability } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
 import type { CommandEntry } from '../commands/table/table.js'
@@ -26,13 +26,13 @@ export function transactionDiskRefusal(durability: Durability, queue: Transactio
 
 /** Without the exception for commands that refuse by themselves. */
 export function growthRefusal(durability: Durability, command: CommandEntry, bytes: number): string | undefined {
-  const refusal = durability.disk?.growthRefusal(bytes)
+  const refusal = durability.disk.refusal('growth', bytes)
   if (refusal === undefined) return undefined
   return runsOnFullDisk(durability, command) ? undefined : refusal
 }
 
 function runsOnFullDisk({ disk }: Durability, { flags }: CommandEntry): boolean {
-  const { level, volumeLevel } = disk?.headroom ?? AMPLE_HEADROOM
+  const { level, volumeLevel } = disk.headroom
   if (volumeLevel >= DiskLevel.Spent && (flags & Flag.Write) !== 0) {
     return (flags & Flag.Frees) !== 0 || ((flags & Flag.Delivers) !== 0 && volumeLevel < DiskLevel.Stalled)
   }

@@ -195,7 +195,7 @@ export class Executor implements SessionHost, AdmissionState {
   }
 
   #checkBudget(): void {
-    const diskBytes = this.server.durability?.disk?.headroom.usableBytes ?? Infinity
+    const diskBytes = this.server.durability.disk.headroom.usableBytes
     this.#untilBudgetCheck = Math.min(COMMANDS_PER_BUDGET_CHECK, Math.ceil(diskBytes / DISK_BYTES_PER_COMMAND))
     if (!this.held && !this.loading) this.#parts.budget?.enforce()
     this.tick.interruptRun()

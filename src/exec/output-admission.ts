@@ -40,7 +40,7 @@ export class OutputAdmission {
     this.#plannedBytes = Math.max(Math.ceil(bytes - journalBytes / 2), 0)
     const refusal = mayOverdraw
       ? this.overdraftRefusal(journalBytes)
-      : this.#server.durability.disk?.growthRefusal(journalBytes + this.queuedBytes + this.#plannedBytes)
+      : this.#server.durability.disk.refusal('growth', journalBytes + this.queuedBytes + this.#plannedBytes)
     if (refusal === undefined) return
     this.refusal = refusal
     throw new ReplyError(refusal)
@@ -51,7 +51,7 @@ export class OutputAdmission {
     this.isUsed = true
     const outputBytes = this.#groupBytes + this.#plannedBytes
     const bytes = journalBytes + this.queuedBytes + this.#indexBytes
-    const refusal = this.#server.durability.disk?.overdraftRefusal(bytes, outputBytes)
+    const refusal = this.#server.durability.disk.refusal('overdraft', bytes, outputBytes)
     this.refusal ??= refusal
     return refusal
   }

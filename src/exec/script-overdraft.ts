@@ -2,7 +2,7 @@
 // done. Scripts that have drawn on that allowance are refused at their first write once it runs short.
 // output-admission.ts limits what a single run may add to the disk.
 
-import { AMPLE_HEADROOM, DiskLevel } from '../base/disk-headroom.js'
+import { DiskLevel } from '../base/disk-headroom.js'
 import type { Server } from '../commands/table/server.js'
 import type { CommandEntry } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
@@ -41,14 +41,14 @@ export class ScriptOverdraft {
   ): string | undefined {
     const refusal = growthRefusal(durability, command, storedBytes(command, request))
     if (!run.wrote) {
-      const { level, volumeLevel } = durability.disk?.headroom ?? AMPLE_HEADROOM
+      const { level, volumeLevel } = durability.disk.headroom
       const isShort = allowsOom ? volumeLevel >= DiskLevel.Spent : level >= DiskLevel.Exhausted
-      if (isShort && this.#onDisk.has(run.script)) return durability.disk?.growthRefusal(0)
+      if (isShort && this.#onDisk.has(run.script)) return durability.disk.refusal('growth', 0)
       if (!allowsOom) return refusal
       // The disk is measured only now and then, so the journal limits how far such scripts overshoot meanwhile.
       const mayRefuse = refusal !== undefined && !isShort
       const isOverdrawn = volumeLevel >= DiskLevel.Overdrawn
-      if (mayRefuse && (isOverdrawn || durability.disk?.moveRefusal(requestBytes(request)) !== undefined))
+      if (mayRefuse && (isOverdrawn || durability.disk.refusal('move', requestBytes(request)) !== undefined))
         return refusal
     }
     if (refusal !== undefined) this.#onDisk.add(run.script)

@@ -103,7 +103,7 @@ export class PackingCycle {
       converts ||
       this.#packer !== undefined ||
       this.#host.keyspace().drained.firstDue(this.#host.clock.nowMs()) !== undefined
-    if (bytesMax === 0 || !hasWork || store.congested || store.disk.growthRefusal(0) !== undefined) return undefined
+    if (bytesMax === 0 || !hasWork || store.congested || store.disk.refusal('growth', 0) !== undefined) return undefined
     return (this.#packer ??= converts ? this.#pack(store) : this.#packDrained())
   }
 

@@ -139,7 +139,7 @@ export class Applier {
     // It goes further than a primary's consumers can, since the stream may bring the deletions that free space.
     return (
       (store.disk.headroom.level >= DiskLevel.Spent && !this.ignoresHeadroom) ||
-      (!store.checkpoints.lastOk && store.disk.growthRefusal(0) !== undefined)
+      (!store.checkpoints.lastOk && store.disk.refusal('growth', 0) !== undefined)
     )
   }
 

@@ -22,6 +22,7 @@ import type { Transport } from '../../src/exec/clients/transport.js'
 import { requestOf } from '../../src/resp/request.js'
 import type { Request } from '../../src/resp/request.js'
 import type { EffectArgument, EffectSink } from '../../src/storage/wal/effects.js'
+import { AMPLE_DISK } from './ample-disk.js'
 import { effectWords } from './effect-words.js'
 import { STANDALONE } from './standalone.js'
 import { fixtureForm, MemoryRows } from './memory-rows.js'
@@ -121,6 +122,7 @@ export class ExecHarness {
   })
   /** Its writeFault may be set. */
   readonly durability: { writeFault: string | undefined; congested: boolean } = {
+    ...AMPLE_DISK,
     writeFault: undefined,
     congested: false,
   }

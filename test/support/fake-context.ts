@@ -17,6 +17,7 @@ import type { Request } from '../../src/resp/request.js'
 import { ReplyWriter } from '../../src/resp/reply-writer.js'
 import type { EffectArgument } from '../../src/storage/wal/effects.js'
 import { effectWords } from './effect-words.js'
+import { AMPLE_DISK } from './ample-disk.js'
 import { STANDALONE } from './standalone.js'
 import { fixtureForm, MemoryRows } from './memory-rows.js'
 import { withQueues } from '../../src/commands/queue/queues-of.js'
@@ -36,6 +37,7 @@ export class FakeContext implements CommandContext {
     clock: this.clock,
     config: this.config,
     keyspace: this.keyspace,
+    durability: AMPLE_DISK,
     replication: STANDALONE,
   } as unknown as Server
   readonly transaction = {} as Transaction

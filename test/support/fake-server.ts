@@ -15,6 +15,7 @@ import { ServerStats } from '../../src/metrics/stats.js'
 import { Tracking } from '../../src/exec/clients/tracking.js'
 import type { ClientSession } from '../../src/exec/clients/session.js'
 import type { Reply } from '../../src/resp/reply.js'
+import { AMPLE_DISK } from './ample-disk.js'
 import { FakeContext } from './fake-context.js'
 import type { FakeArgument } from './fake-context.js'
 import { findRedisServer, startRedisServer } from './redis-server.js'
@@ -80,6 +81,7 @@ export class FakeServer {
   /** What was asked of the server, in order. */
   readonly log: string[] = []
   readonly durability = {
+    ...AMPLE_DISK,
     checkpoints: { running: false, lastMs: 1_700_000_000_000, lastOk: true, lastSeconds: 0 },
     writeFault: undefined as string | undefined,
     congested: false,

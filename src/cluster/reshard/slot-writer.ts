@@ -80,7 +80,7 @@ export class SlotWriter {
   async import(chunk: Buffer): Promise<void> {
     const { dataset, executor } = this.#parts
     await this.#requireDiskRoom(chunk.length)
-    const refusal = dataset.store.disk.growthRefusal(chunk.length)
+    const refusal = dataset.store.disk.refusal('growth', chunk.length)
     if (refusal !== undefined) throw new Error(refusal)
     if (executor.memory.bytesMax > 0 && executor.memory.makeRoom())
       throw new Error(`OOM 'maxmemory' is reached, so ${NO_ROOM}`)
@@ -107,7 +107,7 @@ export class SlotWriter {
     const bytes = this.#frames.bytes + chunkBytes
     const fits = (): boolean =>
       STORED_BYTES_FACTOR * (this.#unstoredBytes + bytes) <= store.disk.figures().diskAvailableBytes &&
-      store.disk.growthRefusal(bytes) === undefined
+      store.disk.refusal('growth', bytes) === undefined
     // A checkpoint makes the figures exact. The first may have begun earlier, and later ones may free deleted values.
     for (let count = 0, usedBytes = Infinity; !fits(); count++) {
       if (count >= 2 && store.disk.usage.usedBytes >= usedBytes) {

@@ -230,7 +230,7 @@ export function persistenceFields(server: Server, readings: Readings): Fields {
 /** Ours: what the store says about journal, pages and LMDB. */
 export function storageFields({ durability, keyspace }: Server, { store }: Readings): Fields[] {
   const fields: Fields = {
-    write_fault: durability.writeFault ?? durability.disk?.growthRefusal(0) ?? '',
+    write_fault: durability.writeFault ?? durability.disk.refusal('growth', 0) ?? '',
     data_corrupt: 0,
     data_corruption: '',
     scrub_enabled: 0,

@@ -75,7 +75,7 @@ function doctorFigures(server: Server): DoctorFigures {
     dirtyBytes: store.dirtyBytes,
     dirtyBytesDue: values.checkpointDirtyBytes,
     checkpointOk: server.durability.checkpoints.lastOk,
-    writeFault: server.durability.writeFault ?? server.durability.disk?.growthRefusal(0),
+    writeFault: server.durability.writeFault ?? server.durability.disk.refusal('growth', 0),
     journalBytes: store.journalBytes,
     journalBytesDue: values.journalMaxBytes,
     retiredObjects: store.retiredObjects,

@@ -26,7 +26,7 @@ export function reserveMove(ctx: CommandContext, effects: Effects): void {
   if (ctx.replaying) return
   let bytes = 0
   for (const effect of effects) bytes += effect.reduce<number>((sum, arg) => sum + bulkBytesMax(arg), HEADER_BYTES)
-  const refusal = ctx.server.durability.disk?.moveRefusal(bytes)
+  const refusal = ctx.server.durability.disk.refusal('move', bytes)
   if (refusal !== undefined) throw new ReplyError(refusal)
   ctx.reserveEffects(bytes)
 }

@@ -14,12 +14,12 @@ export function requireMemoryRoom({ server }: CommandContext): void {
 }
 
 export function diskReaches({ durability }: Server, level: DiskLevel): boolean {
-  return (durability?.disk?.headroom.level ?? DiskLevel.Ample) >= level
+  return durability.disk.headroom.level >= level
 }
 
 /** @throws ReplyError */
 export function requireDiskRoom({ server, request }: CommandContext): void {
-  const refusal = server.durability.disk?.growthRefusal(request.to - request.from)
+  const refusal = server.durability.disk.refusal('growth', request.to - request.from)
   if (refusal !== undefined) throw new ReplyError(refusal)
 }
 

@@ -1,7 +1,7 @@
 // The server as commands see it. Implemented in exec/ and joined in server.ts.
 
 import type { Clock } from 'millrace-client/shared/clock'
-import type { Headroom } from '../../base/disk-headroom.js'
+import type { DiskUse, Headroom } from '../../base/disk-headroom.js'
 import type { Config } from '../../config/config.js'
 import type { Keyspace } from '../../keyspace/keyspace.js'
 import type { Reply } from '../../resp/reply.js'
@@ -105,21 +105,11 @@ export interface PolicyTimers {
 
 /** Which writes the disk has room for. */
 export interface DiskAdmission {
-  /** Why a write that adds `bytes` of data is refused although others run ('MISCONF …'), or undefined. */
-  growthRefusal(bytes: number): string | undefined
   /**
-   * As growthRefusal(), for a write that replaces `bytes` of stored data with a copy. It may use the reserve.
-   * @param plannedBytes of moves that the command will record before this one
+   * Why the disk has no room for `bytes` of this use ('MISCONF …'), or undefined.
+   * @param otherBytes see DiskUse
    */
-  moveRefusal(bytes: number, plannedBytes?: number): string | undefined
-  /** As growthRefusal(), for the next write of a script or transaction that should finish. It may use the reserve. */
-  overdraftRefusal(bytes: number, outputBytes: number): string | undefined
-  /** Makes producers leave room for such a move later. Returns why not ('MISCONF …'), or undefined. */
-  keepRoomForMove(bytes: number): string | undefined
-  /** Whether the disk has room for `bytes` that a consumer's command could do without. */
-  canSpare(bytes: number): boolean
-  /** Whether `bytes` more would leave the space that open jobs have claimed. */
-  leavesClaims(bytes: number): boolean
+  refusal(use: DiskUse, bytes: number, otherBytes?: number): string | undefined
   readonly headroom: Headroom
   /** The part of `headroom.roomBytes` that open jobs need in order to end. */
   readonly claims: { readonly bytes: number }
@@ -136,17 +126,16 @@ export interface Durability {
     readonly lastOk: boolean
     readonly lastSeconds: number
   }
-  /** Absent where no write is refused for lack of disk space. */
-  readonly disk?: DiskAdmission
+  readonly disk: DiskAdmission
   /** Why writes are refused at present ('MISCONF …'), or undefined. */
   readonly writeFault: string | undefined
   /** Writes should wait: the running checkpoint, or a stalled sync, must be over first. */
   readonly congested: boolean
   /** Only while `congested`: reads should wait too. */
-  readonly holdsReads?: boolean
-  readonly syncWatch?: { readonly isStalled: boolean }
+  readonly holdsReads: boolean
+  readonly syncWatch: { readonly isStalled: boolean }
   /** Long arguments should wait before they are staged, which would delay a checkpoint further. */
-  readonly checkpointOverdue?: boolean
+  readonly checkpointOverdue: boolean
   /** Resolves when everything executed until now is on the device. */
   synced(): Promise<void>
   /** Name to number: dirty, cached, journal, retired, reclaimable and file bytes, counts; for INFO and DEBUG. */

@@ -27,13 +27,13 @@ function stateOf(reader: StreamReader): Health {
   const { replication, durability, cluster } = reader.executor.server
   if (reader.stopped || reader.executor.runner.dead)
     return { state: 'stopping', message: 'The server is shutting down.' }
-  if (durability.syncWatch?.isStalled === true) {
+  if (durability.syncWatch.isStalled) {
     return { state: 'disk-stalled', message: 'The disk has not finished a sync within sync-stall-timeout.' }
   }
   const link = replication.isReplica ? replication.info() : {}
   if (link.master_sync_in_progress === 1) return { state: 'syncing', message: 'The replica is copying its primary.' }
   if (!reader.available) return { state: 'recovering', message: 'The server is loading its data.' }
-  const fault = durability.writeFault ?? durability.disk?.growthRefusal(0)
+  const fault = durability.writeFault ?? durability.disk.refusal('growth', 0)
   if (fault !== undefined) {
     return durability.figures().diskFull === 1 || /ENOSPC|EDQUOT|no space/i.test(fault)
       ? { state: 'disk-full', message: 'The disk or its quota is full, and new data is refused.' }

@@ -3,6 +3,7 @@
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import { AMPLE_HEADROOM, DiskLevel } from '../../base/disk-headroom.js'
+import type { DiskUse } from '../../base/disk-headroom.js'
 import type { Log } from '../../base/log.js'
 import { clamp } from '../../base/numbers.js'
 import type { Environment } from '../lmdb/environment.js'
@@ -147,9 +148,14 @@ export class DiskSpace {
     this.#measure()
   }
 
-  /** Why a write that adds `bytes` is refused; undefined when it fits. Makes no system call. */
-  growthRefusal(bytes: number): string | undefined {
-    return this.#parts.backlogFault() ?? this.#spaceRefusal(bytes)
+  /** Why there is no room for `bytes` of this use; undefined when they fit. */
+  refusal(use: DiskUse, bytes: number, otherBytes = 0): string | undefined {
+    if (use === 'growth') return this.#parts.backlogFault() ?? this.#spaceRefusal(bytes)
+    if (use === 'move') return this.#moveRefusal(bytes, otherBytes)
+    if (use === 'later-move') return this.#keepRoomForMove(bytes)
+    if (use === 'overdraft') return this.#overdraftRefusal(bytes, otherBytes)
+    const commandBytes = bytes + (this.#parts.sink.opened?.openBytes ?? 0)
+    return use === 'optional' ? this.#optionalRefusal(commandBytes) : this.#unclaimedRefusal(commandBytes)
   }
 
   #spaceRefusal(bytes: number): string | undefined {
@@ -158,12 +164,8 @@ export class DiskSpace {
     return this.fault ?? this.#sizeRefusal(bytes + newClaims, this.#journalBytesMax)
   }
 
-  /**
-   * As growthRefusal(), for the next write of a script or transaction that should finish. It may use the reserve,
-   * but for the part that deletions need. Its output may exceed the quota by a reserve.
-   * @param outputBytes what the script or transaction will add to `output`, this write included
-   */
-  overdraftRefusal(bytes: number, outputBytes: number): string | undefined {
+  /** It leaves the part of the reserve that deletions need. Its output may exceed the quota by a reserve. */
+  #overdraftRefusal(bytes: number, outputBytes: number): string | undefined {
     if (this.#fitsOverdraft(bytes, outputBytes)) return undefined
     // With no space left to keep for deletions, a refusal saves nothing. The write waits for the journal instead.
     if (outputBytes === 0 && this.#figures.diskFreeBytes + this.reserve.bytes < KEPT_BYTES_MIN) return undefined
@@ -181,27 +183,19 @@ export class DiskSpace {
     return this.#sizeRefusal(2 * openBytes + bytes + outputBytes, this.#moveBytesMax - uncheckedBytes) === undefined
   }
 
-  /** Whether there is room for `bytes` that a consumer could do without. They may use the reserve, but no claim. */
-  canSpare(bytes: number): boolean {
-    const commandBytes = bytes + (this.#parts.sink.opened?.openBytes ?? 0)
-    if (this.#spaceRefusal(commandBytes) === undefined) return true
+  #optionalRefusal(bytes: number): string | undefined {
+    if (this.#spaceRefusal(bytes) === undefined) return undefined
     const spareBytes = this.headroom.roomBytes - this.#claimedBytes - this.#figures.diskReserveBytes * LETTERS_SHARE
-    return this.#sizeRefusal(commandBytes, Math.min(spareBytes, this.#moveBytesMax) / 2) === undefined
+    return this.#sizeRefusal(bytes, Math.min(spareBytes, this.#moveBytesMax) / 2)
   }
 
-  /** Whether `bytes`, with all that no checkpoint has stored yet, leave the claimed space unused. */
-  leavesClaims(bytes: number): boolean {
-    const commandBytes = bytes + (this.#parts.sink.opened?.openBytes ?? 0)
+  #unclaimedRefusal(bytes: number): string | undefined {
     const marginBytes = this.#claimedBytes > 0 ? this.#figures.diskReserveBytes * CLAIMS_MARGIN_SHARE : 0
     const keptBytes = 2 * this.#claimedBytes + marginBytes
-    return this.#sizeRefusal(commandBytes, (this.headroom.roomBytes - keptBytes) / 2) === undefined
+    return this.#sizeRefusal(bytes, (this.headroom.roomBytes - keptBytes) / 2)
   }
 
-  /**
-   * As growthRefusal(), for a write that replaces `bytes` of stored data with a copy.
-   * @param plannedBytes of moves that the command will record before this one
-   */
-  moveRefusal(bytes: number, plannedBytes = 0): string | undefined {
+  #moveRefusal(bytes: number, plannedBytes: number): string | undefined {
     const earlierBytes = (this.#parts.sink.opened?.openBytes ?? 0) + plannedBytes
     // A transaction borrows most of the reserve.
     const bytesMax = this.writing ? this.#moveBytesMax / 4 : this.#moveBytesMax
@@ -209,8 +203,7 @@ export class DiskSpace {
     return this.#parts.backlogFault() ?? this.#sizeRefusal(earlierBytes + bytes / 2, bytesMax / 2)
   }
 
-  /** Makes producers leave room for a later move of `bytes`. Returns why not, if that is more than the disk has. */
-  keepRoomForMove(bytes: number): string | undefined {
+  #keepRoomForMove(bytes: number): string | undefined {
     if (bytes <= this.#keptMoveBytes) return undefined
     // The limit of a move is half of the unused space, which must also take the entry itself.
     if (this.#journalBytes + MOVE_COPIES * bytes > this.#moveBytesMax) return DOES_NOT_FIT

@@ -176,7 +176,7 @@ export class Simulation {
   async #fillDisk(): Promise<void> {
     const servers = [this.#subject, this.#reference]
     await this.#exchange([['CONFIG', 'SET', 'max-disk-bytes', '1', 'disk-reserve-bytes', String(RESERVE_BYTES)]], false)
-    while (servers.some(({ server }) => server.durability.disk!.headroom.level < DiskLevel.Overdrawn)) {
+    while (servers.some(({ server }) => server.durability.disk.headroom.level < DiskLevel.Overdrawn)) {
       const noise = Array.from({ length: RESERVE_BYTES / 8 }, () => this.#rng.below(2 ** 30).toString(36)).join('')
       await this.#exchange([['EVAL', FILL_SCRIPT, '1', 'filler', noise]], false)
       let running = servers.length

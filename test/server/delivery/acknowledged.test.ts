@@ -77,6 +77,36 @@ for (const packedMaxBytes of [32_768, 0]) {
     t.same(await seen, [['s2', [['1-0', ['n', '2']]]]])
   })
 
+  t.test(`a woken NOACK read trims at once, unless an XREAD or a follower may need the entry, ${form}`, async t => {
+    const f = await TimerFixture.start(t, { packedMaxBytes })
+    await f.run(OWN)
+    const [worker, colleague, other] = [f.connect(), f.connect(), f.connect()]
+    const wait = (client: typeof worker) =>
+      client.call('XREADGROUP', 'GROUP', 'g', 'c', 'NOACK', 'BLOCK', 0, 'STREAMS', 's', '>')
+    const entry = (n: number) => [['s', [[`${n}-0`, ['n', `${n}`]]]]]
+    const waiting = (count: number) => until('they wait', () => f.server.blockedCount === count)
+    const first = wait(worker)
+    await waiting(1)
+    const second = wait(colleague)
+    await waiting(2)
+    await f.run('XADD s 1 n 1')
+    t.same([await first, await f.run('XLEN s')], [entry(1), 0])
+
+    const seen = other.xread('BLOCK', 0, 'STREAMS', 's', '1')
+    await waiting(2)
+    await f.run('XADD s 2 n 2')
+    t.same([await second, await seen], [entry(2), entry(2)])
+
+    await other.call('XFOLLOW', 'STREAMS', 's', '2')
+    const third = wait(worker)
+    await waiting(1)
+    const followed = other.call('XREADFOLLOWED', 'BLOCK', 0)
+    await waiting(2)
+    await f.run('XADD s 3 n 3')
+    t.same([await third, await followed], [entry(3), [[...entry(3)[0], 0]]])
+    await f.replay()
+  })
+
   t.test(`a NOACK read replies with the entries that it trims, ${form}`, async t => {
     const f = await TimerFixture.start(t, { packedMaxBytes })
     await f.run(OWN)

@@ -123,6 +123,19 @@ t.test('a long reply is numbered too, whatever its values look like', async t =>
   )
 })
 
+t.test('a read under a policy takes at most 8 MiB, and the next read goes on from there', async t => {
+  const f = await queue(t, 'ACKWAIT 100 MAXDELIVER 3')
+  for (let i = 2; i <= 12; i++) await f.client.xadd('s', String(i), 'k', 'x'.repeat(1 << 20))
+  const read = async () => ((await f.run(READ)) as NonNullable<Read>)[0][1].map(([id]) => parseInt(id))
+  const [first, second] = [await read(), await read()]
+  t.ok(first.length >= 8 && first.length <= 9, `${first.length} entries`)
+  t.same(
+    [...first, ...second],
+    Array.from({ length: 12 }, (_, i) => i + 1),
+  )
+  await f.replay()
+})
+
 t.test('DELIVERY leaves another delivery alone, also one to the same consumer', async t => {
   const f = await queue(t, 'ACKWAIT 100')
   await f.run(READ)

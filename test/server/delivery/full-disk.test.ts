@@ -44,7 +44,7 @@ class FullQueue {
   async settled() {
     const { durability } = this.f.server
     await durability.checkpoint()
-    return durability.disk!.headroom.level
+    return durability.disk.headroom.level
   }
 
   /** Uses up the reserve with a key that no worker frees. */
@@ -111,7 +111,7 @@ t.test('scheduled entries pass the repeating ones, which wait for space', SLOW, 
 t.test('scheduled entries with idempotent IDs, which are forgotten', SLOW, async t => {
   const f = await TimerFixture.start(t, LIMITS)
   await f.run('XSCHEDULE s IN 0 n 1; XCFGSET s IDMP-DURATION 1; XUNSCHEDULE s 1800000000000-1')
-  for (let batch = 0; f.server.durability.disk!.headroom.level < DiskLevel.Full; batch++) {
+  for (let batch = 0; f.server.durability.disk.headroom.level < DiskLevel.Full; batch++) {
     const lines = Array.from({ length: 500 }, (_, i) => `XSCHEDULE s IDMP p ${batch}-${i} IN 0 n 1`)
     await Promise.allSettled(lines.map(line => f.run(line)))
     await f.run('XTRIM s MAXLEN 0')

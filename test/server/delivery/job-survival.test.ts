@@ -97,7 +97,7 @@ for (const stepMs of [YEAR_MS, -YEAR_MS]) {
 t.test('a full disk refuses new jobs, and the queue drains at the cost of large results', SLOW, async t => {
   const limits = { maxDiskBytes: 1 << 20, diskReserveBytes: 128 << 10, shutdownTimeout: 0 }
   const { f, read, get, info } = await jobRig(t, '', limits)
-  const settled = () => f.server.durability.checkpoint().then(() => f.server.durability.disk!.headroom.level)
+  const settled = () => f.server.durability.checkpoint().then(() => f.server.durability.disk.headroom.level)
   const added: string[] = []
   for (let i = 0; (await settled()) < DiskLevel.Full; i += 50) {
     const ids = Array.from({ length: 50 }, (_, k) => `j${i + k}`)

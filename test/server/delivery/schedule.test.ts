@@ -135,7 +135,9 @@ t.test('nothing is added while writes are paused', async t => {
 t.test('without room for their copy, entries wait and retention goes on', async t => {
   const f = await TimerFixture.start(t)
   await f.run('XADD s 1700000000000 n old; XCFGSET s MAXAGE 5000; XSCHEDULE s IN 1 n a')
-  const { restore } = t.capture(f.server.durability.disk!, 'moveRefusal', () => 'MISCONF no space')
+  const { restore } = t.capture(f.server.durability.disk, 'refusal', use =>
+    use === 'move' ? 'MISCONF no space' : undefined,
+  )
   f.pass(100)
   t.equal(await f.contents('s'), '')
   restore()
@@ -146,8 +148,8 @@ t.test('without room for their copy, entries wait and retention goes on', async 
 t.test('with room for some of the due entries, they move in parts', async t => {
   const f = await TimerFixture.start(t)
   await f.repeat(10, `XSCHEDULE s IN 1 n ${'x'.repeat(1000)}`)
-  f.server.durability.disk!.moveRefusal = (bytes, planned = 0) =>
-    planned + bytes > 4000 ? 'MISCONF no space' : undefined
+  f.server.durability.disk.refusal = (use, bytes, planned = 0) =>
+    use === 'move' && planned + bytes > 4000 ? 'MISCONF no space' : undefined
   f.pass(100)
   t.equal(await f.run('XLEN s'), 10)
 })

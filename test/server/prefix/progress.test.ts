@@ -65,7 +65,7 @@ for (const streams of [20, STREAMS]) {
     await f.run('XPREFIXSET idle: GROUP g; CONFIG SET max-disk-bytes 1')
     await f.client.eval(OVERDRAW, 1, 'filler', randomBytes(2 << 20))
     await f.run('SAVE')
-    t.equal(f.server.durability.disk!.headroom.level, DiskLevel.Spent)
+    t.equal(f.server.durability.disk.headroom.level, DiskLevel.Spent)
     for (const line of ['XADD h:1 * n 2', 'XPREFIXSET h: GROUP new', 'XPREFIXSET new: MAXLEN 1']) {
       t.match(await f.error(line), /^MISCONF/, line)
     }

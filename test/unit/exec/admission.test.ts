@@ -7,6 +7,7 @@ import { TransactionQueue } from '../../../src/exec/multi.js'
 import type { PauseMode } from '../../../src/exec/clients/pause.js'
 import type { ClientSession } from '../../../src/exec/clients/session.js'
 import { requestOf } from '../../../src/resp/request.js'
+import { AMPLE_DISK } from '../../support/ample-disk.js'
 import { command } from './command-fixture.js'
 
 const nothing = () => undefined
@@ -29,7 +30,7 @@ function setUp() {
     passwordRequired: false,
     pause: { mode: undefined as PauseMode | undefined },
     server: {
-      durability: { writeFault: undefined as string | undefined, congested: false },
+      durability: { ...AMPLE_DISK, writeFault: undefined as string | undefined, congested: false },
       replication: { admitWrite: (): string | undefined => undefined },
       scripts: { commandFlags: () => state.announced },
     },

@@ -20,7 +20,7 @@ const { entries } = commandTable()
 /** The commands with `flag` that a full disk admits. */
 function admitted(flag: number, level: DiskLevel, volumeLevel = DiskLevel.Ample): string[] {
   const headroom = { ...AMPLE_HEADROOM, level, volumeLevel }
-  const durability = { disk: { growthRefusal: () => 'MISCONF', headroom } } as unknown as Durability
+  const durability = { disk: { refusal: () => 'MISCONF', headroom } } as unknown as Durability
   return entries
     .filter(command => (command.flags & flag) !== 0)
     .filter(command => diskRefusal(durability, command, { from: 0, to: 1 } as Request) === undefined)

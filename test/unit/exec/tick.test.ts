@@ -137,3 +137,29 @@ t.test('what transports have gathered leaves when all have been asked, and befor
   tick.end()
   t.same(events, ['commit', 'seal slow', 'send quick gathered', 'send quick', 'end sends', 'release slow'])
 })
+
+t.test('a tick without activity commits nothing, unless an earlier commit is unfinished', async t => {
+  const { events, commits, tick, session } = setUp()
+  const turn = (work: () => void): string[] => {
+    tick.turnBegins()
+    tick.enlist(session('quick'))
+    work()
+    tick.turnEnds()
+    return events.splice(0)
+  }
+  const idle = (): void => undefined
+  t.same(turn(idle), ['send quick'])
+  const recording = turn(() => tick.recorded())
+  t.same(recording, ['commit', 'seal quick'])
+  t.same(turn(idle), ['commit', 'seal quick'])
+  for (const done of commits.splice(0)) done()
+  t.same(turn(idle), ['release quick', 'release quick', 'send quick'])
+})
+
+t.test('a command that goes on after a flush is committed at the end of its tick', async t => {
+  const { events, tick, session } = setUp(true)
+  tick.turnBegins()
+  tick.flush(session('script'))
+  tick.turnEnds()
+  t.same(events, ['commit', 'commit', 'seal script', 'release script'])
+})

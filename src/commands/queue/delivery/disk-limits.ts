@@ -87,7 +87,7 @@ export function movesThatFit<T>(ctx: CommandContext, items: readonly T[], bytesO
   let plannedBytes = 0
   for (const [i, item] of items.entries()) {
     const bytes = bytesOf(item)
-    if (ctx.server.durability.disk?.moveRefusal(bytes, plannedBytes) !== undefined) return i
+    if (ctx.server.durability.disk.refusal('move', bytes, plannedBytes) !== undefined) return i
     plannedBytes += bytes
   }
   return items.length
@@ -111,8 +111,8 @@ export function letterRefusal(
   // A job's claim covers the letter of a small entry, which would only take more room by waiting.
   const takesClaims = (): boolean =>
     entryBytes > SMALL_ENTRY_BYTES && jobsOfGroup(source.stream as Stream, source) !== undefined
-      ? durability.disk?.leavesClaims(bytes) === false
-      : roomBytes < (durability.disk?.claims.bytes ?? 0)
+      ? durability.disk.refusal('unclaimed', bytes) !== undefined
+      : roomBytes < durability.disk.claims.bytes
   const lacksRoom = !isShort && (level >= DiskLevel.Exhausted || takesClaims())
-  return lacksRoom ? durability.disk?.growthRefusal(bytes) : durability.disk?.moveRefusal(bytes)
+  return lacksRoom ? durability.disk.refusal('growth', bytes) : durability.disk.refusal('move', bytes)
 }

@@ -28,7 +28,7 @@ import { NumberedReply } from '../../stream/read/numbered-reply.js'
 import { DeliveriesReply } from '../../stream/groups/claim-read.js'
 import { DeliveryPlan } from '../../stream/groups/delivery-plan.js'
 import type { ChosenTarget } from '../../stream/groups/delivery-plan.js'
-import { hasDelivered } from '../../stream/groups/read-steps.js'
+import { hasDelivered, isTooLong } from '../../stream/groups/read-steps.js'
 import type { ReadBudget } from '../../stream/read/budget.js'
 import { ID_NEW } from '../../stream/read/options.js'
 import type { ReadOptions } from '../../stream/read/options.js'
@@ -53,7 +53,11 @@ const INDEX_STEPS_MAX = 16
 type PlannedTarget = ReadTarget & { readonly choice?: ReadPlan }
 
 /** See CommandExtension.choose(). */
-export function choose(ctx: CommandContext, options: ReadOptions, found: readonly ReadTarget[]): readonly ChosenTarget[] {
+export function choose(
+  ctx: CommandContext,
+  options: ReadOptions,
+  found: readonly ReadTarget[],
+): readonly ChosenTarget[] {
   const letterKeys = found.length > 1 ? new Set(found.map(target => letterKeyOf(ctx, target))) : undefined
   // A dead letter promotes its stream, which must not happen while the read holds that.
   const targets = found.map(target =>
@@ -62,17 +66,17 @@ export function choose(ctx: CommandContext, options: ReadOptions, found: readonl
   if (targets.some(mayHaveColdHolds))
     ctx.keyspace.rows.misses.gather(targets.length, i => preloadHeld(targets[i], options, ctx.nowMs))
   const prepared = prepareTargets(ctx, options, targets)
-  if (prepared === undefined) return targets
-  const keys = new Set<string>()
-  return prepared.map(target => {
+  const keys = letterKeys && new Set<string>()
+  return (prepared ?? targets).map((target: PlannedTarget): ChosenTarget => {
+    const { key, group } = target
     // The plan of an earlier stream may change this one.
-    const mayChange = letterKeys !== undefined && (letterKeys.has(target.key) || keys.has(target.key))
-    if (letterKeys !== undefined) keys.add(target.key)
+    const mayChange = letterKeys?.has(key) === true || keys?.has(key) === true
+    keys?.add(key)
     if (target.id !== ID_NEW || target.covered !== undefined) return target
     const isChosen =
       target.choice !== undefined ||
-      (mayChange && hasDelivery(target)) ||
-      readPathOf(ctx, target.group, options) !== 'plain'
+      (prepared !== undefined && readPathOf(ctx, group, options) !== 'plain') ||
+      ((mayChange || isTooLong(ctx, options, target, options.count)) && hasDelivery(target))
     return isChosen ? { ...target, plan: (read, budget) => planWithPolicy(ctx, read, target, budget) } : target
   })
 }

@@ -144,7 +144,7 @@ function findLetters(ctx: CommandContext, letters: GroupLetters, source: Stream,
 export function lettersThatFit<T>(ctx: CommandContext, found: readonly T[], bytesOf: (letter: T) => number): T[] {
   const fitting = movesThatFit(ctx, found, bytesOf)
   // Moves wait for a running checkpoint sooner than producers do, and a client should not get an error for that.
-  const refusal = fitting === 0 ? ctx.server.durability.disk?.growthRefusal(bytesOf(found[0])) : undefined
+  const refusal = fitting === 0 ? ctx.server.durability.disk.refusal('growth', bytesOf(found[0])) : undefined
   if (refusal !== undefined) throw new ReplyError(refusal)
   return found.slice(0, Math.max(fitting, 1))
 }

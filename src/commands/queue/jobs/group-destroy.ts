@@ -59,7 +59,7 @@ function addRetriedJob(
   const words = Array.from(wordsOf(delivery.payloadOf(id)!))
   const fields = encodeWords(words)
   const bytes = fields.length + JOB_CLAIM_BYTES
-  if (ctx.server.durability.disk?.moveRefusal(bytes, plannedBytes) !== undefined) return 0
+  if (ctx.server.durability.disk.refusal('move', bytes, plannedBytes) !== undefined) return 0
   if (!ctx.reserveSideEffect(2 * (EFFECT_FRAMING_BYTES + key.length) + RECORD_BYTES + fields.length)) return 0
   changeJobs(ctx, target, [{ before, after: { ...before, location: entryLocation(newId) } }], () => {
     stream.append(newId, words.length / 2, fields, 0, fields.length, nodeLimits(ctx))

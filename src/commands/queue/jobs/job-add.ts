@@ -86,7 +86,10 @@ function addOne(ctx: CommandContext, target: JobStream, job: NewJob, id: string)
 function requireRoom(ctx: CommandContext, jobs: number): void {
   if (!ctx.isTopLevel) return
   requireMemoryRoom(ctx)
-  const refusal = ctx.server.durability.disk?.growthRefusal(ctx.request.to - ctx.request.from + jobs * JOB_CLAIM_BYTES)
+  const refusal = ctx.server.durability.disk.refusal(
+    'growth',
+    ctx.request.to - ctx.request.from + jobs * JOB_CLAIM_BYTES,
+  )
   if (refusal !== undefined) throw new ReplyError(refusal)
 }
 

@@ -49,7 +49,7 @@ export function runJobTimer(ctx: CommandContext, key: string, stream: StreamValu
 
 /** How many jobs one step may remove or retry. */
 export function jobsPerStep({ server }: CommandContext): number {
-  const usableBytes = server.durability?.disk?.headroom.usableBytes ?? Infinity
+  const usableBytes = server.durability.disk.headroom.usableBytes
   return Math.min(Math.max(Math.floor(usableBytes / DISK_BYTES_PER_EXPIRY), 1), JOB_BATCH)
 }
 

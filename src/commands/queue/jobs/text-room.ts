@@ -1,6 +1,6 @@
 // Decides which of one command's results, progress values and errors the disk has room for.
 
-import { AMPLE_HEADROOM, DiskLevel } from '../../../base/disk-headroom.js'
+import { DiskLevel } from '../../../base/disk-headroom.js'
 import type { JobDraft } from '../../../types/queue/jobs/job-record.js'
 import type { CommandContext } from '../../table/context.js'
 import type { Durability } from '../../table/server.js'
@@ -17,7 +17,7 @@ function cutTo(bytes: number, error: string): string {
 }
 
 export class TextRoom {
-  readonly #durability: Durability | undefined
+  readonly #durability: Durability
   readonly #usableBytes: number
   /** 0 once something else has taken the space that the jobs had claimed. */
   readonly #shortBytes: number
@@ -26,7 +26,7 @@ export class TextRoom {
 
   constructor({ server: { durability } }: CommandContext) {
     this.#durability = durability
-    const { usableBytes, volumeLevel } = durability?.disk?.headroom ?? AMPLE_HEADROOM
+    const { usableBytes, volumeLevel } = durability.disk.headroom
     this.#usableBytes = usableBytes
     this.#shortBytes = volumeLevel >= DiskLevel.Overdrawn ? 0 : SHORT_TEXT_BYTES
   }
@@ -37,14 +37,14 @@ export class TextRoom {
 
   /** As takes(), for what no job's claim covers. */
   takesUnclaimed({ length }: Buffer): boolean {
-    return (this.#durability?.disk?.headroom ?? AMPLE_HEADROOM).level < DiskLevel.Full && this.#takes(length, false)
+    return this.#durability.disk.headroom.level < DiskLevel.Full && this.#takes(length, false)
   }
 
   #takes(length: number, isShort: boolean): boolean {
     const bytes = this.#takenBytes + length
     // Long texts leave half of the room to the short ones that follow.
     if (bytes * (isShort ? 1 : 2) > this.#usableBytes * NEW_SHARE) return false
-    if (!isShort && this.#durability?.disk?.canSpare(bytes) === false) return false
+    if (!isShort && this.#durability.disk.refusal('optional', bytes) !== undefined) return false
     this.#takenBytes = bytes
     return true
   }

@@ -33,7 +33,7 @@ export function createMember(ctx: CommandContext, key: string, group: string): v
 /** As createMember(), but checks for room itself, since a pause is admitted on a full server. @throws ReplyError */
 export function createForPause(ctx: CommandContext, key: string, group: string): void {
   // Transactions and scripts are checked for disk space before they begin.
-  const refusal = ctx.isTopLevel ? ctx.server.durability.disk?.growthRefusal(STREAM_BYTES + key.length) : undefined
+  const refusal = ctx.isTopLevel ? ctx.server.durability.disk.refusal('growth', STREAM_BYTES + key.length) : undefined
   if (refusal !== undefined) throw new ReplyError(refusal)
   if (!ctx.keyspace.directoryMemory.hasRoomFor(KEY_BYTES_MAX + key.length)) {
     throw new ReplyError('OOM no memory is left for the stream')

@@ -113,7 +113,7 @@ function changeCatalog(
 function requireDefinitionRoom(ctx: CommandContext, prefix: string, group: string | undefined): void {
   const space = queuesOf(ctx.db).prefixes
   const exists = (group === undefined ? space?.definition(prefix) : space?.queue(prefix, group)) !== undefined
-  const refusal = exists || !ctx.isTopLevel ? undefined : ctx.server.durability.disk?.growthRefusal(0)
+  const refusal = exists || !ctx.isTopLevel ? undefined : ctx.server.durability.disk.refusal('growth', 0)
   if (refusal !== undefined) throw new ReplyError(refusal)
 }
 

@@ -249,7 +249,7 @@ export function scheduleEntry(ctx: CommandContext, options: ScheduleOptions, due
   if (kept !== undefined && wait !== undefined) value = encodeScheduled({ ...options, wait })
   const item = { key: kept?.key ?? newKey(policyOf(stream), dueMs), value }
   const isLarge = value.length > FULL_BATCH_BYTES
-  const refusal = isLarge ? ctx.server.durability.disk?.keepRoomForMove(value.length) : undefined
+  const refusal = isLarge ? ctx.server.durability.disk.refusal('later-move', value.length) : undefined
   if (refusal !== undefined && !ctx.replaying) throw new ReplyError(refusal)
   const target = stream ?? createStream(ctx, key, bytes)
   const policy = ensureStreamPolicy(ctx, key, target)

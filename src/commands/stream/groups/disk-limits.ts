@@ -15,7 +15,7 @@ const PENDING_BYTES = 64
 export const HELD_BYTES = 160
 const NEW_CONSUMER_INTERVAL_MS = 1000
 export function headroomOf(ctx: CommandContext): Headroom {
-  return ctx.replaying ? AMPLE_HEADROOM : (ctx.server.durability?.disk?.headroom ?? AMPLE_HEADROOM)
+  return ctx.replaying ? AMPLE_HEADROOM : ctx.server.durability.disk.headroom
 }
 
 export function reserveRefusal(advice: string): ReplyError {

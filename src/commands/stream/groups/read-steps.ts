@@ -100,7 +100,13 @@ export function heldEntriesMax(ctx: CommandContext, options: ReadOptions, target
   return target.stream.countFitting(nextId(target.group.lastDeliveredId)!, max, atOnceBytesMax(ctx, streamsOf(options)))
 }
 
-function isTooLong(ctx: CommandContext, options: ReadOptions, { stream, group }: ReadTarget, count: number): boolean {
+/** Whether the group's next `count` entries are more than a reply may hold. */
+export function isTooLong(
+  ctx: CommandContext,
+  options: ReadOptions,
+  { stream, group }: ReadTarget,
+  count: number,
+): boolean {
   return isLong(ctx, stream, nextId(group.lastDeliveredId) ?? ID_MAX, count, streamsOf(options))
 }
 
@@ -138,7 +144,7 @@ function begin(ctx: CommandContext, options: ReadOptions, target: ReadTarget, st
       ? { groupId, after: id, last: id, count: 0, left: options.count }
       : undefined
   }
-  // Another run may find that the extension chooses other entries, so such a read takes only what a reply may hold.
+  // Another run may find that the extension chooses other entries, so the extension bounds such a read instead.
   if (group.extension !== undefined) return undefined
   const max = Math.min(options.count, newEntriesMax(ctx, group, options))
   const isStreamed = isTooLong(ctx, options, target, max)

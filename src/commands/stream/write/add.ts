@@ -73,7 +73,9 @@ function parseAdd(a: Args): AddOptions {
     checkAdd(options, request.argc - idIndex - 1)
   } catch (error) {
     // Only the journal may name the ID of an idempotent entry, and Redis says that first.
-    throw idempotence !== undefined && options.id !== undefined ? new ReplyError(streamErrors.idempotenceNeedsStar) : error
+    throw idempotence !== undefined && options.id !== undefined
+      ? new ReplyError(streamErrors.idempotenceNeedsStar)
+      : error
   }
   return options
 }
