@@ -69,7 +69,7 @@ export class Idempotence implements IdempotenceWindow {
   #added = 0
   #duplicates = 0
   #nextProducer = 1
-  readonly #producers: Producers
+  #producers: Producers
 
   /** @param onChange called before the section changes */
   constructor(rows: Rows, object: StoreObject, onChange: () => void, section?: Buffer) {
@@ -106,7 +106,11 @@ export class Idempotence implements IdempotenceWindow {
 
   find(producer: string, digest: string, nowMs: number): StreamId | undefined {
     if (this.#limits === undefined) return undefined
-    return this.#producers.get(producer)?.find(digest, addedMsMin(this.#limits, nowMs))
+    const oldestMs = addedMsMin(this.#limits, nowMs)
+    const known = this.#producers.get(producer)?.find(digest, oldestMs)
+    // add() follows a change, when other clients can no longer run.
+    if (known === undefined) this.#producers.expired(oldestMs)
+    return known
   }
 
   adopt(limits: IdempotenceLimits, added: number, duplicates: number): void {
@@ -137,7 +141,8 @@ export class Idempotence implements IdempotenceWindow {
     this.#onChange()
     this.#limits = wanted
     if (!differs) return false
-    this.#producers.expire(Infinity)
+    this.#producers.deleteAll()
+    this.#producers = new Producers(this.#producers.parent, 0)
     return true
   }
 

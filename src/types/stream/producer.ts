@@ -9,6 +9,7 @@
 //      1     .  section: producer ID
 //      .     .  section: entries
 
+import { assert } from '../../base/assert.js'
 import { CorruptionError } from '../../base/errors.js'
 import { getId, putId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
@@ -27,26 +28,58 @@ export const IDEMPOTENT_ENTRY = { DIGEST: 0, ID: 16, ADDED_MS: 32, BYTES: 40 } a
 /** What a producer and an entry of its take in memory, about. */
 const PRODUCER_BYTES = 400
 const ENTRY_BYTES = 220
+/** A row's key and framing, about. */
+const ROW_BYTES = 16
 
 interface Remembered {
   readonly id: StreamId
   readonly addedMs: number
 }
 
-export class Producer extends Row {
+abstract class ProducerRow extends Row {
+  constructor(
+    /** The stream's. */
+    readonly owner: StoreObject,
+    readonly number: number,
+  ) {
+    super()
+  }
+
+  get table(): Table {
+    return Table.Parts
+  }
+
+  rowKey(): Buffer {
+    return numberedPartKey(this.owner, PART.producer, this.number)
+  }
+}
+
+/** Deletes the row of a producer that need not be loaded. */
+export class DeletedProducer extends ProducerRow {
+  override removed = true
+
+  encodeRow(): never {
+    assert(false, 'a removed row is not encoded')
+  }
+
+  rowBytes(): number {
+    return ROW_BYTES
+  }
+}
+
+export class Producer extends ProducerRow {
   /** By digest (latin1), the oldest first. */
   readonly #entries = new Map<string, Remembered>()
   #lastMs = 0
 
   constructor(
     readonly rows: Rows,
-    /** The stream's. */
-    readonly object: StoreObject,
-    readonly number: number,
+    object: StoreObject,
+    number: number,
     /** latin1. */
     readonly name: string,
   ) {
-    super()
+    super(object, number)
     rows.cache.heldBytes += PRODUCER_BYTES + name.length
   }
 
@@ -65,18 +98,6 @@ export class Producer extends Row {
     return producer
   }
 
-  get table(): Table {
-    return Table.Parts
-  }
-
-  get owner(): StoreObject {
-    return this.object
-  }
-
-  rowKey(): Buffer {
-    return numberedPartKey(this.object, PART.producer, this.number)
-  }
-
   encodeRow(): Buffer {
     const entries = Buffer.allocUnsafe(this.#entries.size * IDEMPOTENT_ENTRY.BYTES)
     let at = 0
@@ -90,7 +111,7 @@ export class Producer extends Row {
   }
 
   rowBytes(): number {
-    return 16 + this.name.length + this.#entries.size * IDEMPOTENT_ENTRY.BYTES
+    return ROW_BYTES + this.name.length + this.#entries.size * IDEMPOTENT_ENTRY.BYTES
   }
 
   get size(): number {

@@ -1,11 +1,16 @@
 // The idempotent producers of a stream, and the order in which they expire, which does not depend on what is loaded.
 
+import { assert } from '../../base/assert.js'
 import { unlessCorrupt } from '../../base/errors.js'
 import { PartTable } from './part-table.js'
-import { Producer } from './producer.js'
+import { DeletedProducer, Producer } from './producer.js'
 
 /** Two array elements, with the spare room of a growing array. */
 const QUEUED_BYTES = 20
+/** The producers that one added entry deletes. Those that stay are expired, so no client can tell. */
+export const EXPIRED_AT_ONCE = 64
+/** Rows read before other clients get their turn. */
+export const READ_AT_ONCE = 2048
 
 /** The figures of an unloaded producer: KNOWN of its IDs were added at SECOND or later, and no others still count. */
 const FIGURE = { BYTES: 0, KNOWN: 1, SECOND: 2 } as const
@@ -14,7 +19,7 @@ const FIGURE = { BYTES: 0, KNOWN: 1, SECOND: 2 } as const
 const secondOf = (ms: number): number => Math.min(Math.max(Math.floor(ms / 1000), 0), 2 ** 32 - 1)
 
 export class Producers extends PartTable<Producer> {
-  /** A binary min-heap with one item for each producer: a lower bound of its lastMs, and its number. */
+  /** A binary min-heap with one item for each producer: a lower bound of its lastMs, and its number for ties. */
   readonly #times: number[] = []
   readonly #numbers: number[] = []
   /** No ID from this time on is missing from the figures. */
@@ -48,12 +53,15 @@ export class Producers extends PartTable<Producer> {
     }
     const hasSteppedBack = addedMsMin < this.#countedFromMs
     this.#countedFromMs = Math.max(this.#countedFromMs, addedMsMin)
+    let emptied = 0
     this.eachUnloaded((id, figures, at) => {
       if (hasSteppedBack || figures[at + FIGURE.SECOND] * 1000 < addedMsMin) {
         this.inspectStored(id, producer => {
           figures[at + FIGURE.KNOWN] = producer.countFrom(addedMsMin)
           figures[at + FIGURE.SECOND] = secondOf(producer.firstMsFrom(addedMsMin))
         })
+        // Only these are sure to need no read in the next run.
+        if (!hasSteppedBack && figures[at + FIGURE.KNOWN] === 0 && ++emptied === READ_AT_ONCE) this.parent.rows.misses.yield()
       }
       add(figures[at + FIGURE.KNOWN])
     })
@@ -76,21 +84,52 @@ export class Producers extends PartTable<Producer> {
     return producer
   }
 
-  /**
-   * Deletes those without an entry from `addedMsMin` on. A corrupt one stays. The caller has marked the stream dirty.
-   */
-  expire(addedMsMin: number): void {
+  /** Loads the first few of those without an entry from `addedMsMin` on. A corrupt one is left out. @throws PageMiss */
+  expired(addedMsMin: number): Producer[] {
     this.open()
-    while (this.#times.length > 0 && this.#times[0] < addedMsMin) {
-      const number = this.#pop()
-      const producer = unlessCorrupt(() => this.withId(number), undefined)
-      if (producer === undefined) continue
-      if (producer.lastMs >= addedMsMin) this.#push(producer.lastMs, number)
-      else {
-        producer.remove()
-        this.erase(producer)
+    const { misses } = this.parent.rows
+    const found: Producer[] = []
+    const isDue = (): boolean => found.length < EXPIRED_AT_ONCE && this.#times.length > 0 && this.#times[0] < addedMsMin
+    try {
+      for (let reads = 1; isDue(); reads++) {
+        if (reads === READ_AT_ONCE) misses.yield()
+        const [time, number] = [this.#times[0], this.#numbers[0]]
+        const read = (): Producer | undefined => {
+          const producer = this.peek(number)
+          return producer === undefined || producer.lastMs > time ? producer : this.withId(number)
+        }
+        const producer = misses.blocking(() => unlessCorrupt(read, undefined))
+        this.#pop()
+        if (producer === undefined) continue
+        if (producer.lastMs > time) this.#push(producer.lastMs, number)
+        else found.push(producer)
       }
+    } finally {
+      for (const { lastMs, number } of found) this.#push(lastMs, number)
     }
+    return found
+  }
+
+  /** Deletes what expired() gives. The caller has marked the stream dirty. */
+  expire(addedMsMin: number): void {
+    for (const producer of this.expired(addedMsMin)) {
+      assert(this.#pop() === producer.number, 'expired producers are the first of the heap')
+      producer.remove()
+      this.erase(producer)
+    }
+  }
+
+  /** Deletes all rows without reading any. The table must be open, and is not used afterwards. */
+  deleteAll(): void {
+    const { rows, object } = this.parent
+    const deleteRow = (number: number): void => rows.markDirty(new DeletedProducer(object, number))
+    this.eachUnloaded(deleteRow)
+    // Marking a producer of the running checkpoint would encode it.
+    for (const producer of this.loaded()) {
+      if (producer.dirtyEpoch === rows.epoch) producer.removed = true
+      else deleteRow(producer.number)
+    }
+    this.release()
   }
 
   /** The stream is being dropped or unloaded. */
@@ -103,7 +142,7 @@ export class Producers extends PartTable<Producer> {
   #push(time: number, number: number): void {
     const times = this.#times
     let at = times.length
-    for (let parent = (at - 1) >> 1; at > 0 && times[parent] > time; at = parent, parent = (at - 1) >> 1) {
+    for (let parent = (at - 1) >> 1; at > 0 && this.#follows(parent, time, number); at = parent, parent = (at - 1) >> 1) {
       this.#put(at, times[parent], this.#numbers[parent])
     }
     this.#put(at, time, number)
@@ -117,14 +156,18 @@ export class Producers extends PartTable<Producer> {
     const last = times.length - 1
     let at = 0
     for (let child = 1; child < last; at = child, child = 2 * at + 1) {
-      if (child + 1 < last && times[child + 1] < times[child]) child++
-      if (times[child] >= times[last]) break
+      if (child + 1 < last && this.#follows(child, times[child + 1], numbers[child + 1])) child++
+      if (this.#follows(child, times[last], numbers[last])) break
       this.#put(at, times[child], numbers[child])
     }
     this.#put(at, times[last], numbers[last])
     times.length = numbers.length = last
     this.parent.rows.cache.heldBytes -= QUEUED_BYTES
     return first
+  }
+
+  #follows(at: number, time: number, number: number): boolean {
+    return (this.#times[at] - time || this.#numbers[at] - number) > 0
   }
 
   #put(at: number, time: number, number: number): void {

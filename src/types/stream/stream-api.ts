@@ -12,7 +12,7 @@ export type { IdempotenceLimits } from './idempotence-window.js'
 export type { StreamGroup, StreamValue } from './stream-value.js'
 export { ascending, eachAmong, eachOnce } from './id-order.js'
 export { digestOfId, digestOfPairs } from './idempotence.js'
-export type { Trimmable } from './groups/references.js'
+export type { SearchRange, Trimmable } from './groups/references.js'
 export {
   dropReferences,
   findUnreferenced,

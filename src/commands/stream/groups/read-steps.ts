@@ -110,7 +110,10 @@ function streamsOf({ withDelivery, keys }: ReadOptions): number {
   return withDelivery ? Infinity : keys.length
 }
 
-/** The bytes that one run would hold for the streams that could be served in steps. */
+/**
+ * The bytes that one run would hold for the streams that could be served in steps. A long history of a group with an
+ * extension always takes steps: Redis has no such group, so its atomic read is not promised.
+ */
 function heldByOneRun(ctx: CommandContext, options: ReadOptions, targets: readonly ReadTarget[]): number {
   let bytes = 0
   for (const target of targets) {
@@ -122,7 +125,7 @@ function heldByOneRun(ctx: CommandContext, options: ReadOptions, targets: readon
     } else {
       const consumer = group.consumer(options.consumer) as Consumer
       const { from, to } = (group as ConsumerGroup).pendingSpan(nextId(id) ?? ID_MAX, ID_MAX, options.count, consumer)
-      bytes += (to - from) * CHANGED_ROW_BYTES
+      bytes += group.extension !== undefined && to - from > stepEntries(ctx) ? Infinity : (to - from) * CHANGED_ROW_BYTES
     }
   }
   return bytes

@@ -8,7 +8,8 @@ import { ID_MIN } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { hasChunks, mayBeCold, preloadDeletion, preloadTrimWithReferences } from '../../../types/stream/preload.js'
 import { findUnreferenced, trimUnreferenced, trimWithReferences } from '../../../types/stream/stream-api.js'
-import type { NodeLimits, ReferencePolicy, StreamValue, Trim, Trimmable } from '../../../types/stream/stream-api.js'
+import type { NodeLimits, ReferencePolicy, SearchRange, StreamValue } from '../../../types/stream/stream-api.js'
+import type { Trim, Trimmable } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
 import { COUNT_ALL, takeId } from '../arguments.js'
 import { takePolicy } from './reference-policy.js'
@@ -18,12 +19,6 @@ const LIMIT_DEFAULT_NODES = 100
 const LIMIT_DEFAULT_UNBOUNDED_NODES = 10_000
 const LIMIT_DEFAULT_MAX = 1_000_000
 const LIMIT_ABSENT = -1
-
-/** Where an ACKED trim searches, and how many entries it looks at. */
-export interface SearchRange {
-  readonly from: StreamId
-  readonly seenMax: number
-}
 
 export class TrimClause {
   #removed = 0

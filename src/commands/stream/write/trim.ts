@@ -2,12 +2,14 @@
 // no search: an exact MAXLEN for the entries at the front, and an XDEL for the others that ACKED removed.
 
 import type { BulkValue } from '../../../base/bulk.js'
+import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { compareIds, formatId, ID_MIN, STREAM_ID_TEXT_BYTES_MAX } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { itemsThatFit } from '../../../base/working-memory.js'
 import { GROUPS_AT_ONCE } from '../../../types/stream/groups/references.js'
 import { mayBeCold, preloadTrimWithReferences } from '../../../types/stream/preload.js'
 import { trimWithReferences } from '../../../types/stream/stream-api.js'
-import type { StreamValue, Trim, Trimmable } from '../../../types/stream/stream-api.js'
+import type { SearchRange, StreamValue, Trim, Trimmable } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/metadata.js'
 import { defineCommand, keysAt } from '../../table/spec.js'
@@ -16,14 +18,13 @@ import type { RemovalObserver } from '../extension.js'
 import { noteRemoval } from '../forms.js'
 import { streamToWrite } from '../lookup.js'
 import { nodeLimits } from './node-limits.js'
-import { PAGED_ROW_BYTES, prefersSteps, requireItemsFit, stepEntries, takesSteps } from '../steps.js'
+import { PAGED_ROW_BYTES, prefersSteps, STEP_ENTRIES_DEFAULT, stepEntries, takesSteps } from '../steps.js'
 import { TrimClause } from './trim-clause.js'
 
 const ID_ARGUMENT_BYTES_MAX = STREAM_ID_TEXT_BYTES_MAX + '$41\r\n\r\n'.length
 /** The pages that one step of an ACKED trim may rewrite, and the most that one hole leaves of its page. */
 const STEP_BYTES = 16 << 20
 const PAGE_SHARE_BYTES = 8 << 10
-const FIRST_SEEN_MAX = 16_384
 /** What a search holds for an entry that it has looked at, and a trim for an entry that it deletes. */
 const SEEN_BYTES = 64
 const HOLE_BYTES = 256
@@ -59,8 +60,9 @@ function planTrim(ctx: CommandContext, trim: TrimClause, stream: StreamValue, ad
       return { leading: step, free: NO_HOLES, removable: 0, end: undefined, next: ID_MIN }
   }
   trim.prepare(stream, limits, added)
-  const plan = trim.policy === 'acked' ? searchTrim(ctx, trim, stream, added, searchFrom) : undefined
+  const plan = trim.policy === 'acked' ? trim.find(stream, limits, added, rangeOf(ctx, stream, searchFrom)) : undefined
   if (plan === undefined) return undefined
+  if (plan.next !== undefined && !ctx.mayContinue) throw new ReplyError(replyErrors.noMemory)
   const { from, to, lengths } = ctx.request
   ctx.reserveEffects(to - from + lengths[1] + plan.free.length * ID_ARGUMENT_BYTES_MAX)
   // `end` asks for a second search, of the added entry.
@@ -76,34 +78,16 @@ function referencesTo(stream: StreamValue, count: number): number {
   return references
 }
 
-/** The search is repeated over more entries for as long as those would fit in memory. After that it takes steps. */
-function searchTrim(
-  ctx: CommandContext,
-  trim: TrimClause,
-  stream: StreamValue,
-  added: number,
-  from: StreamId,
-): Trimmable | undefined {
-  const limits = nodeLimits(ctx)
-  const step = ctx.mayContinue ? stepEntries(ctx) : FIRST_SEEN_MAX
+/** An ACKED trim searches for as long as the outcome fits in memory. If that ends it, it gives the first step. */
+function rangeOf(ctx: CommandContext, stream: StreamValue, from: StreamId): SearchRange {
+  if (ctx.replaying) return { from }
+  const sample = Math.min(ctx.mayContinue ? stepEntries(ctx) : STEP_ENTRIES_DEFAULT, stream.length + 1)
   // A hole makes its page dirty, unless the entry fills that page.
-  const sample = Math.min(step, stream.length + 1)
-  const rewrittenBytes = Math.min(stream.bytesFrom(from, sample) / sample, PAGE_SHARE_BYTES) + 1
-  const stepSeenMax = Math.min(step, Math.ceil(STEP_BYTES / rewrittenBytes))
-  const first = trim.find(stream, limits, added, { from, seenMax: stepSeenMax })
-  if (first?.next === undefined || prefersSteps(ctx)) return first
-  // The search cannot end before it has seen as many entries as it may remove, or all that the groups have read.
-  const delivered = stream.length - stream.countAfter(first.end ?? ID_MIN) - first.leading
-  let plan: Trimmable | undefined = first
-  let seenMax = Math.max(2 * stepSeenMax, ctx.mayContinue ? Math.min(first.removable, delivered) : 0)
-  for (; plan?.next !== undefined; seenMax *= 2) {
-    const heldBytes =
-      Math.min(seenMax, stream.length) * SEEN_BYTES + 2 * plan.free.length * (HOLE_BYTES + rewrittenBytes)
-    if (takesSteps(ctx, heldBytes)) return first
-    if (!ctx.mayContinue) requireItemsFit(ctx, 1, heldBytes)
-    plan = trim.find(stream, limits, added, { from, seenMax })
-  }
-  return plan
+  const holeBytes = HOLE_BYTES + Math.min(stream.bytesFrom(from, sample) / sample, PAGE_SHARE_BYTES)
+  const seenMax = Math.min(sample, Math.ceil(STEP_BYTES / holeBytes))
+  if (prefersSteps(ctx)) return { from, seenMax }
+  let bytesMax: number | undefined
+  return { from, seenMax, mayHold: (seen, free) => seen * SEEN_BYTES + free * holeBytes <= (bytesMax ??= itemsThatFit(1)) }
 }
 
 export class PlannedTrim {

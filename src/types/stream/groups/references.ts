@@ -11,11 +11,10 @@ import { findReferences } from './reference-search.js'
 import type { StreamGroup, StreamValue } from '../stream-value.js'
 import { Stream } from '../stream.js'
 import type { Trim } from '../trim/trim.js'
-import { findTrimmableFromFront } from '../trim/trim-front.js'
 import { findTrimmable } from '../trim/trim-search.js'
-import type { Trimmable, TrimQuery } from '../trim/trim-search.js'
+import type { SearchRange, Trimmable } from '../trim/trim-search.js'
 
-export type { Trimmable } from '../trim/trim-search.js'
+export type { SearchRange, Trimmable } from '../trim/trim-search.js'
 
 export type ReferencePolicy = 'keep' | 'drop' | 'acked'
 
@@ -114,9 +113,9 @@ export function findUnreferenced(
   stream: StreamValue,
   trim: Trim,
   added: number,
-  { from, seenMax }: Pick<TrimQuery, 'from' | 'seenMax'> = { from: ID_MIN },
+  { from, seenMax, mayHold }: SearchRange = { from: ID_MIN },
 ): Trimmable {
-  return findTrimmableFromFront({ stream, trim, added, from, seenMax })
+  return findTrimmable({ stream, trim, added, from, seenMax, mayHold })
 }
 
 /**

@@ -173,3 +173,44 @@ t.test('an entry that is added goes too when groups were set beyond it', async t
     t.equal(trimUnreferenced(stream, TO_NOTHING, again), 0, 'nobody has come to it')
   }
 })
+
+/** One group has all entries pending, apart from the first `finished`. */
+function backlog(entries: number, finished: number): Stream {
+  const stream = Stream.create(new MemoryRows())
+  for (let ms = 1; ms <= entries; ms++) append(stream, idOf(ms))
+  const group = stream.createGroup('g', idOf(finished), finished)
+  group.deliverUnread(group.ensureConsumer('ann', 1).consumer, entries - finished, 1, false)
+  return stream
+}
+
+t.test('among many pending entries, only those near a change are looked at again', SLOW, async t => {
+  const random = seeded()
+  t.comment(`SEED=${random.seed}`)
+  const ENTRIES = 20_000
+  for (const finished of [0, 100, 3000]) {
+    const [stream, twin] = [backlog(ENTRIES, finished), backlog(ENTRIES, finished)]
+    const group = stream.group('g')!
+    const { pendingAmong } = group
+    let asked = 0
+    group.pendingAmong = ids => ((asked += ids.length), pendingAmong.call(group, ids))
+    const what: Trim = { ...TO_NOTHING, length: random.pick([0, ENTRIES - finished - 600]) }
+    const { removed, rests } = trim(stream, what, () => {
+      const [acked, deleted] = [0, 1].map(() => idOf(random.between(1, ENTRIES)))
+      const front: Trim = { ...TO_NOTHING, length: stream.length - random.below(20) }
+      for (const one of [stream, twin]) [one.group('g')!.ack(acked), one.delete(deleted), one.trim(front)]
+    })
+    t.equal(removed, trimUnreferenced(twin, what))
+    t.equal(idsOf(stream), idsOf(twin))
+    t.ok(rests >= 4 && asked <= ENTRIES + rests * 512, `${asked} entries were looked at, with ${rests} rests`)
+  }
+})
+
+t.test('a search that may hold no more gives one step, and where to go on', async t => {
+  const stream = backlog(3000, 0)
+  for (let ms = 1001; ms <= 3000; ms++) stream.group('g')!.ack(idOf(ms))
+  const find = (freeMax: number) =>
+    findUnreferenced(stream, TO_NOTHING, 0, { from: ID_MIN, seenMax: 10, mayHold: (_, free) => free < freeMax })
+  const [cut, whole] = [find(100), find(2001)]
+  t.same([cut.free.length, cut.free[0], cut.next], [10, idOf(1001), idOf(1011)])
+  t.same([whole.free.length, whole.next], [2000, undefined])
+})
