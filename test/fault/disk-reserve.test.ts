@@ -2,14 +2,19 @@
 
 import { execFileSync } from 'node:child_process'
 import { createCipheriv } from 'node:crypto'
-import { cpSync, readdirSync, statSync } from 'node:fs'
+import { cpSync, readdirSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import type { Test } from 'tap'
+import { createLog } from '../../src/base/log.js'
 import { isWhole } from '../../src/cli/admin/check.js'
 import { checkDirectory } from '../../src/cli/admin/directory-check.js'
 import { compactTool } from '../../src/cli/admin/compact.js'
+import { DiskSpace } from '../../src/storage/disk/disk-space.js'
+import type { Environment } from '../../src/storage/lmdb/environment.js'
+import { DATA_FILE } from '../../src/storage/lmdb/store-files.js'
+import { TABLE_COUNT } from '../../src/storage/row.js'
 import { runTool } from '../server/cli/admin/tool-run.js'
 import { RespClient } from '../support/resp-client.js'
 import { SLOW } from '../support/slow.js'
@@ -136,6 +141,34 @@ t.test('entries with scattered delays fill a disk, and are all delivered', SLOW,
   await untilInfo(client, 'disk_full:0')
   const failures = server.output().match(/.*(failed|Errors).*/g) ?? []
   t.same(failures, [], `nothing has failed ${failures[0] ?? ''}`)
+})
+
+t.test('a checkpoint gets the blocks for its writes, although the store has as many scattered free pages', async t => {
+  const disk = await smallDisk(t, 4)
+  if (disk === undefined) return
+  const [fileBytes, freeBytes, journalBytes, reserveBytes] = [2 * MIB, 400 << 10, 115 << 10, 320 << 10]
+  const file = join(disk.outside, DATA_FILE)
+  writeFileSync(file, noise.update(Buffer.alloc(fileBytes)))
+  const tables = Array.from({ length: TABLE_COUNT }, () => ({ rows: 0, bytes: 0 }))
+  const usage = { fileBytes, freeBytes, tables, treeBytes: tables.map(() => 0) }
+  const environment = { pageBytes: 4096, fileBytesMax: Infinity, refresh: () => undefined, space: () => usage }
+  const space = new DiskSpace({
+    dir: { store: disk.outside, journal: disk.outside },
+    environment: environment as unknown as Environment,
+    log: createLog('warning', { write: () => undefined }),
+    backlogFault: () => undefined,
+    sink: { opened: { bytes: journalBytes, bufferedBytes: 0, openBytes: 0 } },
+  })
+  space.configure(0, reserveBytes)
+  disk.fill(0)
+  space.transactionEnded(undefined)
+  t.equal(space.fault, undefined)
+  space.checkpointCost(journalBytes, 40)
+  space.transactionStarted()
+  const lentBytes = statSync(file).size - fileBytes
+  // Btrfs gets the blocks through the file system.
+  t.ok(FILE_SYSTEM === 'btrfs' || lentBytes >= 2 * journalBytes, `${lentBytes} bytes were lent`)
+  t.ok(space.reserve.bytes >= reserveBytes / 4, 'the journal keeps a part')
 })
 
 t.test('more dead letters than the disk has room to copy are written and redriven in parts', SLOW, async t => {
