@@ -143,33 +143,38 @@ t.test('entries with scattered delays fill a disk, and are all delivered', SLOW,
   t.same(failures, [], `nothing has failed ${failures[0] ?? ''}`)
 })
 
-t.test('a checkpoint gets the blocks for its writes, although the store has as many scattered free pages', async t => {
-  const disk = await smallDisk(t, 4)
-  if (disk === undefined) return
-  const [fileBytes, freeBytes, journalBytes, reserveBytes] = [2 * MIB, 400 << 10, 115 << 10, 320 << 10]
-  const file = join(disk.outside, DATA_FILE)
-  writeFileSync(file, noise.update(Buffer.alloc(fileBytes)))
-  const tables = Array.from({ length: TABLE_COUNT }, () => ({ rows: 0, bytes: 0 }))
-  const usage = { fileBytes, freeBytes, tables, treeBytes: tables.map(() => 0) }
-  const environment = { pageBytes: 4096, fileBytesMax: Infinity, refresh: () => undefined, space: () => usage }
-  const space = new DiskSpace({
-    dir: { store: disk.outside, journal: disk.outside },
-    environment: environment as unknown as Environment,
-    log: createLog('warning', { write: () => undefined }),
-    backlogFault: () => undefined,
-    sink: { opened: { bytes: journalBytes, bufferedBytes: 0, openBytes: 0 } },
+for (const [what, journalBytes, rows] of [
+  ['new entries', 115 << 10, 20],
+  ['scattered changes', 10 << 10, 45],
+] as const) {
+  t.test(`a checkpoint of ${what} gets its blocks, in case it can use no free page`, async t => {
+    const disk = await smallDisk(t, 4)
+    if (disk === undefined) return
+    const [fileBytes, freeBytes, reserveBytes] = [2 * MIB, 400 << 10, 320 << 10]
+    const file = join(disk.outside, DATA_FILE)
+    writeFileSync(file, noise.update(Buffer.alloc(fileBytes)))
+    const tables = Array.from({ length: TABLE_COUNT }, () => ({ rows: 0, bytes: 0 }))
+    const usage = { fileBytes, freeBytes, tables, treeBytes: tables.map(() => 0) }
+    const environment = { pageBytes: 4096, fileBytesMax: Infinity, refresh: () => undefined, space: () => usage }
+    const space = new DiskSpace({
+      dir: { store: disk.outside, journal: disk.outside },
+      environment: environment as unknown as Environment,
+      log: createLog('warning', { write: () => undefined }),
+      backlogFault: () => undefined,
+      sink: { opened: { bytes: journalBytes, bufferedBytes: 0, openBytes: 0 } },
+    })
+    space.configure(0, reserveBytes)
+    disk.fill(0)
+    space.transactionEnded(undefined)
+    t.equal(space.fault, undefined)
+    const costBytes = space.checkpointCost(journalBytes, rows)
+    space.transactionStarted()
+    const lentBytes = statSync(file).size - fileBytes
+    // Btrfs gets the blocks through the file system.
+    t.ok(FILE_SYSTEM === 'btrfs' || lentBytes >= costBytes, `${lentBytes} bytes were lent`)
+    t.ok(space.reserve.bytes >= reserveBytes / 4, 'the journal keeps a part')
   })
-  space.configure(0, reserveBytes)
-  disk.fill(0)
-  space.transactionEnded(undefined)
-  t.equal(space.fault, undefined)
-  space.checkpointCost(journalBytes, 40)
-  space.transactionStarted()
-  const lentBytes = statSync(file).size - fileBytes
-  // Btrfs gets the blocks through the file system.
-  t.ok(FILE_SYSTEM === 'btrfs' || lentBytes >= 2 * journalBytes, `${lentBytes} bytes were lent`)
-  t.ok(space.reserve.bytes >= reserveBytes / 4, 'the journal keeps a part')
-})
+}
 
 t.test('more dead letters than the disk has room to copy are written and redriven in parts', SLOW, async t => {
   const disk = await smallDisk(t, 16)

@@ -30,8 +30,6 @@ const OVERRUN_RESERVES = 2
 const MOVE_COPIES = 3
 /** Pages can be half empty, which doubles what a write stores. The rest is a margin. */
 const GROWTH_COPIES = 3
-/** The free pages that a transaction is expected to use. A long row needs adjacent ones, and readers hold others. */
-const REUSED_SHARE = 1 / 4
 /** What the deletion markers of one key take in LMDB, about. */
 const MARKER_BYTES = 48
 /** Branch pages and free lists that any transaction may write. */
@@ -254,17 +252,17 @@ export class DiskSpace {
   #lendReserve(): void {
     const isUnknown = this.#hasDroppedRows || this.#failures > 0
     const estimate = isUnknown ? Infinity : 2 * this.#latestCost + TRANSACTION_BYTES
-    const reusedBytes = this.#reusableBytes * REUSED_SHARE
     // A script or a large write may have been admitted against the reserve, which its checkpoint then needs.
     const unwrittenBytes = (this.#parts.sink.opened?.bytes ?? 0) + this.output.bytes
-    const growthBytes = GROWTH_COPIES * unwrittenBytes - reusedBytes
+    // LMDB may use no free page at all: a long row needs adjacent ones, and a reader holds the others.
+    const growthBytes = Math.max(GROWTH_COPIES * unwrittenBytes, this.#latestCost < Infinity ? this.#latestCost : 0)
     const isTight = growthBytes > volumeOf(this.#parts.dir.store).freeBytes + this.reserve.bytes / 3
     // The journal keeps a part: a small one for deletions, a larger one while producers are writing.
     const kept = this.fault === undefined && !isTight ? 2 / 3 : 1 / 4
     // The blocks that are held for claims belong to the store.
     const share = 1 - kept * (1 - this.#heldClaimBytes / Math.max(this.#reserveFileBytes, 1))
     const holeBytes = this.#isCopyOnWrite ? Infinity : this.#holeBytes
-    const neededBytes = estimate - (holeBytes === 0 ? reusedBytes : 0)
+    const neededBytes = estimate - (holeBytes === 0 ? this.#reusableBytes / 4 : 0)
     this.reserve.lendToStore(neededBytes, share, holeBytes, isTight)
   }
 
