@@ -86,7 +86,9 @@ t.test('a change of the idempotence limits reads no producer', SLOW, async t => 
   await f.replay()
   await f.run('SAVE')
   await f.replay()
-  const names = streamOf(f).idempotence.producers().map(({ name }) => name)
+  const names = streamOf(f)
+    .idempotence.producers()
+    .map(({ name }) => name)
   t.same(names, ['p1'], 'no other is stored')
 })
 
@@ -109,7 +111,10 @@ t.test('producers that expire together are counted in short runs, and go a few a
   }
   t.equal(streamOf(f).idempotence.producerCount, PRODUCERS - EXPIRED_AT_ONCE)
   const info = (await f.run('XINFO STREAM s')) as unknown[]
-  t.same(['pids-tracked', 'iids-tracked'].map(name => info[info.indexOf(name) + 1]), [1, 1])
+  t.same(
+    ['pids-tracked', 'iids-tracked'].map(name => info[info.indexOf(name) + 1]),
+    [1, 1],
+  )
   await f.replay()
   await repeat(f, Math.ceil(PRODUCERS / EXPIRED_AT_ONCE), `'XADD', 's', 'IDMP', 'p9', i, '*', 'f', 'v'`)
   t.equal(streamOf(f).idempotence.producerCount, 1)

@@ -137,7 +137,7 @@ export class Idempotence implements IdempotenceWindow {
     const wanted = { durationS: limits.durationS ?? durationS, sizeMax: limits.sizeMax ?? sizeMax }
     const differs = wanted.durationS !== durationS || wanted.sizeMax !== sizeMax
     if (this.#limits !== undefined && !differs) return false
-    this.#producers.open()
+    this.#producers.prepareDeleteAll()
     this.#onChange()
     this.#limits = wanted
     if (!differs) return false

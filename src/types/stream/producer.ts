@@ -40,10 +40,11 @@ abstract class ProducerRow extends Row {
   constructor(
     /** The stream's. */
     readonly owner: StoreObject,
-    readonly number: number,
   ) {
     super()
   }
+
+  abstract readonly number: number
 
   get table(): Table {
     return Table.Parts
@@ -57,6 +58,7 @@ abstract class ProducerRow extends Row {
 /** Deletes the row of a producer that need not be loaded. */
 export class DeletedProducer extends ProducerRow {
   override removed = true
+  number = 0
 
   encodeRow(): never {
     assert(false, 'a removed row is not encoded')
@@ -75,11 +77,11 @@ export class Producer extends ProducerRow {
   constructor(
     readonly rows: Rows,
     object: StoreObject,
-    number: number,
+    readonly number: number,
     /** latin1. */
     readonly name: string,
   ) {
-    super(object, number)
+    super(object)
     rows.cache.heldBytes += PRODUCER_BYTES + name.length
   }
 

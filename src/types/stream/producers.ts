@@ -9,7 +9,7 @@ import { DeletedProducer, Producer } from './producer.js'
 const QUEUED_BYTES = 20
 /** The producers that one added entry deletes. Those that stay are expired, so no client can tell. */
 export const EXPIRED_AT_ONCE = 64
-/** Rows read before other clients get their turn. */
+/** Rows read or made before other clients get their turn. */
 export const READ_AT_ONCE = 2048
 
 /** The figures of an unloaded producer: KNOWN of its IDs were added at SECOND or later, and no others still count. */
@@ -24,6 +24,8 @@ export class Producers extends PartTable<Producer> {
   readonly #numbers: number[] = []
   /** No ID from this time on is missing from the figures. */
   #countedFromMs = -Infinity
+  /** For deleteAll(). Allocating them takes most of its time. */
+  #blanks: DeletedProducer[] | undefined
 
   protected get kind(): 'producer' {
     return 'producer'
@@ -61,7 +63,8 @@ export class Producers extends PartTable<Producer> {
           figures[at + FIGURE.SECOND] = secondOf(producer.firstMsFrom(addedMsMin))
         })
         // Only these are sure to need no read in the next run.
-        if (!hasSteppedBack && figures[at + FIGURE.KNOWN] === 0 && ++emptied === READ_AT_ONCE) this.parent.rows.misses.yield()
+        if (!hasSteppedBack && figures[at + FIGURE.KNOWN] === 0 && ++emptied === READ_AT_ONCE)
+          this.parent.rows.misses.yield()
       }
       add(figures[at + FIGURE.KNOWN])
     })
@@ -119,10 +122,24 @@ export class Producers extends PartTable<Producer> {
     }
   }
 
-  /** Deletes all rows without reading any. The table must be open, and is not used afterwards. */
-  deleteAll(): void {
+  /** Does the part of deleteAll() during which other clients may run. @throws PageMiss, CorruptionError */
+  prepareDeleteAll(): void {
     const { rows, object } = this.parent
-    const deleteRow = (number: number): void => rows.markDirty(new DeletedProducer(object, number))
+    this.open()
+    const blanks = (this.#blanks ??= [])
+    while (blanks.length < this.size)
+      if (blanks.push(new DeletedProducer(object)) % READ_AT_ONCE === 0) rows.misses.yield()
+  }
+
+  /** Right after prepareDeleteAll(): deletes all rows without reading any. The table is not used afterwards. */
+  deleteAll(): void {
+    const { rows } = this.parent
+    const deleteRow = (number: number): void => {
+      const row = this.#blanks!.pop()!
+      // As an integer: a double would change the shape of every blank.
+      row.number = number >>> 0
+      rows.markDirty(row)
+    }
     this.eachUnloaded(deleteRow)
     // Marking a producer of the running checkpoint would encode it.
     for (const producer of this.loaded()) {
@@ -142,7 +159,11 @@ export class Producers extends PartTable<Producer> {
   #push(time: number, number: number): void {
     const times = this.#times
     let at = times.length
-    for (let parent = (at - 1) >> 1; at > 0 && this.#follows(parent, time, number); at = parent, parent = (at - 1) >> 1) {
+    for (
+      let parent = (at - 1) >> 1;
+      at > 0 && this.#follows(parent, time, number);
+      at = parent, parent = (at - 1) >> 1
+    ) {
       this.#put(at, times[parent], this.#numbers[parent])
     }
     this.#put(at, time, number)

@@ -29,7 +29,6 @@ const GROWING: readonly [RegExp, RegExp, string][] = [
   [/^XSETID .*ENTRIESADDED|^XCFGGET s$/, /^groups/, 'it checks the position of every group'],
   [/^XCFGGET s STATE/, /^groups|producers/, 'it counts the state of every group and producer'],
   [/^XCFGGET s .*DIGEST/, /./, 'it reads all of the state, in steps'],
-  [/^XCFGSET s IDMP/, /producers/, 'it forgets every producer'],
   [
     /^X(ADD|TRIM) .*MAXLEN.*ACKED|^XTRIM .* ACKED/,
     /^pending entries$|^large|^jobs/,

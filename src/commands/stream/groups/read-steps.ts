@@ -125,7 +125,8 @@ function heldByOneRun(ctx: CommandContext, options: ReadOptions, targets: readon
     } else {
       const consumer = group.consumer(options.consumer) as Consumer
       const { from, to } = (group as ConsumerGroup).pendingSpan(nextId(id) ?? ID_MAX, ID_MAX, options.count, consumer)
-      bytes += group.extension !== undefined && to - from > stepEntries(ctx) ? Infinity : (to - from) * CHANGED_ROW_BYTES
+      bytes +=
+        group.extension !== undefined && to - from > stepEntries(ctx) ? Infinity : (to - from) * CHANGED_ROW_BYTES
     }
   }
   return bytes

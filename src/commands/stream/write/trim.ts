@@ -87,7 +87,11 @@ function rangeOf(ctx: CommandContext, stream: StreamValue, from: StreamId): Sear
   const seenMax = Math.min(sample, Math.ceil(STEP_BYTES / holeBytes))
   if (prefersSteps(ctx)) return { from, seenMax }
   let bytesMax: number | undefined
-  return { from, seenMax, mayHold: (seen, free) => seen * SEEN_BYTES + free * holeBytes <= (bytesMax ??= itemsThatFit(1)) }
+  return {
+    from,
+    seenMax,
+    mayHold: (seen, free) => seen * SEEN_BYTES + free * holeBytes <= (bytesMax ??= itemsThatFit(1)),
+  }
 }
 
 export class PlannedTrim {

@@ -343,8 +343,7 @@ function neededAfter(previous: Needed | undefined, group: StreamGroup, ids: Stre
   const follows = previous !== undefined && compareIds(first, previous.to) > 0
   const from = follows ? nextId(previous.to)! : first
   // A few entries are as soon looked at as counted. An indexed group's unread ones may yet become pending.
-  const isCounted =
-    (follows || previous === undefined) && ids.count >= CHUNK_MIN && compareIds(to, group.lastDeliveredId) <= 0
+  const isCounted = follows && ids.count >= CHUNK_MIN && compareIds(to, group.lastDeliveredId) <= 0
   return { places: [], from, to, pending: isCounted ? group.countPending(from, to) : NaN }
 }
 

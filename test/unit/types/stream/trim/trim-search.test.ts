@@ -197,11 +197,15 @@ t.test('among many pending entries, only those near a change are looked at again
     const { removed, rests } = trim(stream, what, () => {
       const [acked, deleted] = [0, 1].map(() => idOf(random.between(1, ENTRIES)))
       const front: Trim = { ...TO_NOTHING, length: stream.length - random.below(20) }
-      for (const one of [stream, twin]) [one.group('g')!.ack(acked), one.delete(deleted), one.trim(front)]
+      for (const one of [stream, twin]) {
+        one.group('g')!.ack(acked)
+        one.delete(deleted)
+        one.trim(front)
+      }
     })
     t.equal(removed, trimUnreferenced(twin, what))
     t.equal(idsOf(stream), idsOf(twin))
-    t.ok(rests >= 4 && asked <= ENTRIES + rests * 512, `${asked} entries were looked at, with ${rests} rests`)
+    t.ok(rests >= 4 && asked <= ENTRIES + rests * 1024, `${asked} entries were looked at, with ${rests} rests`)
   }
 })
 
