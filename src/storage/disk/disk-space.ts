@@ -247,7 +247,8 @@ export class DiskSpace {
     const estimate = isUnknown ? Infinity : 2 * this.#latestCost + TRANSACTION_BYTES
     // A script or a large write may have been admitted against the reserve, which its checkpoint then needs.
     const unwrittenBytes = (this.#parts.sink.opened?.bytes ?? 0) + this.output.bytes
-    const growthBytes = GROWTH_COPIES * unwrittenBytes - this.#reusableBytes
+    // LMDB may use no free page at all: a long row needs adjacent ones, and a reader holds the others.
+    const growthBytes = Math.max(GROWTH_COPIES * unwrittenBytes, this.#latestCost < Infinity ? this.#latestCost : 0)
     const isTight = growthBytes > volumeOf(this.#parts.dir.store).freeBytes + this.reserve.bytes / 3
     // The journal keeps a part: a small one for deletions, a larger one while producers are writing.
     const kept = this.fault === undefined && !isTight ? 2 / 3 : 1 / 4
