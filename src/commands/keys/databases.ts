@@ -1,8 +1,10 @@
-// FLUSHDB, FLUSHALL and SWAPDB: whole databases at once, each O(1) for the caller.
+// FLUSHDB, FLUSHALL and SWAPDB: whole databases at once, in a time that does not depend on their keys.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import { queuesOf } from '../queue/queues-of.js'
+import type { Follow } from '../stream/follow/follow-set.js'
+import { assessSome } from '../stream/follow/followers.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { DATABASE_OUT_OF_RANGE } from './keys-move.js'
@@ -17,7 +19,24 @@ function parseFlush(args: Args): undefined {
   return undefined
 }
 
-function flush(ctx: CommandContext, databases: Iterable<Database>): void {
+/** Finds out which followers will lose entries, in steps that change no data. If true, the command must return. */
+function takesStep(ctx: CommandContext, databases: readonly number[]): boolean {
+  const { followers } = ctx.server
+  if (!ctx.mayContinue || followers.size === 0) return false
+  const follows = (ctx.progress as Iterator<Follow, void> | undefined) ?? followers.followsIn(databases)
+  if (!assessSome(follows, ctx.keyspace)) return false
+  ctx.continueWith(follows, false)
+  return true
+}
+
+function flush(ctx: CommandContext, databases: readonly Database[]): void {
+  if (
+    takesStep(
+      ctx,
+      databases.map(({ index }) => index),
+    )
+  )
+    return
   let removed = 0
   for (const db of databases) {
     const count = db.flush()
@@ -61,7 +80,7 @@ const flushall = defineCommand({
   complexity: 'O(1); space is reclaimed in the background',
   tips: TIPS,
   parse: parseFlush,
-  run: ctx => flush(ctx, ctx.keyspace.allDatabases()),
+  run: ctx => flush(ctx, [...ctx.keyspace.allDatabases()]),
 })
 
 function parseIndex(args: Args, which: 'first' | 'second'): number {
@@ -80,11 +99,12 @@ const swapdb = defineCommand({
   group: 'server',
   since: '4.0.0',
   summary: 'Exchanges the keys of two databases.',
-  complexity: 'O(1), and O(N) in the number of clients that watch or wait for keys of the two',
+  complexity: 'O(1), and O(N) in the number of watched, awaited or followed keys of the two',
   parse: (args: Args) => ({ a: parseIndex(args, 'first'), b: parseIndex(args, 'second') }),
   run(ctx, { a, b }) {
     forbidInCluster(ctx, 'SWAPDB')
     if (!ctx.keyspace.hasDatabase(a) || !ctx.keyspace.hasDatabase(b)) throw new ReplyError(DATABASE_OUT_OF_RANGE)
+    if (a !== b && takesStep(ctx, [a, b])) return
     ctx.keyspace.swap(a, b)
     ctx.changed()
     if (a !== b) {

@@ -10,11 +10,14 @@ const WAIT_KEY_MARK = '\u0101'
 /** A follow with its place in a Map and the header of its name. */
 export const FOLLOW_BYTES = 184
 
-/** Bits of Follow.state. A subclass may use the higher ones. */
+/** Bits of Follow.state. A subclass may use the others. */
 export const State = {
   Ready: 1,
   /** The key has changed since it was last read to its end. */
   Behind: 2,
+  /** Of a follow that is Behind: wouldLose() was asked since the key last changed, and gave Loses. */
+  Assessed: 256,
+  Loses: 512,
 } as const
 
 /** One key of one set. It holds no value, so the key can be unloaded. */
@@ -37,11 +40,13 @@ export abstract class Follow {
     return this.key.length
   }
 
-  /**
-   * Whatever the key holds is about to be removed or replaced. Must not read the store.
-   * @param entry the key's stream; undefined if it has none, or if the follow is not Behind
-   */
-  abstract onRemoving(entry: KeyEntry | undefined): void
+  /** Whether the client would miss something if the key's stream were removed. Must not read the store. */
+  wouldLose(_entry: KeyEntry): boolean {
+    return false
+  }
+
+  /** Whatever the key holds is about to be removed or replaced. @param isLoss as wouldLose() has said */
+  abstract onRemoving(isLoss: boolean): void
 
   /** A full sync has replaced all data, probably with a later state of the same keys. */
   abstract onResynced(): void
@@ -67,6 +72,17 @@ class FollowList {
     else previous.next = next
     if (next === undefined) this.#last = previous
     else next.previous = previous
+  }
+
+  /** Moves all of `other` to the end. */
+  takeAll(other: FollowList): void {
+    const [first, last] = [other.first, other.#last]
+    if (first === undefined) return
+    const { next } = first
+    this.push(first)
+    first.next = next
+    this.#last = last
+    other.first = other.#last = undefined
   }
 }
 
@@ -123,6 +139,11 @@ export class FollowSet {
     if ((follow.state & State.Ready) !== 0) return
     follow.onReady()
     this.requeue(follow, true)
+  }
+
+  /** For Followers, which has marked all its follows as ready. */
+  allAreReady(): void {
+    this.#ready.takeAll(this.#idle)
   }
 
   /** Puts it behind all that are ready, or among the idle ones. */

@@ -8,13 +8,16 @@ import { assert } from '../../../base/assert.js'
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import type { CorruptionError } from '../../../base/errors.js'
 import { fitsInHeap, requireEntries, UNCHECKED_BYTES } from '../../../base/working-memory.js'
-import type { Database, KeyEntry } from '../../../keyspace/keyspace.js'
+import type { Database, KeyEntry, Keyspace } from '../../../keyspace/keyspace.js'
 import { FOLLOW_BYTES, State } from './follow-set.js'
 import type { Follow, FollowSet } from './follow-set.js'
 
 export const FOLLOWED_MAX = 1_000_000
 const TOO_MANY = `ERR a connection can follow at most ${FOLLOWED_MAX} streams`
 export const DISCARD_STEP = 4096
+/** The keys that one step of assessSome() looks up, and the follows that it passes. */
+export const ASSESS_STEP = 2048
+const PASS_STEP = 32 * ASSESS_STEP
 
 /** What this needs of the executor. */
 export interface FollowersHost {
@@ -110,40 +113,58 @@ export class Followers {
 
   signalModified(database: number, key: string): void {
     for (let follow = this.#tables[database]?.get(key); follow !== undefined; follow = follow.nextOfKey) {
-      follow.state |= State.Behind
+      follow.state = changed(follow.state)
       follow.set.makeReady(follow)
       this.host.wake(follow.set)
     }
   }
 
   signalAllModified(database: number): void {
-    for (const key of this.keysIn(database)) this.signalModified(database, key)
+    const sets = new Set<FollowSet>()
+    let set: FollowSet | undefined
+    eachFollow(this.#tables[database], follow => {
+      if ((follow.state & State.Ready) === 0) follow.onReady()
+      follow.state = changed(follow.state) | State.Ready
+      if (follow.set !== set) sets.add((set = follow.set))
+    })
+    for (set of sets) {
+      set.allAreReady()
+      this.host.wake(set)
+    }
   }
 
   /** See KeyspaceHooks.onRemovingStream. */
   removing(db: Database, entry: KeyEntry): void {
     if (this.size === 0 || this.host.isLoading()) return
     for (let follow = this.#tables[db.index]?.get(entry.name); follow !== undefined; follow = follow.nextOfKey)
-      follow.onRemoving(isBehind(follow) ? entry : undefined)
+      follow.onRemoving(isBehind(follow) && follow.wouldLose(entry))
   }
 
   /** See KeyspaceHooks.onRemovingAll. */
   removingAll(db: Database): void {
     if (this.size === 0 || this.host.isLoading()) return
-    for (const follow of followsOf(this.#tables[db.index])) {
-      const entry = isBehind(follow) ? db.findEvenExpired(follow.key) : undefined
-      follow.onRemoving(entry?.type === 'stream' ? entry : undefined)
+    eachFollow(this.#tables[db.index], follow => {
+      assess(follow, db)
+      follow.onRemoving(isBehind(follow) && (follow.state & State.Loses) !== 0)
+    })
+  }
+
+  /** For assessSome(). Follows may come and go meanwhile. */
+  *followsIn(databases: readonly number[]): Generator<Follow, void, undefined> {
+    for (const database of databases) {
+      for (const first of this.#tables[database]?.values() ?? [])
+        for (let follow: Follow | undefined = first; follow !== undefined; follow = follow.nextOfKey) yield follow
     }
   }
 
   /** A full sync has replaced the store. Readers are woken once it is loaded. */
   resynced(): void {
     for (const table of this.#tables) {
-      for (const follow of followsOf(table)) {
+      eachFollow(table, follow => {
         follow.onResynced()
-        follow.state |= State.Behind
+        follow.state = changed(follow.state)
         follow.set.makeReady(follow)
-      }
+      })
     }
   }
 }
@@ -152,7 +173,29 @@ function isBehind({ state }: Follow): boolean {
   return (state & State.Behind) !== 0
 }
 
-function* followsOf(table: Map<string, Follow> | undefined): Generator<Follow, void, undefined> {
+function changed(state: number): number {
+  return (state | State.Behind) & ~(State.Assessed | State.Loses)
+}
+
+/** Returns whether it had to look the key up. */
+function assess(follow: Follow, db: Database): boolean {
+  if ((follow.state & (State.Behind | State.Assessed)) !== State.Behind) return false
+  const entry = db.findEvenExpired(follow.key)
+  follow.state |= entry?.type === 'stream' && follow.wouldLose(entry) ? State.Assessed | State.Loses : State.Assessed
+  return true
+}
+
+/** A step before removingAll(), which then looks up only the keys that have changed since. False after the last. */
+export function assessSome(follows: Iterator<Follow, void>, keyspace: Keyspace): boolean {
+  for (let lookups = 0, passed = 0; lookups < ASSESS_STEP && passed < PASS_STEP; passed++) {
+    const { value: follow } = follows.next()
+    if (follow === undefined) return false
+    if (assess(follow, keyspace.database(follow.set.database))) lookups++
+  }
+  return true
+}
+
+function eachFollow(table: Map<string, Follow> | undefined, visit: (follow: Follow) => void): void {
   for (const first of table?.values() ?? [])
-    for (let follow: Follow | undefined = first; follow !== undefined; follow = follow.nextOfKey) yield follow
+    for (let follow: Follow | undefined = first; follow !== undefined; follow = follow.nextOfKey) visit(follow)
 }

@@ -60,9 +60,13 @@ export class StreamFollow extends Source {
     this.#passed = passed
   }
 
-  override onRemoving(entry: KeyEntry | undefined): void {
-    const stream = entry?.openValue as StreamValue | undefined
-    if (entry !== undefined && (stream === undefined || stream.entriesAdded !== this.#passed)) this.state |= GAP
+  override wouldLose(entry: KeyEntry): boolean {
+    const stream = entry.openValue as StreamValue | undefined
+    return stream === undefined || stream.entriesAdded !== this.#passed
+  }
+
+  override onRemoving(isLoss: boolean): void {
+    if (isLoss) this.state |= GAP
     if (this.#passed !== undefined) this.#passed = 0
     this.state &= ~State.Behind
   }
