@@ -17,6 +17,7 @@ export const BENCHMARKS: Readonly<Record<string, Entry>> = {
   piles: { summary: 'the same backlog in few and in many streams', load: () => import('../piles/main.js') },
   consumers: { summary: 'plain consumer groups beside Redis', load: () => import('../consumers/main.js') },
   mailbox: { summary: 'mailbox delivery at rising rates', load: () => import('../mailbox/main.js') },
+  gateway: { summary: 'many listeners on one StreamGateway', load: () => import('../libraries/gateway.js') },
   prefix: { summary: 'the memory bound with millions of streams', load: () => import('../workloads/prefix-memory.js') },
   cluster: { summary: 'the time of a failover', load: () => import('../cluster/failover.js') },
   host: { summary: 'one shard against several on this machine', load: () => import('../cluster/host.js') },

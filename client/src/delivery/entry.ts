@@ -13,7 +13,7 @@ export class Entry<Payload = AnyPayload> {
     enumerable: true,
     configurable: true,
     get() {
-      return (this.#fields ??= decode(this.rawFields))
+      return (this.#fields ??= decodeFields(this.rawFields))
     },
     set(fields: Record<string, string>) {
       this.#fields = fields
@@ -87,7 +87,7 @@ export class Entry<Payload = AnyPayload> {
   }
 }
 
-function decode(words: readonly Buffer[]): Record<string, string> {
+export function decodeFields(words: readonly Buffer[]): Record<string, string> {
   const pairs: [string, string][] = []
   for (let i = 0; i < words.length; i += 2) pairs.push([words[i].toString(), words[i + 1].toString()])
   return Object.fromEntries(pairs)

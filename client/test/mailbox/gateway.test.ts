@@ -61,13 +61,14 @@ function setUp(t: Test, { port = node.port, keyPrefix = `p${++serial}:` } = {}) 
 
 const readers = async () => (await node.say('CLIENT LIST')).match(/id=\d+(?= [^\n]*cmd=xreadfollowed)/g) ?? []
 
-t.test('one connection follows all users, without a pull and without signing a token', async t => {
+t.test('one connection follows all users that have caught up, without a pull and without signing a token', async t => {
   const s = setUp(t)
   const owner = await s.own()
   const users = Array.from({ length: 1200 }, (_, i) => `user:é:${i}`)
   const tokens = await Promise.all(users.map(user => s.reader.begin(user, 0)))
   const signs = t.capture(CursorSigner.prototype, 'sign', CursorSigner.prototype.sign)
   const followers = await Promise.all(users.map((user, i) => s.follow(user, tokens[i])))
+  await until('all are followed, and their watermarks', () => node.server.followers.size === users.length + 1)
   const calls = await callsDuring(s.redis, async () => {
     await Promise.all([s.send('a', users), s.send('b', users.slice(0, 9))])
     await drain(owner)
@@ -141,6 +142,33 @@ t.test('devices of one user keep their own positions, and a group is never cut',
   await drain(owner)
   await phone.gets(`${all}a`)
   t.equal(laptop.ids, all)
+})
+
+t.test('a current device does not wait for a late one', async t => {
+  const s = setUp(t)
+  const owner = await s.own()
+  const events = Array.from({ length: 700 }, (_, ordinal) => ({ ordinal, messageId: '.', payload: Buffer.alloc(0) }))
+  for (const dispatchId of 'stuvwxyz') {
+    await s.log.append({ partition: 0 }, { dispatchId, committedAtMs: Date.now(), recipients: [{ user: 'u', events }] })
+  }
+  await drain(owner)
+  const current = await s.follow('u', await s.reader.resume('u', 0, mailboxSeq(1, owner.position)))
+  const readLane = s.store.readLane!.bind(s.store)
+  let release!: () => void
+  const stalled = new Promise<void>(resolve => (release = resolve))
+  const { position } = owner
+  // The old events are slow to read.
+  s.store.readLane = async request => {
+    if (request.afterSeq < mailboxSeq(1, position)) await stalled
+    return readLane(request)
+  }
+  const late = await s.follow('u')
+  await s.send('a')
+  await drain(owner)
+  await current.gets('a')
+  t.equal(late.ids, '')
+  release()
+  await late.gets(`${'.'.repeat(5600)}a`)
 })
 
 t.test('a busy listener gets its events later, and one that throws ends only its own following', async t => {
@@ -282,13 +310,28 @@ t.test('a gateway reads cold mailboxes, and on a replica', SLOW, async t => {
   await caughtUp(node.client, replica.client)
   await unloadEverything(replica.server)
   const u = await setUp(t, { port: replica.port, keyPrefix: s.keys.prefix }).follow('u')
+  await u.gets('a')
+  await until('it is followed', () => replica.server.followers.size === 2)
+  await unloadEverything(replica.server)
   const calls = await callsDuring(setUp(t, { port: replica.port }).redis, async () => {
-    await u.gets('a')
     await s.send('b')
     await drain(owner)
     await u.gets('ab')
   })
   t.equal(calls.mbread, undefined)
+})
+
+t.test('a followed mailbox stays in its database after SELECT', async t => {
+  const s = setUp(t)
+  const owner = await s.own()
+  const client = await node.connect()
+  const [marks, state, stream] = [s.keys.watermarks(0), s.keys.meta(0, 1, 'u'), s.keys.stream(0, 1, 'u')]
+  await client.command('MBFOLLOW', 3, marks, state, stream, 1, 'POSITIONS', laneOf('u'), -1)
+  await client.command('SELECT', 1)
+  const reply = client.command('XREADFOLLOWED', 'BLOCK', 0)
+  await s.send('heard')
+  await drain(owner)
+  t.match(String(await reply), 'heard')
 })
 
 t.test('MBFOLLOW refuses bad arguments, and reports why it drops a mailbox', async t => {
@@ -312,6 +355,6 @@ t.test('MBFOLLOW refuses bad arguments, and reports why it drops a mailbox', asy
   }
   t.match(await dropped(['SET box text'], 'DEL box'), /^box 1 WRONGTYPE/)
   t.match(await dropped(['XUNFOLLOW STREAMS wm'], 'PING'), /^box 1 MBXNOTOPEN/)
-  t.match(await dropped(['SELECT 1'], 'SELECT 0'), /^box 1 ERR the mailbox was followed in database 0/)
+  t.equal(await dropped(['SELECT 1'], 'SELECT 0'), 'nil OK', 'a set stays in its database')
   t.match(await dropped(['HSET wm wm_epoch 2'], 'HSET wm wm_epoch 1'), /^box 1 MBXFENCED .* wm 1 MBXFENCED/)
 })

@@ -52,10 +52,6 @@ function watermarksOf(ctx: CommandContext, key: string, epoch: number): Watermar
   return marks
 }
 
-function requireSelected(ctx: CommandContext, db: Database): void {
-  if (db !== ctx.db) throw new ReplyError(`ERR the mailbox was followed in database ${db.index}`)
-}
-
 /** The watermarks of a shard. It reports nothing but the error that ends it, such as the end of its epoch. */
 class ShardFollow extends Source {
   /** The streams of the mailboxes that wait for the watermarks to move. */
@@ -91,8 +87,7 @@ class ShardFollow extends Source {
     return this.#marks?.offsetOf(lane) ?? NO_OFFSET
   }
 
-  override turn(ctx: CommandContext, db: Database): undefined {
-    requireSelected(ctx, db)
+  override turn(ctx: CommandContext): undefined {
     for (const key of this.held) {
       const follow = ctx.server.followers.find(this.set, key)
       if (follow !== undefined) this.set.makeReady(follow)
@@ -149,9 +144,8 @@ class MailboxFollow extends Source implements Place {
     this.isAtEnd = false
   }
 
-  override turn(ctx: CommandContext, db: Database): Turn | undefined {
+  override turn(ctx: CommandContext): Turn | undefined {
     const { shard } = this
-    requireSelected(ctx, db)
     requireKeyAccess(ctx, 'XREADFOLLOWED', this.stateKey, 'R')
     if (ctx.server.followers.find(this.set, shard.key) !== shard) {
       throw new ReplyError('MBXNOTOPEN the watermarks of the mailbox are no longer followed')

@@ -76,6 +76,12 @@ t.test('the commands on following read the added entry', async t => {
   t.match(output, /^\(integer\) 2\n.*"inbox:bob".*"hello"\s+3\) \(integer\) 0\n\(integer\) 1\n$/s)
 })
 
+t.test('the gateway of the streams guide prints its room', SLOW, async t => {
+  redisCli('XADD room:7 1 text hello\nXADD room:7 2 text bye\n')
+  const { stdout } = await runProgramOf(`${STREAMS}#following-many-streams`, [`redis://127.0.0.1:${server.port}`])
+  t.equal(stdout, '1-0 hello\n2-0 bye\n')
+})
+
 t.test('the embedded server keeps its data between runs', SLOW, async t => {
   const dir = tempDir(t)
   t.equal((await runProgramOf(`${API}#startserver`, [dir])).stdout, '1\n')

@@ -52,7 +52,7 @@ t.test('listeners get each entry once and in order, or a gap, across reconnectio
   t.equal(await live.upTo(101), range(4, 101).join(), 'the gateway follows again after a restart')
 
   for (const one of [live, bob, ...resumed]) one.close()
-  await until(() => node.server.followers.size === 0)
+  await until(() => node.server.followers.size === 1)
   await client.command('XTRIM', 'events:ann', 'MAXLEN', 2)
   t.equal(await (await listen('ann', '50-0')).upTo(101), 'gap,100,101')
   t.same([(await listen('ann', '$')).status, (await listen('a/b')).status], [400, 404])

@@ -231,13 +231,15 @@ t.test('a set belongs to one database', async t => {
   const { reader, other, id } = await start(t)
   await reader.run('SELECT 1; XFOLLOW STREAMS a 0; SELECT 2')
   t.match(await reader.run('XFOLLOW STREAMS b 0'), /^ERR the connection follows streams of database 1/)
-  t.equal(await reader.run('XUNFOLLOW STREAMS a'), 0)
   const { reply } = await reader.block()
   await other.run('SELECT 2; XADD a 1 f v; SELECT 1; XADD a 2 f v')
   t.equal(await reply, 'a=2')
-  await other.run(`XUNFOLLOW CLIENT ${id} STREAMS a`)
+  await other.run('XADD a 3 f v; XADD a 4 f v')
+  t.match(await reader.run('MULTI; XREADFOLLOWED; XLEN a; EXEC'), { 1: 1 }, 'a read leaves the selection alone')
+  t.equal(await reader.run('XUNFOLLOW STREAMS a'), 1)
   await reader.run('XFOLLOW STREAMS a 0')
   t.equal(await reader.read(), 'a=1', 'an empty set takes any database')
+  t.equal(await other.run(`XUNFOLLOW CLIENT ${id} STREAMS a`), 1)
 })
 
 t.test('transactions may follow and read, without waiting, and scripts may not', async t => {

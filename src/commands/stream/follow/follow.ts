@@ -187,7 +187,8 @@ export const xfollow = defineCommand<Change>({
   run: runFollow,
 })
 
-// It declares no keys, so that it works whatever has become of a key, its slot or the user's access to it.
+// It declares no keys, so that it works whatever has become of a key, its slot or the user's access to it. Its keys are
+// those of the set's database.
 export const xunfollow = defineCommand<Change>({
   ...COMMON,
   name: 'xunfollow',
@@ -202,7 +203,7 @@ export const xunfollow = defineCommand<Change>({
     const { followers } = ctx.server
     const set = setOf(ownerOf(ctx, clientId))
     const { size } = set
-    for (let i = 0; i < count && set.database === ctx.db.index; i++) {
+    for (let i = 0; i < count; i++) {
       const found = followers.find(set, ctx.request.text(keysAt + i))
       if (found !== undefined) followers.delete(found)
     }

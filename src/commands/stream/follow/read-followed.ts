@@ -85,7 +85,7 @@ function droppedFor({ server }: CommandContext, follow: Follow, error: unknown):
   throw error
 }
 
-function turnOf(ctx: CommandContext, db: Database, follow: Follow): Turn | undefined {
+function turnOf(ctx: CommandContext, follow: Follow): Turn | undefined {
   const router = ctx.server.cluster?.router
   // The router signals the key again when its slot's handover has ended.
   if (router?.defersWakeup(follow.key) === true) return undefined
@@ -93,31 +93,30 @@ function turnOf(ctx: CommandContext, db: Database, follow: Follow): Turn | undef
   if (redirection !== undefined) return new Dropped(follow, redirection)
   try {
     requireKeyAccess(ctx, 'XREADFOLLOWED', follow.key, 'R')
-    return (follow as Source).turn(ctx, db)
+    return (follow as Source).turn(ctx)
   } catch (error) {
     return droppedFor(ctx, follow, error)
   }
 }
 
 /** After a first miss, fetches the next keys together. @throws PageMiss */
-function preload(ctx: CommandContext, db: Database, set: FollowSet, count: number): void {
+function preload(ctx: CommandContext, set: FollowSet, count: number): void {
   const sources: Source[] = []
   const max = Math.min(Math.max(count, PRELOADED_MIN), TURNS_MAX)
   for (let follow = set.firstReady; follow !== undefined && sources.length < max; follow = follow.next)
     sources.push(follow as Source)
   const share = Math.ceil(count / sources.length)
-  ctx.keyspace.rows.misses.gather(sources.length, i => sources[i].preload(db, share))
+  ctx.keyspace.rows.misses.gather(sources.length, i => sources[i].preload(ctx.db, share))
 }
 
 /** The turns of the first ready keys. Keys with nothing to report become idle on the way. */
 function takeTurns(ctx: CommandContext, set: FollowSet, count: number, idleVisitsMax: number): Turn[] {
-  const db = ctx.keyspace.database(set.database)
-  if (ctx.keyspace.rows.misses.retrying) preload(ctx, db, set, count)
+  if (ctx.keyspace.rows.misses.retrying) preload(ctx, set, count)
   const turns: Turn[] = []
   const max = Math.min(count, TURNS_MAX)
   let idleVisits = 0
   for (let follow = set.firstReady; follow !== undefined && turns.length < max && idleVisits < idleVisitsMax;) {
-    const turn = turnOf(ctx, db, follow)
+    const turn = turnOf(ctx, follow)
     const { next } = follow
     if (turn !== undefined) turns.push(turn)
     else {
@@ -167,9 +166,18 @@ function readTurns(ctx: CommandContext, turns: Turn[], { count, sizeMax }: Optio
  */
 function answer(ctx: CommandContext, set: FollowSet, options: Options, mayPause: boolean): boolean {
   if (set.firstReady === undefined) return false
-  const turns = takeTurns(ctx, set, options.count, mayPause ? IDLE_VISITS_MAX : Infinity)
-  if (turns.length === 0) return false
-  readTurns(ctx, turns, options)
+  // A set stays in its database, whichever one the connection has selected since.
+  const bound: { db: Database } = ctx
+  const selected = ctx.db
+  let turns: Turn[]
+  try {
+    bound.db = ctx.keyspace.database(set.database)
+    turns = takeTurns(ctx, set, options.count, mayPause ? IDLE_VISITS_MAX : Infinity)
+    if (turns.length === 0) return false
+    readTurns(ctx, turns, options)
+  } finally {
+    bound.db = selected
+  }
   ctx.reply.array(turns.length)
   for (const turn of turns) turn.write(ctx.reply)
   const { followers } = ctx.server

@@ -77,7 +77,7 @@ export class StreamFollow extends Source {
     preloadAfter(db, this.key, this.position, count)
   }
 
-  override turn(_ctx: CommandContext, db: Database): Turn | undefined {
+  override turn({ db }: CommandContext): Turn | undefined {
     const stream = streamIn(db, this.key)
     const { position } = this
     const available = stream?.countAfter(position) ?? 0

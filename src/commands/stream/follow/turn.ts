@@ -12,10 +12,10 @@ export abstract class Source extends Follow {
   /**
    * What the key has to report. With undefined the follow becomes idle, until its key changes or somebody makes it
    * ready. It may make other follows of its set ready.
-   * @param db the set's, which need not be the selected one
+   * @param ctx its `db` is the set's
    * @throws PageMiss. A ReplyError or CorruptionError is reported for this key alone, and ends the follow.
    */
-  abstract turn(ctx: CommandContext, db: Database): Turn | undefined
+  abstract turn(ctx: CommandContext): Turn | undefined
 
   /** Reads what a turn of `count` entries will need, and changes nothing. @throws PageMiss, CorruptionError */
   abstract preload(db: Database, count: number): void
