@@ -1,5 +1,5 @@
-// The gateway's process of gateway.ts takes the arguments PORT LISTENERS STREAMS. It reports its start. Each message
-// from its parent is a number of deliveries, which it answers with their figures. A gap or an error ends it.
+// The gateway's process of gateway.ts takes the arguments PORT LISTENERS STREAMS DELIVERIES_MAX. It reports its start.
+// It answers each number of deliveries from its parent with their figures. A gap or an error ends it.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { StreamGateway } from 'millrace-client'
@@ -8,7 +8,7 @@ import { percentiles } from '../harness/figures.js'
 
 export type GatewaySample = ReturnType<typeof percentiles> & { readonly cpuUs: number }
 
-const [port, listeners, streams] = process.argv.slice(2).map(Number)
+const [port, listeners, streams, deliveriesMax] = process.argv.slice(2).map(Number)
 /** For the last keys to be followed. */
 const SETTLE_MS = 2000
 
@@ -19,11 +19,13 @@ function liveBytes(): number {
   return heapUsed + external
 }
 
-function fail(error: unknown = new Error('a listener has a gap')): never {
-  throw error
+function fail(error: Error): never {
+  console.error(error)
+  process.exit(1)
 }
 
-let latenciesMs: number[] = []
+const latenciesMs = new Float64Array(deliveriesMax)
+let heard = 0
 const bytesBefore = liveBytes()
 const startMs = performance.now()
 const gateway = new StreamGateway({ redis: { host: '127.0.0.1', port } })
@@ -33,10 +35,14 @@ export const followings: StreamFollowing[] = Array.from({ length: listeners }, (
   gateway.follow(`room:${i % streams}`, '$', {
     onEntries(entries) {
       const nowMs = Number(process.hrtime.bigint()) / 1e6
-      for (const { fields } of entries) latenciesMs.push(nowMs - Number(fields.at))
+      for (const { fields } of entries) latenciesMs[heard++] = nowMs - Number(fields.at)
     },
-    onGap: () => fail(),
-    onError: error => fail(error),
+    onGap() {
+      fail(new Error('a listener has a gap'))
+    },
+    onError(error) {
+      fail(error)
+    },
   }),
 )
 await Promise.all(followings.map(({ ready }) => ready))
@@ -46,10 +52,10 @@ process.send!({ startS, idleBytes: liveBytes() - bytesBefore })
 
 let cpuBefore = process.cpuUsage()
 process.on('message', async (deliveries: number) => {
-  while (latenciesMs.length < deliveries) await sleep(10)
-  if (latenciesMs.length > deliveries) fail(new Error('an entry was delivered twice'))
+  while (heard < deliveries) await sleep(10)
+  if (heard > deliveries) fail(new Error('an entry was delivered twice'))
   const { user, system } = process.cpuUsage(cpuBefore)
-  process.send!({ ...percentiles(latenciesMs), cpuUs: user + system } satisfies GatewaySample)
-  latenciesMs = []
+  process.send!({ ...percentiles(latenciesMs.subarray(0, heard)), cpuUs: user + system } satisfies GatewaySample)
+  heard = 0
   cpuBefore = process.cpuUsage()
 })

@@ -42,6 +42,11 @@ export class Followers<One extends Follower> {
     this.host.onEnded(follower)
   }
 
+  /** A bound function takes a fraction of the memory of a closure whose name the build has set. */
+  closerOf(follower: One): () => void {
+    return this.end.bind(this, follower)
+  }
+
   fail(follower: One, error: unknown): void {
     if (!this.isOpen(follower)) return
     this.end(follower)

@@ -121,7 +121,7 @@ export class StreamGateway extends Events<{ error: Error }> {
     )
     // A link would otherwise stay in the trace of its first listener.
     untraced(() => this.#followers.pullLater(follower))
-    return { ready, close: () => this.#followers.end(follower) }
+    return { ready, close: this.#followers.closerOf(follower) }
   }
 
   /** Ends all followings and closes the connections. It does not wait for a listener's promise. */
@@ -196,9 +196,11 @@ export class StreamGateway extends Events<{ error: Error }> {
 
   #onReport(share: StreamShare, [, read, gap, reason]: Report): void {
     if (reason !== undefined) return this.#links.drop(share.members)
-    const from = share.state!.position
+    const progress = share.state!
+    const from = progress.position
     const entries = read.map(readEntry)
-    share.state = { position: entries.at(-1)?.position ?? from, movedMs: performance.now() }
+    progress.position = entries.at(-1)?.position ?? from
+    progress.movedMs = performance.now()
     for (const follower of share.members) {
       const position = follower.position!
       follower.isOwedGap ||= gap === 1 ? position <= from : follower.isAhead && entries[0].position <= position
@@ -216,12 +218,15 @@ export class StreamGateway extends Events<{ error: Error }> {
     follower.isOwedGap = false
     // Each listener gets copies, which it may change.
     const entries = unread.map(({ id, fields }) => ({ id, fields: { ...fields } }))
-    const give = () => entries.length > 0 && this.#followers.isOpen(follower) && listener.onEntries(entries)
     this.#followers.call(follower, () => {
-      if (!isOwedGap) return give()
+      if (!isOwedGap) return this.#give(follower, entries)
       const told = listener.onGap ? listener.onGap() : this.#report(new Error(`entries of '${key}' may be gone`))
-      return isThenable(told) ? told.then(give) : give()
+      return isThenable(told) ? told.then(() => this.#give(follower, entries)) : this.#give(follower, entries)
     })
+  }
+
+  #give(follower: Follower, entries: StreamEntry[]): unknown {
+    return entries.length > 0 && this.#followers.isOpen(follower) && follower.listener.onEntries(entries)
   }
 
   /** Whether only the application or the operator can remove the cause. */
@@ -231,6 +236,7 @@ export class StreamGateway extends Events<{ error: Error }> {
   }
 
   #report(error: Error): void {
-    if (!this.#followers.isClosed && !error.message.startsWith('MOVED ')) this.emit('error', error)
+    const isSlotMove = error.message.startsWith('MOVED ') && this.#connection.current.isCluster
+    if (!this.#followers.isClosed && !isSlotMove) this.emit('error', error)
   }
 }

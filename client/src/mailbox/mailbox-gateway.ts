@@ -121,7 +121,7 @@ export class Gateway implements MailboxGateway {
     }
     const follower = { user, cursor: this.#source.signer.verify(user, token), listener }
     this.#followers.pullLater(follower)
-    return { close: () => this.#followers.end(follower) }
+    return { close: this.#followers.closerOf(follower) }
   }
 
   close(): void {

@@ -46,10 +46,20 @@ async function run(s: Service): Promise<void> {
 }
 
 const follow = async (s: Service) => s.follow(await s.reader.begin('u', 0))
+/** A device that has caught up is followed on the server. */
+async function followCurrent(s: Service): Promise<void> {
+  const { token } = await s.reader.pull('u', await s.reader.begin('u', 0), 9)
+  let failure: unknown
+  s.follow(token).catch(error => (failure = error))
+  const reads = new RegExp(`flags=b .*cmd=xreadfollowed user=user${serial} `)
+  await until('it reads or fails', async () => failure ?? reads.test(await node.say('CLIENT LIST')))
+  if (failure !== undefined) throw failure
+}
+
 const copyHere = (s: Service) => Promise.all([s.send('b'), s.send('c')]).then(() => s.own({ isHome: () => true }))
 const USES: readonly (readonly [rights: string, use: (s: Service) => Promise<unknown>, typeof millraceMailbox?])[] = [
   ['mbread hgetall', s => s.sync()],
-  ['mbfollow xreadfollowed hmget exists', follow],
+  ['mbfollow xreadfollowed hmget exists', followCurrent],
   ['hget', follow, redisMailbox],
   ['time hget xadd', s => Promise.all([s.send('b'), s.send('c')])],
   ['mbtrim', s => s.store.truncateBefore({ shard: 0, user: 'u', epoch: 1 }, mailboxSeq(1, 1))],

@@ -34,6 +34,10 @@ t.test('no entry is missed or repeated, and none is a gap', { ...SLOW, ...needsE
   await Promise.all([reads(first), reads(second)])
   await allHear('on two shards')
 
+  const single = openGateway(t, { host: '127.0.0.1', port: first.port })
+  single.gateway.follow('{a}', '0', { onEntries() {} })
+  t.match(await until(() => single.errors[0]), { message: /^MOVED/ }, 'a client that is no Cluster is told')
+
   let isMoved = false
   const moving = move(cluster, '{b}', second).finally(() => (isMoved = true))
   await until('the slot has moved', () => addToAll().then(() => isMoved))
