@@ -1,8 +1,8 @@
 // Follows the mailboxes of many users, and hands each user's events to a listener.
 //
 // A new follower *pulls* until it has caught up. It is then *fed* by the store's feed, or else it is *idle*: a poll of
-// its shard's watermarks finds when it is behind. Whatever the feed cannot serve becomes idle, so the pull decides every
-// error, and is the only fallback.
+// its shard's watermarks finds when it is behind. Whatever the feed cannot serve becomes idle, so the pull decides
+// every error, and is the only fallback.
 //
 // Invariant: a listener gets each event after the follower's cursor once and in order, and none while it is busy.
 

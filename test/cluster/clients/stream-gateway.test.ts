@@ -44,7 +44,10 @@ t.test('no entry is missed or repeated, and none is a gap', { ...SLOW, ...needsE
   await moving
   await allHear('through a slot move')
 
-  await until('the replica has all entries', async () => (await second.call('WAIT', 1, 1000)) === 1)
+  const offset = Number((await second.call<string>('INFO', 'replication')).match(/master_repl_offset:(\d+)/)![1])
+  await until('the replica has all entries', async () => {
+    return Number((await replica.call<string>('INFO', 'replication')).match(/slave_repl_offset:(\d+)/)![1]) >= offset
+  })
   await setTimeouts([replica], 2000)
   await second.kill()
   await allHear('through a failover')
