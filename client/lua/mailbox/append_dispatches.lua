@@ -42,6 +42,8 @@ for at = 1, #ARGV, 3 do
   end
   if type(outcome) == 'number' then
     last, has_added = outcome, true
+    -- A log that begins anew must not take over the redacted records of the one before.
+    if last == 1 then redis.pcall('DEL', KEYS[1] .. ':redacted') end
   elseif #ARGV == 3 or not has_added and string.find(outcome.err, '^READONLY') then
     return outcome
   end

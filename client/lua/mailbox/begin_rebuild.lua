@@ -11,6 +11,7 @@
 -- include _need.lua
 -- include _watermark.lua
 -- include _retention.lua
+-- include _removal.lua
 
 local blob, fault = watermark(KEYS[1], ARGV[1])
 if not blob then return fault end
@@ -27,12 +28,7 @@ local stored = whole(kept[4]) or 0
 if stored > tonumber(format) or (stored == 4 and format == '5' and tonumber(prefix, 16) == tonumber(ARGV[1])) then
   return redis.error_reply('MBXFORMAT another back end keeps this mailbox, in retention format ' .. kept[4])
 end
-if not KEYS[6] or format == '5' then
-  local today = math.floor((tonumber(redis.call('TIME')[1]) + tonumber(ARGV[3])) / DAY_S)
-  for day = today - SPAN_DAYS - 1, today + SPAN_DAYS do
-    keys[#keys + 1] = KEYS[5] .. string.format('%d', day) .. ARGV[4]
-  end
-end
+if not KEYS[6] or format == '5' then add_buckets(keys, KEYS[5], ARGV[4], ARGV[3]) end
 need('HSET', KEYS[2], '', '')
 
 redis.call('DEL', unpack(keys))

@@ -27,6 +27,13 @@ export interface DispatchLog {
   /** At most `count` records behind `afterOffset` (undefined: from the beginning), ascending. */
   read(partition: number, afterOffset: number | undefined, count: number): Promise<DispatchRecord[]>
   bounds(partition: number): Promise<LogBounds>
+  /**
+   * Removes the oldest records up to offset `upTo` whose time lies before `beforeMs`. It stops at the 'end' of those
+   * offsets, when it has 'found' a later time, or after a bounded amount of work, with 'more' to do.
+   */
+  trimExpired?(partition: number, upTo: number, beforeMs: number): Promise<'end' | 'found' | 'more'>
+  /** Takes a recipient out of all records, which keep their offsets and ids. Resolves with the last such offset, or -1. */
+  eraseUser?(partition: number, user: string): Promise<number>
 }
 
 /** A read met an entry that is not a dispatch record. */

@@ -76,3 +76,8 @@ export function copyOfEvent<Event extends { readonly payload: Buffer }>(event: E
 function isWholeUpTo(value: number, max: number): boolean {
   return Number.isSafeInteger(value) && value >= 0 && value <= max
 }
+
+/** The start of the first day that has not expired. */
+export function expiredBeforeMs(nowS: number, retentionS: number): number {
+  return (Math.floor((nowS - retentionS) / DAY_S) + 1) * DAY_S * 1000
+}

@@ -37,6 +37,8 @@ export type { MailboxSeq } from './mailbox-seq.js'
 export type {
   AppendOutcome,
   CopyTask,
+  EraseRequest,
+  Erasure,
   Feed,
   FeedListener,
   FeedMember,
@@ -53,6 +55,7 @@ export type {
   Rebuild,
   Retention,
   ScannedEvent,
+  StoreUpkeep,
 } from './mailbox-store.js'
 export { Materializer } from './materializer.js'
 export type { MaterializerCounts, MaterializerOptions, MaterializerStep } from './materializer.js'

@@ -53,6 +53,15 @@ export class MailboxKeys {
     const [before, behind] = this.bucketParts(shard, epoch, user)
     return `${before}${day}${behind}`
   }
+  /**
+   * All keys of a mailbox, in the order in which scripts take them. The start of the bucket names is passed as a key,
+   * so that the client's `keyPrefix` applies to it.
+   */
+  mailbox(shard: number, epoch: number, user: string, hasStream = true): { names: string[]; bucketSuffix: string } {
+    const [bucketPrefix, bucketSuffix] = this.bucketParts(shard, epoch, user)
+    const names = [this.meta(shard, epoch, user), this.days(shard, epoch, user), this.index(shard, epoch, user)]
+    return { names: [...names, bucketPrefix, ...(hasStream ? [this.stream(shard, epoch, user)] : [])], bucketSuffix }
+  }
   stream(shard: number, epoch: number, user: string): string {
     return `${this.prefix}mbstream:${tag(shard)}:${epoch}:${user}`
   }

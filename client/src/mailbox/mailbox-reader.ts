@@ -12,7 +12,8 @@ import { CursorExpired, CursorRebased, Malformed, Rebuilding, ShardNotOpen } fro
 import type { Mailbox } from './mailbox-backend.js'
 import { Gateway } from './mailbox-gateway.js'
 import type { GatewayOptions, MailboxGateway, Page, ShardPosition } from './mailbox-gateway.js'
-import { beforeEpoch, mailboxSeq, seqAt } from './mailbox-seq.js'
+import { ignoreUnreadable } from './mailbox-scripts.js'
+import { beforeEpoch, mailboxSeq, minSeq, seqAt } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
 import { SCAN_LIMIT_MAX } from './mailbox-store.js'
 import type { PullWait, ScannedEvent } from './mailbox-store.js'
@@ -51,21 +52,48 @@ export class MailboxReader {
     return this.regressions.value
   }
 
-  /** The token of a client that has nothing yet: before the first epoch that is known, in the user's first shard. */
+  /** The token of a client that has nothing yet: before the oldest event that is kept. `shard`: the user's first. */
   async begin(user: string, shard: number): Promise<string> {
     const history = await this.#reload(shard)
-    const { epoch } = history.boundaries[0] ?? history
-    const epochId = idOf(history, epoch)
-    return this.#signer.sign(user, { shard, shardEpoch: epoch, epochId, lastApplied: beforeEpoch(epoch) })
+    const first = cursorBefore(history, shard, (history.boundaries[0] ?? history).epoch)
+    // Signing checks the user. A pull reports a mailbox that cannot be read.
+    const token = this.#signer.sign(user, first)
+    const later = await this.#pastLoss(user, history, first).catch(ignoreUnreadable)
+    return later === undefined ? token : this.#signer.sign(user, later)
+  }
+
+  /** The cursor before the oldest kept event after `cursor`. Undefined if nothing has been lost since `cursor`. */
+  async #pastLoss(user: string, history: ShardHistory, cursor: Cursor): Promise<Cursor | undefined> {
+    const { store } = this.#mailbox
+    const segments = segmentsOf(history, user, cursor)
+    const place = placeOf(history, user, cursor, segments)
+    if (place.code === 'CURSOR_REBASED' && place.splitAt !== undefined) {
+      const kept = await Promise.all(segments.map(({ epoch }) => store.promote({ shard: cursor.shard, user, epoch })))
+      if (kept.every(({ activeDays }) => activeDays.length === 0)) {
+        const { shard, shardEpoch } = place.newCursor
+        const next = await this.#reload(shard)
+        const later = await this.#pastLoss(user, next, cursorBefore(next, shard, shardEpoch))
+        if (later !== undefined) return later
+      }
+    }
+    const loss = await lossOf(store, user, cursor, segments)
+    return loss && this.#cursorAfter(user, history, cursor.shard, loss.resumeAfter, loss.trimWatermark)
   }
 
   /** The token of a client that was rebuilt: it has lost nothing behind `seq` (CursorExpired.resumeAfter). */
   async resume(user: string, shard: number, seq: MailboxSeq): Promise<string> {
     if (typeof seq !== 'bigint') throw new Malformed(`a client resumes behind a sequence, not behind ${seq}`)
     const history = await this.#reload(shard)
-    const cursor = { shard, shardEpoch: history.epoch, epochId: idOf(history, history.epoch), lastApplied: seq }
+    const cursor = { ...cursorBefore(history, shard, history.epoch), lastApplied: seq }
     const loss = await lossOf(this.#mailbox.store, user, cursor, segmentsOf(history, user, cursor))
-    return this.#signer.sign(user, { ...cursor, knownGap: loss?.resumeAfter === seq ? loss.trimWatermark : undefined })
+    const knownGap = loss?.resumeAfter === seq ? loss.trimWatermark : seq
+    return this.#signer.sign(user, await this.#cursorAfter(user, history, shard, seq, knownGap))
+  }
+
+  /** An erasure can reach above the watermark. A cursor must not, since a failover may give those offsets out again. */
+  async #cursorAfter(user: string, history: ShardHistory, shard: number, seq: MailboxSeq, knownGap: MailboxSeq) {
+    const lastApplied = minSeq(seq, (await this.#visible(shard, laneOf(user))).upTo)
+    return { ...cursorBefore(history, shard, history.epoch), lastApplied, knownGap }
   }
 
   /** @throws BadToken, UnknownEpoch */
@@ -245,6 +273,10 @@ export class MailboxReader {
     this.#histories.set(shard, history)
     return history
   }
+}
+
+function cursorBefore(history: ShardHistory, shard: number, epoch: number): Cursor {
+  return { shard, shardEpoch: epoch, epochId: idOf(history, epoch), lastApplied: beforeEpoch(epoch) }
 }
 
 function unfinishedRebuild(shard: number, user: string): Rebuilding {

@@ -4,7 +4,7 @@ import { LuaScripts } from '../common/lua-scripts.js'
 import type { ScriptCall } from '../common/lua-scripts.js'
 import type { RedisClient } from '../common/redis-client.js'
 import { withRights } from './failures.js'
-import { CorruptEntry, errorFromReply, MailboxError } from './mailbox-error.js'
+import { CorruptEntry, errorFromReply, MailboxError, UnknownFormat } from './mailbox-error.js'
 
 export type MailboxScript =
   | 'advance_log_watermark'
@@ -22,6 +22,9 @@ export type MailboxScript =
   | 'promote'
   | 'raise_epoch'
   | 'read_log_watermarks'
+  | 'redact_log'
+  | 'remove_mailbox'
+  | 'trim_log'
   | 'truncate_before'
 
 export type MailboxCall = ScriptCall<MailboxScript>
@@ -78,9 +81,22 @@ function isOnce({ script, atMostOnce }: MailboxCall): boolean {
   return atMostOnce ?? NEVER_RESENT.has(script)
 }
 
+/** The server has corrupt data under one of a call's keys. They may be those of several mailboxes, and the shard's. */
+export class CorruptKey extends CorruptEntry {
+  override get name(): string {
+    return 'CorruptEntry'
+  }
+}
+
 /** Whether a key is damaged: by the rules of a mailbox, or in the server's storage. */
 export function isDamage(error: unknown): boolean {
   return errorFromReply(error, '') instanceof CorruptEntry || /^(\S+ )?CORRUPT /.test((error as Error).message)
+}
+
+/** For work that goes on without a mailbox that is damaged or has another format. Throws every other error again. */
+export function ignoreUnreadable(error: unknown): undefined {
+  if (isDamage(error) || error instanceof UnknownFormat) return undefined
+  throw error
 }
 
 /** A bulk string or status of a script as text. */
@@ -92,6 +108,7 @@ export function textOf(reply: unknown): string {
 export function outcomesOf<Outcome extends string>(replies: readonly unknown[]): (Outcome | MailboxError)[] {
   return replies.map((reply, i) => {
     if (reply instanceof MailboxError) return reply
+    if (reply instanceof Error && isDamage(reply)) return new CorruptKey(reply.message)
     // After earlier writes it must not pass for a refusal of the whole call.
     if (reply instanceof Error) throw withRights(i === 0 ? reply : new Error(reply.message, { cause: reply }))
     return textOf(reply) as Outcome

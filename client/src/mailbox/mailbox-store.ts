@@ -134,6 +134,28 @@ export interface Feed<Member> {
   close(): void
 }
 
+export interface EraseRequest {
+  readonly shard: number
+  readonly user: string
+  /** By default, the log with the back end's server and prefix, or else that of the shard's owner in this process. */
+  readonly log?: DispatchLog
+}
+
+export interface Erasure {
+  /** False if no log was found, or if the log has no `eraseUser`. It may then still hold the user's events. */
+  readonly isLogErased: boolean
+}
+
+/** What owners and sweeps need to remove expired data. */
+export interface StoreUpkeep {
+  /** By the store's clock, events with an earlier time have expired. */
+  expiredBeforeMs(shard: number): Promise<number>
+  /** The stored mailboxes of a shard or of all shards, a few at a time. */
+  places(shard?: number): AsyncIterable<MailboxPlace[]>
+  /** Deletes a mailbox with its boundaries, unless it has an active day, is being rebuilt or is of the current epoch. */
+  removeIfIdle(place: MailboxPlace): Promise<void>
+}
+
 /** A read that lies between Promote and its repetition; tests put an expiry there. */
 export type BetweenReads = () => void | Promise<void>
 
@@ -163,6 +185,9 @@ export interface MailboxStore {
   placesToSweep?(): AsyncIterable<MailboxPlace[]>
   /** Removes the user's events below `before`, in earlier epochs too. Answers the highest trim watermark. */
   truncateBefore(place: MailboxPlace, before: MailboxSeq): Promise<MailboxSeq | undefined>
+  /** Removes the user's events from the shard's log and from all its epochs. Call it again if it fails. */
+  eraseUser(request: EraseRequest): Promise<Erasure>
+  readonly upkeep?: StoreUpkeep
   /**
    * Forgets a damaged mailbox, so that the log can be replayed into it, and raises the gap boundary to `lost`. Scans
    * cover nothing until `finish()`. `ownerEpoch`: the fence.

@@ -5,9 +5,11 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Clock } from '../shared/clock.js'
+import { pause } from '../common/waiting.js'
 import type { DispatchRecord } from './dispatch-record.js'
 import { checkRetained } from './dispatch-log.js'
 import type { DispatchLog } from './dispatch-log.js'
+import { noteOwnersLog } from './erase-user.js'
 import { isLasting, isUnanswered } from './failures.js'
 import { Fenced, LogLost, Malformed, ShardNotOpen } from './mailbox-error.js'
 import type { MailboxError } from './mailbox-error.js'
@@ -19,6 +21,7 @@ import { OwnerProgress } from './owner-progress.js'
 import { RecordCopier } from './record-copier.js'
 import { RetryCounts } from './retry-counts.js'
 import type { Ownership, RaiseOptions } from './shard-registry.js'
+import { ShardUpkeep } from './shard-upkeep.js'
 import { lowestOf } from './watermarks.js'
 
 /** Where a crash can come between two steps; tests throw there. */
@@ -37,6 +40,8 @@ export interface MaterializerOptions {
   readonly dedupWindowMs?: number
   /** Records between two collections of what has left that window; 10,000. */
   readonly collectEvery?: number
+  /** Whether the owner removes the log's records once it has copied them and their events have expired; true. */
+  readonly trimLog?: boolean
   /** How often run() retries a record; 20 after other errors and 600 while a shard is down, 100 ms apart. */
   readonly retriesMax?: number
   readonly retryMs?: number
@@ -62,10 +67,12 @@ export interface MaterializerCounts {
 
 const OPTIONS = [
   ...(['shard', 'owner', 'clock', 'batch', 'chunk', 'dedupWindowMs', 'collectEvery'] as const),
-  ...(['retriesMax', 'retryMs', 'onRefused', 'isHome', 'onStep'] as const),
+  ...(['trimLog', 'retriesMax', 'retryMs', 'onRefused', 'isHome', 'onStep'] as const),
 ]
 const DAY_MS = 86_400_000
 const IDLE_LOOK_US = 500_000
+/** step() removes expired data when it finds no record, and after this many. */
+const UPKEEP_RECORDS = 10_000
 
 export class Materializer {
   readonly #mailbox: Mailbox
@@ -77,6 +84,8 @@ export class Materializer {
   #epochId: string | undefined
   readonly #progress = new OwnerProgress()
   #copier: LogCopier | undefined
+  #upkeep: ShardUpkeep | undefined
+  #sinceUpkeep = 0
   /** It has asked for a new epoch, which the server may have started without answering. */
   #isReopening = false
   #sinceCollection = 0
@@ -88,6 +97,7 @@ export class Materializer {
       const size = options[name]
       if (size !== undefined && !(size >= 1)) throw new Malformed(`${name} must be at least 1, not ${size}`)
     }
+    if (typeof (options.trimLog ?? true) !== 'boolean') throw new Malformed('trimLog must be true or false')
     this.#mailbox = mailbox
     this.#log = log
     this.#options = options
@@ -126,13 +136,20 @@ export class Materializer {
     const own = new RecordCopier(this.#mailbox, task)
     this.#copier?.close?.()
     this.#copier = store.openCopier?.(task, own) ?? own
+    this.#upkeep = new ShardUpkeep(this.#mailbox, task)
+    noteOwnersLog(store, shard, log)
     await this.#checkLog()
     return ownership
   }
 
   /** Materializes one batch and returns its size. @throws Fenced, LogLost and the errors of refused records */
-  step(): Promise<number> {
-    return this.#step(true)
+  async step(): Promise<number> {
+    const done = await this.#step(true)
+    this.#sinceUpkeep += done
+    if (done > 0 && this.#sinceUpkeep < UPKEEP_RECORDS) return done
+    this.#sinceUpkeep = 0
+    await this.#upkeep!.catchUp()
+    return done
   }
 
   /** @param checksWhenIdle whether an empty read is followed by checks that are too costly for every poll */
@@ -180,12 +197,19 @@ export class Materializer {
   async run(signal: AbortSignal, idleMs = 5): Promise<void> {
     const endWait = (): void => this.#copier?.close?.()
     signal.addEventListener('abort', endWait)
+    const ended = new AbortController()
+    void this.#keepUp(ended.signal)
     try {
       await this.#run(signal, idleMs)
     } finally {
+      ended.abort()
       signal.removeEventListener('abort', endWait)
       endWait()
     }
+  }
+
+  async #keepUp(signal: AbortSignal): Promise<void> {
+    while (this.#upkeep !== undefined && !signal.aborted) await pause(await this.#upkeep.step(), signal)
   }
 
   async #run(signal: AbortSignal, idleMs: number): Promise<void> {

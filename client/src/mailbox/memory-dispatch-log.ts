@@ -43,6 +43,25 @@ export class MemoryDispatchLog implements DispatchLog {
     found.records = found.records.filter(({ logOffset }) => logOffset >= offset)
   }
 
+  async trimExpired(partition: number, upTo: number, beforeMs: number): Promise<'end' | 'found'> {
+    const { records } = this.#of(partition)
+    const kept = records.findIndex(record => record.logOffset > upTo || record.committedAtMs >= beforeMs)
+    records.splice(0, kept < 0 ? records.length : kept)
+    return records.length > 0 && records[0].logOffset <= upTo ? 'found' : 'end'
+  }
+
+  async eraseUser(partition: number, user: string): Promise<number> {
+    const { records } = this.#of(partition)
+    let last = -1
+    for (const [i, record] of records.entries()) {
+      const recipients = record.recipients.filter(recipient => recipient.user !== user)
+      if (recipients.length === record.recipients.length) continue
+      records[i] = { ...record, recipients }
+      last = record.logOffset
+    }
+    return last
+  }
+
   /** A new log under the old name: E3 or E4. */
   recreate(partition: number): void {
     this.#partitions.delete(partition)

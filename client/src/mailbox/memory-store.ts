@@ -2,7 +2,9 @@
 // two stores answer the same (client/test/mailbox/contract).
 
 import type { Clock } from '../shared/clock.js'
-import { checkedEvents, copyOfEvent, DAY_S, FUTURE_DAYS_MAX, SPAN_DAYS_MAX } from './event-group.js'
+import { eraseUser } from './erase-user.js'
+import type { TrimMark } from './erase-user.js'
+import { checkedEvents, copyOfEvent, DAY_S, expiredBeforeMs, FUTURE_DAYS_MAX, SPAN_DAYS_MAX } from './event-group.js'
 import type { EventGroup, MailboxEvent } from './event-group.js'
 import {
   Conflict,
@@ -13,12 +15,14 @@ import {
   MailboxError,
   UnknownFormat,
 } from './mailbox-error.js'
-import { epochOf, formatSeq, logOffsetOf, maxSeq } from './mailbox-seq.js'
+import { epochOf, formatSeq, logOffsetOf, maxSeq, seqAt } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
 import { checkCursor, isEmptyRange, pageOf, placeName, truncateEpochs } from './mailbox-store.js'
 import type {
   AppendOutcome,
   BetweenReads,
+  EraseRequest,
+  Erasure,
   FreshOutcome,
   FreshRecord,
   MailboxPlace,
@@ -27,8 +31,11 @@ import type {
   RangeRequest,
   Rebuild,
   Retention,
+  StoreUpkeep,
 } from './mailbox-store.js'
+import { MemoryRegistry } from './memory-registry.js'
 import type { MemoryShard, MemoryShards } from './memory-shards.js'
+import { MemoryWatermarks } from './memory-watermarks.js'
 import { checkedRetention } from './script-store.js'
 
 const FORMAT = 4
@@ -41,6 +48,7 @@ interface Day {
 
 /** One mailbox. */
 interface Box {
+  readonly place: MailboxPlace
   format: number
   readonly days: Map<number, Day>
   gap: MailboxSeq | undefined
@@ -58,7 +66,8 @@ export interface MemoryStoreOptions {
   readonly betweenReads?: BetweenReads
 }
 
-export class MemoryMailboxStore implements MailboxStore {
+export class MemoryMailboxStore implements MailboxStore, StoreUpkeep {
+  readonly upkeep: StoreUpkeep = this
   readonly #shards: MemoryShards
   readonly #options: MemoryStoreOptions
   readonly #boxes = new Map<string, Box>()
@@ -141,11 +150,41 @@ export class MemoryMailboxStore implements MailboxStore {
     return trim
   }
 
+  eraseUser(request: EraseRequest): Promise<Erasure> {
+    const registry = new MemoryRegistry(this.#shards, this.#options.clock)
+    const watermarks = new MemoryWatermarks(this.#shards)
+    return eraseUser({ store: this, registry, watermarks, remove: this.#remove.bind(this) }, request)
+  }
+
+  async #remove(place: MailboxPlace, mark: TrimMark | undefined): Promise<boolean> {
+    const { highest, gap, rebuild } = this.#boxOf(place)
+    this.#boxes.delete(keyOf(place))
+    if (mark === undefined) return false
+    const had = [highest, gap].map(seq => (seq === undefined ? -1 : logOffsetOf(seq)))
+    const trim = seqAt(place.epoch, Math.max(mark.least, had[0], had[1], rebuild ? mark.end : -1))
+    if (trim !== undefined) Object.assign(this.#boxOf(place), { trim, highest: trim })
+    return trim !== undefined
+  }
+
+  async expiredBeforeMs(): Promise<number> {
+    return expiredBeforeMs(this.#nowS(), this.#options.retentionS)
+  }
+
+  async *places(shard?: number): AsyncIterable<MailboxPlace[]> {
+    yield [...this.#boxes.values()].map(box => box.place).filter(place => place.shard === (shard ?? place.shard))
+  }
+
+  async removeIfIdle(place: MailboxPlace): Promise<void> {
+    const { days, rebuild } = this.#boxOf(place)
+    const isIdle = days.size === 0 && !rebuild && place.epoch < this.#shards.of(place.shard).epoch
+    if (isIdle) this.#boxes.delete(keyOf(place))
+  }
+
   async openRebuild(place: MailboxPlace, ownerEpoch: number, lost?: MailboxSeq): Promise<Rebuild> {
     this.#shards.fenced(place.shard, ownerEpoch)
     const box = this.#boxOf(place)
     const finish = async (): Promise<boolean> => {
-      if (box.rebuild?.finish !== finish) return false
+      if (this.#boxOf(place).rebuild?.finish !== finish) return false
       box.rebuild = undefined
       return true
     }
@@ -242,14 +281,18 @@ export class MemoryMailboxStore implements MailboxStore {
   }
 
   #boxOf({ shard, user, epoch }: MailboxPlace): Box {
-    const key = `${shard}:${epoch}:${user}`
-    let box = this.#boxes.get(key)
+    const place = { shard, user, epoch }
+    let box = this.#boxes.get(keyOf(place))
     if (box === undefined) {
-      box = { format: FORMAT, days: new Map(), gap: undefined, trim: undefined, highest: undefined }
-      this.#boxes.set(key, box)
+      box = { place, format: FORMAT, days: new Map(), gap: undefined, trim: undefined, highest: undefined }
+      this.#boxes.set(keyOf(place), box)
     }
     return box
   }
+}
+
+function keyOf({ shard, epoch, user }: MailboxPlace): string {
+  return `${shard}:${epoch}:${user}`
 }
 
 function clear(box: Box): void {

@@ -23,6 +23,8 @@ import { checkCursor, isEmptyRange, placeName, truncateEpochs } from './mailbox-
 import type {
   AppendOutcome,
   CopyTask,
+  EraseRequest,
+  Erasure,
   Feed,
   FeedListener,
   FeedMember,
@@ -44,6 +46,7 @@ import { checkedRetention } from './script-store.js'
 import type { ScriptStore, StoreOptions } from './script-store.js'
 import { ServerDrain } from './server-drain.js'
 import { ServerFeed } from './server-feed.js'
+import { ServerUpkeep } from './server-upkeep.js'
 import { keyOnServer } from './stream-dispatch-log.js'
 import { eventOf, StreamsMailboxStore } from './streams-store.js'
 import type { Entry } from './streams-store.js'
@@ -52,6 +55,7 @@ type ReadReply = [epoch: number, watermark: number, covered: number, entries: En
 type RetentionReply = [gap: number, trim: number, highest: number, days: number[]]
 
 export class MillraceMailboxStore implements MailboxStore {
+  readonly upkeep: ServerUpkeep
   readonly #connection: Connection
   readonly #scripts: MailboxScripts
   readonly #keys: MailboxKeys
@@ -64,6 +68,8 @@ export class MillraceMailboxStore implements MailboxStore {
     this.#scripts = new MailboxScripts(client)
     this.#keys = options.keys ?? new MailboxKeys()
     this.#options = { ...options, retentionS: checkedRetention(options.retentionS) }
+    const aheadS = options.clockAheadS ?? (() => 0)
+    this.upkeep = new ServerUpkeep(client, { keys: this.#keys, retentionS: this.#options.retentionS, aheadS, format: 5 })
     this.#streams = new StreamsMailboxStore(client, options)
     this.#buckets = new RedisMailboxStore(client, options)
   }
@@ -161,6 +167,10 @@ export class MillraceMailboxStore implements MailboxStore {
   /** Only the mailboxes of earlier back ends need it: here a stream expires by itself. */
   placesToSweep(): AsyncIterable<MailboxPlace[]> {
     return this.#streams.placesToSweep()
+  }
+
+  eraseUser(request: EraseRequest): Promise<Erasure> {
+    return this.upkeep.eraseUser(this, request)
   }
 
   truncateBefore(place: MailboxPlace, before: MailboxSeq): Promise<MailboxSeq | undefined> {

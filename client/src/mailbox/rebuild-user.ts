@@ -16,10 +16,9 @@ import {
   MailboxError,
   Malformed,
   Rebuilding,
-  UnknownFormat,
 } from './mailbox-error.js'
 import type { Mailbox } from './mailbox-backend.js'
-import { isDamage } from './mailbox-scripts.js'
+import { ignoreUnreadable } from './mailbox-scripts.js'
 import { beforeEpoch, endOfEpoch, logOffsetOf, mailboxSeq } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
 import { lostUpTo } from './mailbox-store.js'
@@ -70,10 +69,19 @@ export async function rebuildUser(
       const written = rebuild.highest === undefined ? -1 : logOffsetOf(rebuild.highest)
       await replay.readUpTo(Math.max(watermark, written < (await log.bounds(shard)).next ? written : -1))
     }
-    const rebuilt = await appendGroups(store, replay.groups, ownership.epoch)
+    const groups = (await isTruncatedLater(store, place, ownership.epoch)) ? [] : replay.groups
+    const rebuilt = await appendGroups(store, groups, ownership.epoch)
     if (rebuilt !== undefined && (await rebuild.finish())) return rebuilt
   }
   throw new Rebuilding(`shard ${shard}, user ${user}: other writes keep interrupting the rebuild; pause the owner`)
+}
+
+/** A trim watermark also stands for all earlier epochs, whose own may have been removed with their mailboxes. */
+async function isTruncatedLater(store: MailboxStore, place: MailboxPlace, lastEpoch: number): Promise<boolean> {
+  for (let epoch = place.epoch + 1; epoch <= lastEpoch; epoch++) {
+    if ((await store.promote({ ...place, epoch }).catch(ignoreUnreadable))?.trimWatermark !== undefined) return true
+  }
+  return false
 }
 
 /** Collects one user's event groups from the log. */
@@ -94,7 +102,7 @@ class UserReplay {
   async readUpTo(last: number): Promise<void> {
     const { shard, user, epoch } = this.place
     while (this.after < last) {
-      // Log entries never change, so a corrupt one below the watermark was skipped by the materializer too.
+      // A corrupt entry never changes, so one below the watermark was skipped by the materializer too.
       const records = await readPastCorruption(this.log, shard, this.after < 0 ? undefined : this.after, BATCH)
       if (records.length === 0) throw new LogLost(`shard ${shard}: the log ends at ${this.after}, ${last} is wanted`)
       if (!areConsecutive(records, this.after)) checkRetained(shard, await this.log.bounds(shard), this.after)
@@ -137,6 +145,7 @@ async function appendGroups(
       // The materializer was refused these as well, and was told to skip them.
       if (outcome instanceof FutureWindow || outcome instanceof DaySpan) continue
       if (outcome instanceof MailboxError) throw outcome
+      if (outcome === 'trimmed') continue
       groups++
       events += batch[i].events.length
     }
@@ -171,8 +180,7 @@ async function oldestIfIntact(store: MailboxStore, place: MailboxPlace): Promise
     }
     return oldest
   } catch (error) {
-    if (isDamage(error) || error instanceof UnknownFormat) return undefined
-    throw error
+    return ignoreUnreadable(error)
   }
 }
 

@@ -17,8 +17,9 @@ import type { EventGroup } from './event-group.js'
 import { laneOf } from './lane.js'
 import type { Mailbox } from './mailbox-backend.js'
 import { Fenced, MailboxError, ShardNotOpen, WatermarkGap, WrongShard } from './mailbox-error.js'
+import { CorruptKey } from './mailbox-scripts.js'
 import { mailboxSeq } from './mailbox-seq.js'
-import type { CopyTask, LogCopier } from './mailbox-store.js'
+import type { AppendOutcome, CopyTask, LogCopier } from './mailbox-store.js'
 
 export class RecordCopier implements LogCopier {
   readonly #mailbox: Mailbox
@@ -90,6 +91,8 @@ export class RecordCopier implements LogCopier {
     if (done > 0) progress.passed(records[0].logOffset, records[done - 1].logOffset)
     await options.onStep?.('fast')
     const stop = outcomes.at(done)
+    // The key may belong to another record of the run, or to the shard. The general way finds out.
+    if (stop instanceof CorruptKey) return done + (await this.#copyOne(records[done]))
     if (stop instanceof MailboxError) return done + (await this.#refused(records[done], stop))
     if (stop !== undefined) progress.isStale = true
     return done
@@ -115,7 +118,7 @@ export class RecordCopier implements LogCopier {
     // The other recipients are served before a refusal is reported: 'skip' must not cost them their events.
     let refusal = this.#strangerIn(record)
     for (let from = 0; from < groups.length; from += chunk) {
-      const outcomes = await this.#mailbox.store.appendAll(groups.slice(from, from + chunk), epoch)
+      const outcomes = await this.#append(groups.slice(from, from + chunk))
       await options.onStep?.('chunk')
       for (const outcome of outcomes) {
         if (outcome instanceof Fenced) throw outcome
@@ -126,6 +129,16 @@ export class RecordCopier implements LogCopier {
     if (refusal !== undefined) return this.#refused(record, refusal)
     await options.onStep?.('appended')
     return this.#pass(record)
+  }
+
+  /** A corrupt key can fail a whole call, so its groups are then written one by one. */
+  async #append(groups: readonly EventGroup[]): Promise<(AppendOutcome | MailboxError)[]> {
+    const { store } = this.#mailbox
+    const outcomes = await store.appendAll(groups, this.#task.epoch)
+    for (const [i, group] of groups.entries()) {
+      if (groups.length > 1 && outcomes[i] instanceof CorruptKey) outcomes[i] = (await this.#append([group]))[0]
+    }
+    return outcomes
   }
 
   #strangerIn(record: DispatchRecord): MailboxError | undefined {

@@ -24,20 +24,16 @@ export async function startRebuild(
   { place, ownerEpoch, layout, aheadS, lost }: RebuildRequest,
 ): Promise<Rebuild> {
   const { shard, epoch, user } = place
-  // The start of the bucket names is passed as a key, so that the client's `keyPrefix` applies to it.
-  const [bucketPrefix, bucketSuffix] = keys.bucketParts(shard, epoch, user)
-  const meta = keys.meta(shard, epoch, user)
-  const own = [meta, keys.days(shard, epoch, user), keys.index(shard, epoch, user), bucketPrefix]
-  if (layout !== 'buckets') own.push(keys.stream(shard, epoch, user))
+  const { names, bucketSuffix } = keys.mailbox(shard, epoch, user, layout !== 'buckets')
   const id = randomInt(1, 2 ** 47)
   const digits = epoch.toString(16).padStart(4, '0')
   const format = layout === 'commands' ? 5 : 4
   const begin: MailboxCall = {
     script: 'begin_rebuild',
-    keys: [keys.watermarks(shard), ...own],
+    keys: [keys.watermarks(shard), ...names],
     args: [ownerEpoch, digits, aheadS, bucketSuffix, id, lost === undefined ? -1 : logOffsetOf(lost), format],
   }
-  const finish: MailboxCall = { script: 'finish_rebuild', keys: [meta], args: [id] }
+  const finish: MailboxCall = { script: 'finish_rebuild', keys: [keys.meta(shard, epoch, user)], args: [id] }
   return {
     highest: seqAt(epoch, Number(await scripts.run(begin, placeName(place)))),
     finish: async () => Number(await scripts.run(finish, placeName(place))) === 1,

@@ -18,6 +18,8 @@ import { checkCursor, isEmptyRange, pageOf, placeName, truncateEpochs } from './
 import type {
   AppendOutcome,
   BetweenReads,
+  EraseRequest,
+  Erasure,
   FreshOutcome,
   FreshRecord,
   MailboxPlace,
@@ -29,8 +31,7 @@ import type {
   ScannedEvent,
 } from './mailbox-store.js'
 import { startRebuild } from './script-rebuild.js'
-
-const SCAN_COUNT = 250
+import { ServerUpkeep } from './server-upkeep.js'
 
 export interface StoreOptions {
   readonly keys?: MailboxKeys
@@ -60,6 +61,7 @@ export interface Slice {
 }
 
 export abstract class ScriptStore implements MailboxStore {
+  readonly upkeep: ServerUpkeep
   protected readonly connection: Connection
   protected readonly keys: MailboxKeys
   readonly #scripts: MailboxScripts
@@ -74,6 +76,7 @@ export abstract class ScriptStore implements MailboxStore {
     this.#retentionS = checkedRetention(options.retentionS)
     this.#aheadS = options.clockAheadS ?? (() => 0)
     this.#betweenReads = options.betweenReads
+    this.upkeep = new ServerUpkeep(client, { keys: this.keys, retentionS: this.#retentionS, aheadS: this.#aheadS, format: 4 })
   }
 
   protected abstract readonly layout: 'buckets' | 'stream'
@@ -117,7 +120,9 @@ export abstract class ScriptStore implements MailboxStore {
       checkCursor(request, after)
       if (after.rebuildId !== before.rebuildId) return nothing
       const upTo = slice.complete ? request.upTo : (slice.events.at(-1)?.seq ?? request.afterSeq)
-      await this.#checkMaxima({ ...request, upTo }, before.days, slice.events)
+      // An erasure may have removed the days meanwhile.
+      const days = before.days.filter(({ day }) => after.days.some(kept => kept.day === day))
+      await this.#checkMaxima({ ...request, upTo }, days, slice.events)
       // A slice without one whole group is read again, larger.
       if (slice.complete || slice.events.length > 0) return pageOf(slice.events, request, slice.complete)
     }
@@ -128,22 +133,13 @@ export abstract class ScriptStore implements MailboxStore {
     return { gapBoundary, trimWatermark, activeDays: days.map(({ day }) => day).sort((a, b) => a - b) }
   }
 
-  async *placesToSweep(): AsyncIterable<MailboxPlace[]> {
-    // A mailbox without an active day has no such key.
-    const head = `${this.connection.keyPrefix}${this.keys.prefix}mbdays:`
-    const match = ['MATCH', `${head.replace(/[*?[\]\\]/g, '\\$&')}*`, 'COUNT', SCAN_COUNT]
-    // A cluster knows its nodes only once it has answered.
-    await this.connection.send('EXISTS', this.keys.registry(0))
-    for (const node of this.connection.primaries()) {
-      for (let cursor: string | undefined; cursor !== '0';) {
-        const [next, keys] = await node.text<[string, string[]]>('SCAN', cursor ?? 0, match)
-        cursor = next
-        yield keys.flatMap(key => {
-          const found = /^\{(\d+)\}:(\d+):(.+)$/s.exec(key.slice(head.length))
-          return found === null ? [] : { shard: Number(found[1]), epoch: Number(found[2]), user: found[3] }
-        })
-      }
-    }
+  /** A mailbox without an active day has no such key. */
+  placesToSweep(): AsyncIterable<MailboxPlace[]> {
+    return this.upkeep.scan(['days'])
+  }
+
+  eraseUser(request: EraseRequest): Promise<Erasure> {
+    return this.upkeep.eraseUser(this, request)
   }
 
   truncateBefore(place: MailboxPlace, before: MailboxSeq): Promise<MailboxSeq | undefined> {
@@ -152,7 +148,7 @@ export abstract class ScriptStore implements MailboxStore {
 
   async truncateEpoch(place: MailboxPlace, before: MailboxSeq): Promise<MailboxSeq | undefined> {
     const offset = logOffsetOf(before)
-    const { keys, bucketSuffix } = this.#allKeys(place)
+    const { names: keys, bucketSuffix } = this.keys.mailbox(place.shard, place.epoch, place.user, this.layout === 'stream')
     const args = [epochDigits(place.epoch), this.#aheadS(), offset, before.toString(), bucketSuffix]
     const call: MailboxCall = { script: 'truncate_before', keys, args }
     return seqAt(place.epoch, Number(await this.#scripts.run(call, placeName(place))))
@@ -165,13 +161,6 @@ export abstract class ScriptStore implements MailboxStore {
     for (const day of days) await this.#checkLayout(place, Number(String(day)))
     const request = { place, ownerEpoch, layout: this.layout, aheadS: this.#aheadS(), lost }
     return startRebuild(this.#scripts, this.keys, request)
-  }
-
-  /** The start of the bucket names is passed as a key, so that the client's `keyPrefix` applies to it. */
-  #allKeys(place: MailboxPlace): { keys: string[]; bucketSuffix: string } {
-    const [bucketPrefix, bucketSuffix] = this.keys.bucketParts(place.shard, place.epoch, place.user)
-    const [meta, days, index, ...stream] = this.#identityKeys(place)
-    return { keys: [meta, days, index, bucketPrefix, ...stream], bucketSuffix }
   }
 
   async #promote(place: MailboxPlace): Promise<Promoted> {

@@ -1,5 +1,5 @@
 // A dispatch log on a server: one partition is one stream, an offset is the first half of an entry's ID (`<offset>-0`),
-// from 1 on without holes.
+// from 1 on without holes. A record from which a user was erased lies in a sorted set beside the stream instead.
 
 import { Connection } from '../common/connection.js'
 import type { RedisClient } from '../common/redis-client.js'
@@ -10,6 +10,7 @@ import { checkedNewDispatch, decodeRecipients, encodeRecipients } from './dispat
 import type { Dispatch, DispatchRecord } from './dispatch-record.js'
 import { LogAppends } from './log-appends.js'
 import { CorruptEntry, Malformed } from './mailbox-error.js'
+import { MailboxScripts, textOf } from './mailbox-scripts.js'
 import { checkOptions } from './options.js'
 import { offsetNumber } from './redis-watermarks.js'
 
@@ -55,7 +56,7 @@ export class StreamDispatchLog implements DispatchLog {
     this.#appends.flush()
     const from = `${(afterOffset ?? ORIGIN - 1) + 1}-0`
     const reply = await this.#connection.send('XRANGE', this.streamKey(partition), from, '+', 'COUNT', count)
-    return recordsOf(reply as Entry[], partition)
+    return this.#records(reply as Entry[], partition, afterOffset, count)
   }
 
   /**
@@ -70,10 +71,23 @@ export class StreamDispatchLog implements DispatchLog {
       const waitMs = this.#connection.safeBlockMs(leftMs)
       const words = ['COUNT', count, 'BLOCK', waitMs, 'STREAMS', key, id]
       const reply = await this.#connection.send<[Buffer, Entry[]][] | null>('XREAD', words)
-      if (reply !== null) return recordsOf(reply[0][1], partition)
+      if (reply !== null) return this.#records(reply[0][1], partition, afterOffset, count)
       if (waitMs === leftMs) return []
       if (blockMs > 0) leftMs -= waitMs
     }
+  }
+
+  /** Fills the holes that erasures have left among the entries. The last record is always in the stream. */
+  async #records(entries: Entry[], partition: number, afterOffset: number | undefined, count: number) {
+    const after = Math.max(afterOffset ?? 0, ORIGIN - 1)
+    const last = entries.length === 0 ? after : numberOf(entries[entries.length - 1])
+    if (last === after + entries.length) return recordsOf(entries, partition)
+    const range = [this.#redactedKey(partition), after + 1, last, 'LIMIT', 0, count]
+    const members = await this.#connection.send<Buffer[]>('ZRANGEBYSCORE', range)
+    const redacted = new Map(members.map(entryOfMember).map(entry => [numberOf(entry), entry]))
+    // An erasure may have moved an entry between the two reads.
+    const all = [...entries.filter(entry => !redacted.has(numberOf(entry))), ...redacted.values()]
+    return recordsOf(all.sort((a, b) => numberOf(a) - numberOf(b)).slice(0, count), partition)
   }
 
   async bounds(partition: number): Promise<LogBounds> {
@@ -85,20 +99,71 @@ export class StreamDispatchLog implements DispatchLog {
     const next = Number.parseInt(String(info.get('last-generated-id'))) + 1
     const lastDeleted = Number.parseInt(String(info.get('max-deleted-entry-id')))
     const first = info.get('first-entry') as Entry | null
-    const oldest = first === null ? next : Number.parseInt(String(first[0]))
+    let oldest = first === null ? next : numberOf(first)
+    if (String(info.get('max-deleted-entry-id')) !== '0-0') oldest = await this.#oldestRedacted(partition, oldest)
     return { origin: ORIGIN, oldest, next, ...(lastDeleted > oldest && { lastDeleted }) }
+  }
+
+  /** Where the redacted records begin that lead up to `first` without a hole. A plain XTRIM leaves others behind. */
+  async #oldestRedacted(partition: number, first: number): Promise<number> {
+    const countFrom = (offset: number) =>
+      this.#connection.send<number>('ZCOUNT', this.#redactedKey(partition), offset, first - 1)
+    let [low, high] = [first - (await countFrom(0)), first]
+    while (low < high) {
+      const middle = Math.floor((low + high) / 2)
+      if ((await countFrom(middle)) === first - middle) high = middle
+      else low = middle + 1
+    }
+    return low
   }
 
   /** Forgets records below an offset: never above what is materialized. */
   async trimBefore(partition: number, offset: number): Promise<number> {
     this.#appends.flush()
     const key = this.streamKey(checkedPartition({ partition }))
-    return Number(await this.#connection.send('XTRIM', key, 'MINID', `${offsetNumber(offset)}-0`))
+    const trimmed = await this.#connection.send<number>('XTRIM', key, 'MINID', `${offsetNumber(offset)}-0`)
+    return trimmed + (await this.#connection.send<number>('ZREMRANGEBYSCORE', this.#redactedKey(partition), 0, offset - 1))
+  }
+
+  async trimExpired(partition: number, upTo: number, beforeMs: number): Promise<'end' | 'found' | 'more'> {
+    return textOf(await this.#run('trim_log', partition, [offsetNumber(upTo), beforeMs])) as 'end' | 'found' | 'more'
+  }
+
+  async eraseUser(partition: number, user: string): Promise<number> {
+    const { next } = await this.bounds(partition)
+    for (let from = 0, last = -1; ;) {
+      const [reached, stop, changed] = (await this.#run('redact_log', partition, [from, next - 1, user])) as unknown[]
+      from = Number(reached)
+      last = Math.max(last, Number(changed))
+      if (textOf(stop) === 'end') return last
+    }
+  }
+
+  #run(script: 'trim_log' | 'redact_log', partition: number, args: (string | number)[]): Promise<unknown> {
+    const keys = [this.streamKey(checkedPartition({ partition })), this.#redactedKey(partition)]
+    return new MailboxScripts(this.#connection.client).run({ script, keys, args }, `partition ${partition}`)
+  }
+
+  #redactedKey(partition: number): string {
+    return `${this.streamKey(partition)}:redacted`
   }
 
   streamKey(partition: number): string {
     return `${this.keyPrefix}mblog:{${partition}}`
   }
+}
+
+function numberOf([id]: Entry): number {
+  return Number.parseInt(String(id))
+}
+
+/** A member is `<offset> <time> <bytes of the dispatch id> `, the dispatch id and the recipients. */
+function entryOfMember(member: Buffer): Entry {
+  const [head, offset, time, idBytes] = /^(\d+) (\d+) (\d+) /.exec(member.toString('latin1', 0, 64)) ?? []
+  if (head === undefined) throw new CorruptEntry('a redacted record of the log cannot be read')
+  const bodyAt = head.length + Number(idBytes)
+  const fields = ['d', member.subarray(head.length, bodyAt), 't', time, 'b', member.subarray(bodyAt)]
+  return [Buffer.from(`${offset}-0`), fields.map(field => Buffer.from(field))]
 }
 
 function offsetOf([id]: Entry, partition: number): number {
@@ -113,7 +178,7 @@ function recordsOf(entries: readonly Entry[], partition: number): DispatchRecord
       return recordOf(entry, partition)
     } catch (error) {
       if (!(error instanceof CorruptEntry)) throw error
-      throw new CorruptLogEntry(error.message, Number.parseInt(String(entry[0])), index)
+      throw new CorruptLogEntry(error.message, numberOf(entry), index)
     }
   })
 }

@@ -1,0 +1,91 @@
+// Finds and removes whole mailboxes on a server, whichever back end has written them.
+
+import { systemClock } from '../shared/clock.js'
+import { Connection } from '../common/connection.js'
+import type { RedisClient } from '../common/redis-client.js'
+import { eraseUser } from './erase-user.js'
+import type { TrimMark } from './erase-user.js'
+import { expiredBeforeMs } from './event-group.js'
+import type { MailboxKeys } from './mailbox-keys.js'
+import { MailboxScripts } from './mailbox-scripts.js'
+import { placeName } from './mailbox-store.js'
+import type { Erasure, EraseRequest, MailboxPlace, MailboxStore, StoreUpkeep } from './mailbox-store.js'
+import { RedisRegistry } from './redis-registry.js'
+import { RedisWatermarks } from './redis-watermarks.js'
+import { StreamDispatchLog } from './stream-dispatch-log.js'
+
+const SCAN_COUNT = 500
+
+interface Settings {
+  readonly keys: MailboxKeys
+  readonly retentionS: number
+  readonly aheadS: () => number
+  /** The retention format that the back end writes. */
+  readonly format: 4 | 5
+}
+
+export class ServerUpkeep implements StoreUpkeep {
+  readonly #connection: Connection
+  readonly #settings: Settings
+
+  constructor(client: RedisClient, settings: Settings) {
+    this.#connection = Connection.borrow(client)
+    this.#settings = settings
+  }
+
+  async expiredBeforeMs(shard: number): Promise<number> {
+    const { keys, retentionS, aheadS } = this.#settings
+    const [nowS] = await this.#connection.textAt<string[]>(keys.registry(shard), 'TIME')
+    return expiredBeforeMs(Number(nowS) + aheadS(), retentionS)
+  }
+
+  /** Without a mailbox, a device's consumer group leaves a stream that never expires. */
+  places(shard?: number): AsyncIterable<MailboxPlace[]> {
+    return this.scan(this.#settings.format === 4 ? ['meta', 'stream'] : ['meta'], shard)
+  }
+
+  /** The mailboxes that have a key of one of these kinds. A mailbox may come more than once. */
+  async *scan(kinds: readonly ('days' | 'meta' | 'stream')[], shard?: number): AsyncIterable<MailboxPlace[]> {
+    const connection = this.#connection
+    const { keys } = this.#settings
+    const head = `${connection.keyPrefix}${keys.prefix}mb`
+    const pattern = `${head.replace(/[*?[\]\\]/g, '\\$&')}[${kinds.map(([first]) => first).join('')}]*:{${shard ?? '*'}}:*`
+    const name = new RegExp(`^(?:${kinds.join('|')}):\\{(${shard ?? '\\d+'})\\}:(\\d+):(.+)$`, 's')
+    // A cluster knows its nodes only once it has answered.
+    await connection.send('EXISTS', keys.registry(shard ?? 0))
+    const home = shard === undefined ? undefined : connection.nodeOf(keys.registry(shard))
+    for (const node of home === undefined ? connection.primaries() : [home]) {
+      for (let cursor: string | undefined; cursor !== '0';) {
+        const [next, found] = await node.text<[string, string[]]>('SCAN', cursor ?? 0, 'MATCH', pattern, 'COUNT', SCAN_COUNT)
+        cursor = next
+        yield found.flatMap(key => {
+          const parts = name.exec(key.slice(head.length))
+          return parts === null ? [] : { shard: Number(parts[1]), epoch: Number(parts[2]), user: parts[3] }
+        })
+      }
+    }
+  }
+
+  async removeIfIdle(place: MailboxPlace): Promise<void> {
+    await this.#remove(place, 'idle')
+  }
+
+  eraseUser(store: MailboxStore, request: EraseRequest): Promise<Erasure> {
+    const { client } = this.#connection
+    const { keys, format } = this.#settings
+    const registry = new RedisRegistry(client, { keys, clock: systemClock })
+    const [watermarks, log] = [new RedisWatermarks(client, keys), new StreamDispatchLog(client, keys.prefix)]
+    const remove = (place: MailboxPlace, mark: TrimMark | undefined): Promise<boolean> =>
+      mark === undefined ? this.#remove(place, 'all') : this.#remove(place, 'mark', [mark.least, mark.end, format])
+    return eraseUser({ store, registry, watermarks, log, remove }, request)
+  }
+
+  async #remove(place: MailboxPlace, mode: 'idle' | 'all' | 'mark', mark: number[] = []): Promise<boolean> {
+    const { keys, aheadS } = this.#settings
+    const { shard, epoch, user } = place
+    const { names, bucketSuffix } = keys.mailbox(shard, epoch, user)
+    const args = [epoch, aheadS(), bucketSuffix, mode, ...mark]
+    const call = { script: 'remove_mailbox', keys: [keys.registry(shard), ...names], args } as const
+    return Number(await new MailboxScripts(this.#connection.client).run(call, placeName(place))) === 1
+  }
+}
