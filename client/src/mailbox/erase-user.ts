@@ -64,14 +64,15 @@ async function eraseMailboxes(
   lastRecord: number | undefined,
   logEpoch: number,
 ): Promise<void> {
-  if ((await registry.state(shard)).epoch === 0) return
+  const state = await registry.state(shard)
+  if (state.epoch === 0) return
   const { epoch: current, lanes } = await watermarks.read(shard)
   const boundaries = new Map((await registry.boundaries(shard)).map(boundary => [boundary.epoch, boundary]))
   const isNewLog = (epoch: number): boolean => ['E3', 'E4'].includes(boundaries.get(epoch)?.kind ?? '')
   let end = lanes[laneOf(user)]?.w ?? -1
-  let last = lastRecord ?? end
-  // An offset of another log would hide later events.
-  for (let epoch = logEpoch + 1; epoch <= current; epoch++) if (isNewLog(epoch)) last = Math.min(last, end)
+  // A mark above the watermark is for an owner that is reading this very log. In another log it would hide later events.
+  const isReplaced = [...boundaries.keys()].some(epoch => epoch > logEpoch && isNewLog(epoch))
+  let last = Math.min(lastRecord ?? end, state.isWaiting || isReplaced ? end : Infinity)
   // The mark comes first, so that no reader passes a deleted mailbox without CursorExpired.
   for (let epoch = current, isMarked = false; epoch >= 1; epoch--) {
     const boundary = boundaries.get(epoch)

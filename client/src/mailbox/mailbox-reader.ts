@@ -7,12 +7,12 @@ import { systemClock } from '../shared/clock.js'
 import type { CursorSigner, Cursor } from './cursor.js'
 import { lossOf } from './cursor-loss.js'
 import type { Segment } from './cursor-loss.js'
+import { isRefusal } from './failures.js'
 import { laneOf } from './lane.js'
 import { CursorExpired, CursorRebased, Malformed, Rebuilding, ShardNotOpen } from './mailbox-error.js'
 import type { Mailbox } from './mailbox-backend.js'
 import { Gateway } from './mailbox-gateway.js'
 import type { GatewayOptions, MailboxGateway, Page, ShardPosition } from './mailbox-gateway.js'
-import { ignoreUnreadable } from './mailbox-scripts.js'
 import { beforeEpoch, mailboxSeq, minSeq, seqAt } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
 import { SCAN_LIMIT_MAX } from './mailbox-store.js'
@@ -58,7 +58,9 @@ export class MailboxReader {
     const first = cursorBefore(history, shard, (history.boundaries[0] ?? history).epoch)
     // Signing checks the user. A pull reports a mailbox that cannot be read.
     const token = this.#signer.sign(user, first)
-    const later = await this.#pastLoss(user, history, first).catch(ignoreUnreadable)
+    const later = await this.#pastLoss(user, history, first).catch(error => {
+      if (!isRefusal(error)) throw error
+    })
     return later === undefined ? token : this.#signer.sign(user, later)
   }
 

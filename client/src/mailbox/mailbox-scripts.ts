@@ -81,13 +81,6 @@ function isOnce({ script, atMostOnce }: MailboxCall): boolean {
   return atMostOnce ?? NEVER_RESENT.has(script)
 }
 
-/** The server has corrupt data under one of a call's keys. They may be those of several mailboxes, and the shard's. */
-export class CorruptKey extends CorruptEntry {
-  override get name(): string {
-    return 'CorruptEntry'
-  }
-}
-
 /** Whether a key is damaged: by the rules of a mailbox, or in the server's storage. */
 export function isDamage(error: unknown): boolean {
   return errorFromReply(error, '') instanceof CorruptEntry || /^(\S+ )?CORRUPT /.test((error as Error).message)
@@ -108,7 +101,7 @@ export function textOf(reply: unknown): string {
 export function outcomesOf<Outcome extends string>(replies: readonly unknown[]): (Outcome | MailboxError)[] {
   return replies.map((reply, i) => {
     if (reply instanceof MailboxError) return reply
-    if (reply instanceof Error && isDamage(reply)) return new CorruptKey(reply.message)
+    if (reply instanceof Error && isDamage(reply)) return new CorruptEntry(reply.message)
     // After earlier writes it must not pass for a refusal of the whole call.
     if (reply instanceof Error) throw withRights(i === 0 ? reply : new Error(reply.message, { cause: reply }))
     return textOf(reply) as Outcome

@@ -109,7 +109,7 @@ export class MemoryMailboxStore implements MailboxStore, StoreUpkeep {
     if (isEmptyRange(request)) return { events: [], covered: request.afterSeq }
     checkCursor(request, await this.promote(request))
     await this.#options.betweenReads?.()
-    const box = this.#boxOf(request)
+    const box = this.#boxOf(request, false)
     if (box.rebuild) return { events: [], covered: request.afterSeq }
     const groups = [...box.days.values()].flatMap(day => [...day.groups])
     const events = groups
@@ -121,7 +121,7 @@ export class MemoryMailboxStore implements MailboxStore, StoreUpkeep {
   }
 
   async promote(place: MailboxPlace): Promise<Retention> {
-    const box = this.#boxOf(place)
+    const box = this.#boxOf(place, false)
     checkFormat(place, box)
     this.#fold(box)
     return {
@@ -137,7 +137,7 @@ export class MemoryMailboxStore implements MailboxStore, StoreUpkeep {
 
   async #truncateEpoch(place: MailboxPlace, before: MailboxSeq): Promise<MailboxSeq | undefined> {
     await this.promote(place)
-    const box = this.#boxOf(place)
+    const box = this.#boxOf(place, false)
     if (box.highest === undefined || logOffsetOf(before) === 0) return box.trim
     const below = (before - 1n) as MailboxSeq
     const trim = below < box.highest ? below : box.highest
@@ -175,7 +175,7 @@ export class MemoryMailboxStore implements MailboxStore, StoreUpkeep {
   }
 
   async removeIfIdle(place: MailboxPlace): Promise<void> {
-    const { days, rebuild } = this.#boxOf(place)
+    const { days, rebuild } = this.#boxOf(place, false)
     const isIdle = days.size === 0 && !rebuild && place.epoch < this.#shards.of(place.shard).epoch
     if (isIdle) this.#boxes.delete(keyOf(place))
   }
@@ -184,7 +184,7 @@ export class MemoryMailboxStore implements MailboxStore, StoreUpkeep {
     this.#shards.fenced(place.shard, ownerEpoch)
     const box = this.#boxOf(place)
     const finish = async (): Promise<boolean> => {
-      if (this.#boxOf(place).rebuild?.finish !== finish) return false
+      if (this.#boxOf(place, false).rebuild?.finish !== finish) return false
       box.rebuild = undefined
       return true
     }
@@ -280,12 +280,12 @@ export class MemoryMailboxStore implements MailboxStore, StoreUpkeep {
     return Math.floor(this.#options.clock.nowMs() / 1000)
   }
 
-  #boxOf({ shard, user, epoch }: MailboxPlace): Box {
+  #boxOf({ shard, user, epoch }: MailboxPlace, creates = true): Box {
     const place = { shard, user, epoch }
     let box = this.#boxes.get(keyOf(place))
     if (box === undefined) {
       box = { place, format: FORMAT, days: new Map(), gap: undefined, trim: undefined, highest: undefined }
-      this.#boxes.set(keyOf(place), box)
+      if (creates) this.#boxes.set(keyOf(place), box)
     }
     return box
   }

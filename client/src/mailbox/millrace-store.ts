@@ -69,7 +69,12 @@ export class MillraceMailboxStore implements MailboxStore {
     this.#keys = options.keys ?? new MailboxKeys()
     this.#options = { ...options, retentionS: checkedRetention(options.retentionS) }
     const aheadS = options.clockAheadS ?? (() => 0)
-    this.upkeep = new ServerUpkeep(client, { keys: this.#keys, retentionS: this.#options.retentionS, aheadS, format: 5 })
+    this.upkeep = new ServerUpkeep(client, {
+      keys: this.#keys,
+      retentionS: this.#options.retentionS,
+      aheadS,
+      format: 5,
+    })
     this.#streams = new StreamsMailboxStore(client, options)
     this.#buckets = new RedisMailboxStore(client, options)
   }
@@ -157,7 +162,11 @@ export class MillraceMailboxStore implements MailboxStore {
 
   async promote(place: MailboxPlace): Promise<Retention> {
     try {
-      const [gap, trim, , activeDays] = await this.#send<RetentionReply>('MBTRIM', place, [])
+      const [gap, trim, , activeDays] = await this.#send<RetentionReply>('MBTRIM', place, []).catch(error => {
+        // A replica can tell the same without the write.
+        if (String(error?.message).startsWith('READONLY')) return this.#send<RetentionReply>('MBINFO', place, [])
+        throw error
+      })
       return { gapBoundary: seqAt(place.epoch, gap), trimWatermark: seqAt(place.epoch, trim), activeDays }
     } catch (error) {
       return (await this.#earlierStore(error, place)).promote(place)
@@ -203,7 +212,11 @@ export class MillraceMailboxStore implements MailboxStore {
     return [this.#keys.meta(shard, epoch, user), this.#keys.stream(shard, epoch, user)]
   }
 
-  async #send<Reply>(name: 'MBRANGE' | 'MBTRIM', place: MailboxPlace, args: readonly Argument[]): Promise<Reply> {
+  async #send<Reply>(
+    name: 'MBINFO' | 'MBRANGE' | 'MBTRIM',
+    place: MailboxPlace,
+    args: readonly Argument[],
+  ): Promise<Reply> {
     await requireMillrace(this.#connection, this.#keys.registry(place.shard), 'millraceMailbox', 1)
     try {
       return await this.#connection.sendWithKeys<Reply>(name, this.#keysOf(place), place.epoch, args, this.#ahead)

@@ -16,8 +16,7 @@ import { checkedEvents } from './event-group.js'
 import type { EventGroup } from './event-group.js'
 import { laneOf } from './lane.js'
 import type { Mailbox } from './mailbox-backend.js'
-import { Fenced, MailboxError, ShardNotOpen, WatermarkGap, WrongShard } from './mailbox-error.js'
-import { CorruptKey } from './mailbox-scripts.js'
+import { CorruptEntry, Fenced, MailboxError, ShardNotOpen, WatermarkGap, WrongShard } from './mailbox-error.js'
 import { mailboxSeq } from './mailbox-seq.js'
 import type { AppendOutcome, CopyTask, LogCopier } from './mailbox-store.js'
 
@@ -91,8 +90,8 @@ export class RecordCopier implements LogCopier {
     if (done > 0) progress.passed(records[0].logOffset, records[done - 1].logOffset)
     await options.onStep?.('fast')
     const stop = outcomes.at(done)
-    // The key may belong to another record of the run, or to the shard. The general way finds out.
-    if (stop instanceof CorruptKey) return done + (await this.#copyOne(records[done]))
+    // The damage may be that of another mailbox of the run, or of the shard's keys. The general way finds out.
+    if (stop instanceof CorruptEntry) return done + (await this.#copyOne(records[done]))
     if (stop instanceof MailboxError) return done + (await this.#refused(records[done], stop))
     if (stop !== undefined) progress.isStale = true
     return done
@@ -136,7 +135,7 @@ export class RecordCopier implements LogCopier {
     const { store } = this.#mailbox
     const outcomes = await store.appendAll(groups, this.#task.epoch)
     for (const [i, group] of groups.entries()) {
-      if (groups.length > 1 && outcomes[i] instanceof CorruptKey) outcomes[i] = (await this.#append([group]))[0]
+      if (groups.length > 1 && outcomes[i] instanceof CorruptEntry) outcomes[i] = (await this.#append([group]))[0]
     }
     return outcomes
   }

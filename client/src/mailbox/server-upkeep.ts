@@ -5,9 +5,9 @@ import { Connection } from '../common/connection.js'
 import type { RedisClient } from '../common/redis-client.js'
 import { eraseUser } from './erase-user.js'
 import type { TrimMark } from './erase-user.js'
-import { expiredBeforeMs } from './event-group.js'
+import { dayOf, expiredBeforeMs, SPAN_DAYS_MAX } from './event-group.js'
 import type { MailboxKeys } from './mailbox-keys.js'
-import { MailboxScripts } from './mailbox-scripts.js'
+import { isDamage, MailboxScripts } from './mailbox-scripts.js'
 import { placeName } from './mailbox-store.js'
 import type { Erasure, EraseRequest, MailboxPlace, MailboxStore, StoreUpkeep } from './mailbox-store.js'
 import { RedisRegistry } from './redis-registry.js'
@@ -34,9 +34,12 @@ export class ServerUpkeep implements StoreUpkeep {
   }
 
   async expiredBeforeMs(shard: number): Promise<number> {
-    const { keys, retentionS, aheadS } = this.#settings
-    const [nowS] = await this.#connection.textAt<string[]>(keys.registry(shard), 'TIME')
-    return expiredBeforeMs(Number(nowS) + aheadS(), retentionS)
+    return expiredBeforeMs(await this.#nowS(shard), this.#settings.retentionS)
+  }
+
+  async #nowS(shard: number): Promise<number> {
+    const [nowS] = await this.#connection.textAt<string[]>(this.#settings.keys.registry(shard), 'TIME')
+    return Number(nowS) + this.#settings.aheadS()
   }
 
   /** Without a mailbox, a device's consumer group leaves a stream that never expires. */
@@ -56,7 +59,14 @@ export class ServerUpkeep implements StoreUpkeep {
     const home = shard === undefined ? undefined : connection.nodeOf(keys.registry(shard))
     for (const node of home === undefined ? connection.primaries() : [home]) {
       for (let cursor: string | undefined; cursor !== '0';) {
-        const [next, found] = await node.text<[string, string[]]>('SCAN', cursor ?? 0, 'MATCH', pattern, 'COUNT', SCAN_COUNT)
+        const [next, found] = await node.text<[string, string[]]>(
+          'SCAN',
+          cursor ?? 0,
+          'MATCH',
+          pattern,
+          'COUNT',
+          SCAN_COUNT,
+        )
         cursor = next
         yield found.flatMap(key => {
           const parts = name.exec(key.slice(head.length))
@@ -67,24 +77,39 @@ export class ServerUpkeep implements StoreUpkeep {
   }
 
   async removeIfIdle(place: MailboxPlace): Promise<void> {
-    await this.#remove(place, 'idle')
+    await this.#remove(place, ['idle'])
   }
 
   eraseUser(store: MailboxStore, request: EraseRequest): Promise<Erasure> {
     const { client } = this.#connection
-    const { keys, format } = this.#settings
+    const { keys } = this.#settings
     const registry = new RedisRegistry(client, { keys, clock: systemClock })
     const [watermarks, log] = [new RedisWatermarks(client, keys), new StreamDispatchLog(client, keys.prefix)]
-    const remove = (place: MailboxPlace, mark: TrimMark | undefined): Promise<boolean> =>
-      mark === undefined ? this.#remove(place, 'all') : this.#remove(place, 'mark', [mark.least, mark.end, format])
-    return eraseUser({ store, registry, watermarks, log, remove }, request)
+    return eraseUser({ store, registry, watermarks, log, remove: this.#erase.bind(this) }, request)
   }
 
-  async #remove(place: MailboxPlace, mode: 'idle' | 'all' | 'mark', mark: number[] = []): Promise<boolean> {
+  async #erase(place: MailboxPlace, mark: TrimMark | undefined): Promise<boolean> {
+    const { keys, format } = this.#settings
+    try {
+      return await this.#remove(place, mark ? ['mark', mark.least, mark.end, format] : ['all'])
+    } catch (error) {
+      if (!isDamage(error)) throw error
+    }
+    // No script may name a quarantined key, but DEL may.
+    const { shard, epoch, user } = place
+    const firstDay = dayOf(1000 * (await this.#nowS(shard))) - SPAN_DAYS_MAX - 1
+    const buckets = Array.from({ length: 2 * SPAN_DAYS_MAX + 2 }, (_, i) =>
+      keys.bucket(shard, epoch, firstDay + i, user),
+    )
+    await this.#connection.send('DEL', keys.mailbox(shard, epoch, user).names, buckets)
+    return mark !== undefined && this.#remove(place, ['mark', Math.max(mark.least, mark.end), mark.end, format])
+  }
+
+  async #remove(place: MailboxPlace, mode: readonly ['idle' | 'all' | 'mark', ...number[]]): Promise<boolean> {
     const { keys, aheadS } = this.#settings
     const { shard, epoch, user } = place
     const { names, bucketSuffix } = keys.mailbox(shard, epoch, user)
-    const args = [epoch, aheadS(), bucketSuffix, mode, ...mark]
+    const args = [epoch, aheadS(), bucketSuffix, ...mode]
     const call = { script: 'remove_mailbox', keys: [keys.registry(shard), ...names], args } as const
     return Number(await new MailboxScripts(this.#connection.client).run(call, placeName(place))) === 1
   }

@@ -122,7 +122,9 @@ export class StreamDispatchLog implements DispatchLog {
     this.#appends.flush()
     const key = this.streamKey(checkedPartition({ partition }))
     const trimmed = await this.#connection.send<number>('XTRIM', key, 'MINID', `${offsetNumber(offset)}-0`)
-    return trimmed + (await this.#connection.send<number>('ZREMRANGEBYSCORE', this.#redactedKey(partition), 0, offset - 1))
+    return (
+      trimmed + (await this.#connection.send<number>('ZREMRANGEBYSCORE', this.#redactedKey(partition), 0, offset - 1))
+    )
   }
 
   async trimExpired(partition: number, upTo: number, beforeMs: number): Promise<'end' | 'found' | 'more'> {

@@ -6,12 +6,13 @@ import { onEachDeployment } from '../../../test/support/deployments.js'
 import { appendCases } from './contract/append-cases.js'
 import type { Backend } from './contract/harness.js'
 import { memoryBackend, serverBackend } from './contract/harness.js'
+import { removalCases } from './contract/removal-cases.js'
 import { safetyCases } from './contract/safety-cases.js'
 import { scanCases } from './contract/scan-cases.js'
 import { registryCases, watermarkCases } from './contract/watermark-cases.js'
 
 const CASES_MIN = 80
-const cases = [...appendCases, ...scanCases, ...watermarkCases, ...registryCases, ...safetyCases]
+const cases = [...appendCases, ...scanCases, ...watermarkCases, ...registryCases, ...safetyCases, ...removalCases]
 
 t.test('the contract has its cases, each named once', async t => {
   t.ok(cases.length >= CASES_MIN, `${cases.length} cases`)

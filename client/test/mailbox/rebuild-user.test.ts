@@ -71,9 +71,10 @@ for (const backEnd of [millraceMailbox, redisMailbox, streamsMailbox]) {
     writeFileSync(file, bytes, { flag: 'r+' })
     const s = await start()
     t.teardown(s.stop)
+    const token = await s.reader.begin('u', 0)
     await t.rejects(s.sync(), /CORRUPT/)
     t.same(await rebuildUser(s, s.log, ownership!, 'u'), { groups: 1, events: 1 })
-    await t.rejects(s.sync(), { code: 'CURSOR_EXPIRED', resumeAfter: mailboxSeq(1, 149) })
+    await t.rejects(s.sync('u', token), { code: 'CURSOR_EXPIRED', resumeAfter: mailboxSeq(1, 149) })
     t.equal(await s.sync('u', await s.reader.resume('u', 0, mailboxSeq(1, 149))), '150')
   })
 }

@@ -57,6 +57,14 @@ const USES: readonly (readonly [rights: string, use: (s: Service) => Promise<unk
   ['mbmaterialize', copyHere],
   ['zmscore expireat', copyHere, redisMailbox],
   ['mbappend', s => s.send('b', ['u', 'v']).then(() => s.own({ isHome: () => true, onRefused: () => 'skip' }))],
+  [
+    'xsetid xdel zcount',
+    s =>
+      s
+        .send('b')
+        .then(() => s.store.eraseUser({ shard: 0, user: 'u' }))
+        .then(() => s.own()),
+  ],
   ['hscan', s => s.registry.raise(0, 'E3')],
 ]
 

@@ -193,7 +193,9 @@ export function preloadGroups(db: Database, { groups }: Groups): void {
 export function writeGroup(ctx: CommandContext, batch: Groups, group: Group): Outcome | ReplyError {
   let outcome: Outcome
   try {
-    outcome = appendGroup(ctx, batch, group)
+    const append = (): Outcome => appendGroup(ctx, batch, group)
+    // If corruption interrupts the write, only this mailbox must be quarantined, not all keys of the command.
+    outcome = ctx.replaying ? append() : ctx.db.fenced(group.streamKey, append)
   } catch (error) {
     if (error instanceof ReplyError) return error
     throw error

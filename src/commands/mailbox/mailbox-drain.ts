@@ -149,8 +149,7 @@ function reserveRoom(ctx: CommandContext, groups: readonly Group[], records: rea
 function writeRecord(ctx: CommandContext, batch: Groups, { groups }: LogRecord, counts: Counts): boolean {
   const outcomes: (keyof typeof COUNTED_AS)[] = []
   for (const group of groups) {
-    // If corruption interrupts the write, only this mailbox must be quarantined, not the keys of the whole shard.
-    const outcome = ctx.db.fenced(group.streamKey, () => writeGroup(ctx, batch, group))
+    const outcome = writeGroup(ctx, batch, group)
     if (outcome instanceof ReplyError) return false
     outcomes.push(outcome)
   }

@@ -104,9 +104,7 @@ function run(ctx: CommandContext, batch: Batch): void {
     else if (!isUniform) outcomes.push('diverged')
     else if (reached !== (i === 0 ? batch.previous : groups[i - 1].offset)) outcomes.push('gap')
     else {
-      // If corruption interrupts the write, only this mailbox must be quarantined, not the keys of the whole shard.
-      const outcome =
-        isKnown[i] || added.has(id) ? 'duplicate' : ctx.db.fenced(group.streamKey, () => writeGroup(ctx, batch, group))
+      const outcome = isKnown[i] || added.has(id) ? 'duplicate' : writeGroup(ctx, batch, group)
       outcomes.push(outcome)
       isStopped = outcome instanceof ReplyError
       if (isStopped) continue

@@ -76,10 +76,11 @@ export const safetyCases = [
     await s.rebuild()
     t.equal(await s.sync(), 'abc')
     await s.log.trimBefore(0, s.offsetOfA + 1)
+    const token = await s.reader.begin('u', 0)
     await w.plantFormat(PLACE, 3)
     await s.rebuild()
     const resumeAfter = mailboxSeq(1, s.offsetOfA)
-    await t.rejects(s.sync(), { code: 'CURSOR_EXPIRED', resumeAfter })
+    await t.rejects(s.sync('u', token), { code: 'CURSOR_EXPIRED', resumeAfter })
     t.equal(await s.sync('u', await s.reader.resume('u', 0, resumeAfter)), 'bc')
   }),
   proves('a split at a materialized offset is refused and changes neither shard', async (t, w) => {
