@@ -18,7 +18,7 @@ local function whole(text)
   if not text then return nil end
   local number = wholes[text]
   if not number then
-    number = string.find(text, '^%d+$') and tonumber(text) or nil
+    number = #text <= 15 and string.find(text, '^%d+$') and tonumber(text) or nil
     wholes[text] = number
   end
   return number

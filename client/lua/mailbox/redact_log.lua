@@ -28,6 +28,7 @@ end
 local info
 local function stream_info()
   if info then return info end
+  need('ZREM', KEYS[2], '')
   need('XDEL', KEYS[1], '0')
   need('XSETID', KEYS[1], '0')
   need('XADD', KEYS[1], '*', 'd', '')
@@ -37,25 +38,21 @@ local function stream_info()
   return info
 end
 
-local function move_to_set(record, body)
+-- A full disk can refuse any write that adds data, so the record is in the set for as long as it is not in the stream.
+local function replace(record, body)
   local offset = decimal(record.offset)
-  need('ZADD', KEYS[2], '0', '')
-  if not record.entry_id then redis.call('ZREMRANGEBYSCORE', KEYS[2], offset, offset) end
+  local stream = record.entry_id and stream_info()
   local head = table.concat({ offset, record.time, #record.dispatch_id, record.dispatch_id }, ' ')
   redis.call('ZADD', KEYS[2], offset, head .. body)
-end
-
-local function replace(record, body)
-  if not record.entry_id then return move_to_set(record, body) end
-  local last_id, deleted = stream_info()['last-generated-id'], stream_info()['max-deleted-entry-id']
-  local is_last = record.entry_id == last_id
-  if not is_last then move_to_set(record, body) end
+  if not stream then return redis.call('ZREM', KEYS[2], head .. record.body) end
+  local last_id, deleted = stream['last-generated-id'], stream['max-deleted-entry-id']
   redis.call('XDEL', KEYS[1], record.entry_id)
   -- max-deleted-entry-id tells of lost records, and this one is not lost. XSETID cannot set it to 0-0.
   redis.call('XSETID', KEYS[1], last_id, 'MAXDELETEDID', deleted == '0-0' and '0-1' or deleted)
-  if not is_last then return end
+  if record.entry_id ~= last_id then return end
   redis.call('XSETID', KEYS[1], decimal(record.offset - 1) .. '-1')
   redis.call('XADD', KEYS[1], last_id, 'd', record.dispatch_id, 't', record.time, 'b', body)
+  redis.call('ZREM', KEYS[2], head .. body)
 end
 
 local changed = -1

@@ -81,9 +81,12 @@ function isOnce({ script, atMostOnce }: MailboxCall): boolean {
   return atMostOnce ?? NEVER_RESENT.has(script)
 }
 
+/** The second is how a stream refuses a script's event if it has a foreign entry above the mailbox's last. */
+const SERVER_DAMAGE = /^(\S+ )?CORRUPT |ID specified in XADD is equal or smaller/
+
 /** Whether a key is damaged: by the rules of a mailbox, or in the server's storage. */
 export function isDamage(error: unknown): boolean {
-  return errorFromReply(error, '') instanceof CorruptEntry || /^(\S+ )?CORRUPT /.test((error as Error).message)
+  return errorFromReply(error, '') instanceof CorruptEntry || SERVER_DAMAGE.test((error as Error).message)
 }
 
 /** For work that goes on without a mailbox that is damaged or has another format. Throws every other error again. */

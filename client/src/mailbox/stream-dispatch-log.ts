@@ -101,13 +101,18 @@ export class StreamDispatchLog implements DispatchLog {
     const first = info.get('first-entry') as Entry | null
     let oldest = first === null ? next : numberOf(first)
     if (String(info.get('max-deleted-entry-id')) !== '0-0') oldest = await this.#oldestRedacted(partition, oldest)
-    return { origin: ORIGIN, oldest, next, ...(lastDeleted > oldest && { lastDeleted }) }
+    // An interrupted erasure can leave a moved record as the last deleted one.
+    const isLost = lastDeleted > oldest && (await this.#countRedacted(partition, lastDeleted, lastDeleted)) === 0
+    return { origin: ORIGIN, oldest, next, ...(isLost && { lastDeleted }) }
+  }
+
+  #countRedacted(partition: number, from: number, to: number): Promise<number> {
+    return this.#connection.send<number>('ZCOUNT', this.#redactedKey(partition), from, to)
   }
 
   /** Where the redacted records begin that lead up to `first` without a hole. A plain XTRIM leaves others behind. */
   async #oldestRedacted(partition: number, first: number): Promise<number> {
-    const countFrom = (offset: number) =>
-      this.#connection.send<number>('ZCOUNT', this.#redactedKey(partition), offset, first - 1)
+    const countFrom = (offset: number) => this.#countRedacted(partition, offset, first - 1)
     let [low, high] = [first - (await countFrom(0)), first]
     while (low < high) {
       const middle = Math.floor((low + high) / 2)
