@@ -32,7 +32,7 @@ export interface DispatchLog {
    * offsets, when it has 'found' a later time, or after a bounded amount of work, with 'more' to do.
    */
   trimExpired?(partition: number, upTo: number, beforeMs: number): Promise<'end' | 'found' | 'more'>
-  /** Takes a recipient out of all records, which keep their offsets and ids. Resolves with the last such offset, or -1. */
+  /** Takes a recipient out of all records, which keep their offsets and ids. Resolves with the last offset, or -1. */
   eraseUser?(partition: number, user: string): Promise<number>
 }
 

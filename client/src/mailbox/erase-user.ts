@@ -70,7 +70,7 @@ async function eraseMailboxes(
   const boundaries = new Map((await registry.boundaries(shard)).map(boundary => [boundary.epoch, boundary]))
   const isNewLog = (epoch: number): boolean => ['E3', 'E4'].includes(boundaries.get(epoch)?.kind ?? '')
   let end = lanes[laneOf(user)]?.w ?? -1
-  // A mark above the watermark is for an owner that is reading this very log. In another log it would hide later events.
+  // A mark above the watermark is for an owner that is reading this log. In another, it would hide later events.
   const isReplaced = [...boundaries.keys()].some(epoch => epoch > logEpoch && isNewLog(epoch))
   let last = Math.min(lastRecord ?? end, state.isWaiting || isReplaced ? end : Infinity)
   // The mark comes first, so that no reader passes a deleted mailbox without CursorExpired.

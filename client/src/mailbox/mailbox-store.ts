@@ -152,7 +152,7 @@ export interface StoreUpkeep {
   expiredBeforeMs(shard: number): Promise<number>
   /** The stored mailboxes of a shard or of all shards, a few at a time. */
   places(shard?: number): AsyncIterable<MailboxPlace[]>
-  /** Deletes a mailbox with its boundaries, unless it has an active day, is being rebuilt or is of the current epoch. */
+  /** Deletes a mailbox and its boundaries, unless it has an active day, is being rebuilt or is of the last epoch. */
   removeIfIdle(place: MailboxPlace): Promise<void>
 }
 
