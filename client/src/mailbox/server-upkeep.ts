@@ -52,7 +52,8 @@ export class ServerUpkeep implements StoreUpkeep {
     const connection = this.#connection
     const { keys } = this.#settings
     const head = `${connection.keyPrefix}${keys.prefix}mb`
-    const pattern = `${head.replace(/[*?[\]\\]/g, '\\$&')}[${kinds.map(([first]) => first).join('')}]*:{${shard ?? '*'}}:*`
+    const initials = kinds.map(([first]) => first).join('')
+    const pattern = `${head.replace(/[*?[\]\\]/g, '\\$&')}[${initials}]*:{${shard ?? '*'}}:*`
     const name = new RegExp(`^(?:${kinds.join('|')}):\\{(${shard ?? '\\d+'})\\}:(\\d+):(.+)$`, 's')
     // A cluster knows its nodes only once it has answered.
     await connection.send('EXISTS', keys.registry(shard ?? 0))

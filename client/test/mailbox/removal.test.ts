@@ -5,7 +5,8 @@ import { Redis } from 'ioredis'
 import t from 'tap'
 import type { Test } from 'tap'
 import {
-  DAY_S, dayOf,
+  DAY_S,
+  dayOf,
   millraceMailbox,
   redisMailbox,
   StreamDispatchLog,
@@ -161,8 +162,19 @@ function skipping(refused: string[]) {
 const DAMAGES: Record<string, (redis: Redis, key: string) => unknown> = {
   'has another type': (redis, key) => redis.set(key, 'text'),
   'has foreign data': (redis, key) =>
-    redis.exists(key.replace('meta', 'stream')).then(isStream =>
-      isStream ? redis.xadd(key.replace('meta', 'stream'), `${2n ** 60n}-0`, 'a', 'b') : redis.hset(key, `bucket_expires_at:${dayOf(Date.now())}`, '9'.repeat(20), 'active_day_count', '9'.repeat(20))),
+    redis
+      .exists(key.replace('meta', 'stream'))
+      .then(isStream =>
+        isStream
+          ? redis.xadd(key.replace('meta', 'stream'), `${2n ** 60n}-0`, 'a', 'b')
+          : redis.hset(
+              key,
+              `bucket_expires_at:${dayOf(Date.now())}`,
+              '9'.repeat(20),
+              'active_day_count',
+              '9'.repeat(20),
+            ),
+      ),
   'is quarantined': (_, key) => node.server.keyspace.database(0).quarantine(`app:${key}`),
 }
 
