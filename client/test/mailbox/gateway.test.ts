@@ -106,12 +106,12 @@ t.test('an event above the watermark stays invisible, also when its epoch ends',
 t.test('an expired cursor is reported for its user and device alone', async t => {
   const s = setUp(t)
   const owner = await s.own()
-  const [u, v] = [await s.follow('u'), await s.follow('v')]
+  const [u, v, unread] = [await s.follow('u'), await s.follow('v'), await s.reader.begin('v', 0)]
   await s.send('a', ['u', 'v'])
   await drain(owner)
   await Promise.all([u.gets('a'), v.gets('a')])
   await s.store.truncateBefore({ shard: 0, user: 'v', epoch: 1 }, mailboxSeq(1, 2))
-  t.type(await (await s.follow('v')).fails(), CursorExpired)
+  t.type(await (await s.follow('v', unread)).fails(), CursorExpired)
   await s.redis.hdel(s.keys.registry(0), 'retention_s')
   await s.send('old', ['u'], Date.now() - 9 * DAY_S * 1000)
   await drain(owner)
