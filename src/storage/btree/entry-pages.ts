@@ -7,6 +7,7 @@ import { chunkOfPage } from './page-node.js'
 import type { PageNode } from './page-node.js'
 import type { PageTree } from './page-tree.js'
 import { PageMiss } from '../cache/page-misses.js'
+import type { RowRef } from '../cache/page-misses.js'
 import type { Requests } from '../cache/requests.js'
 import type { Descriptor } from './encoded-descriptors.js'
 import { NO_CHUNK } from '../deltas/stored-chunk.js'
@@ -59,15 +60,16 @@ export function peekPage(tree: EntryTree, node: Node): WirePage {
   const page = node.resident === undefined && buffers.isOpen ? windows?.find(tree.treeId, node.pageNo) : undefined
   if (page?.isReady !== true) return tree.page(node)
   windows!.hold(page.window!)
-  page.window!.stays ||= node.count > 1
+  page.window!.stays ||= node.count > 1 || !page.window!.pages.at(-1)!.isUsed
   return pageIn(page, node.count)
 }
 
 /** As peekPage(), and reads a cold page into a window unless that page was read recently. @throws PageMiss */
 export function borrowPage(tree: EntryTree, node: Node): WirePage {
   const { rows, treeId } = tree
-  const page = node.resident === undefined && mayHold(tree) ? coldWindowPage(tree, node) : undefined
-  if (page === undefined || page.isUsed) return peekPage(tree, node)
+  const page = node.resident === undefined && rows.buffers.isOpen ? coldWindowPage(tree, node) : undefined
+  if (page === undefined || page.isUsed || (page.window === undefined && !mayHold(tree))) return peekPage(tree, node)
+  const isAlone = page.window === undefined || page.window.pages.length === 1
   const waits = rows.windows!.request(treeId, [page])
   if (waits.length > 0) throw new PageMiss(waits)
   page.isUsed = true
@@ -75,8 +77,14 @@ export function borrowPage(tree: EntryTree, node: Node): WirePage {
   if (recent.isRepeated(treeId, 2 * node.pageNo, node.bodyBytes, rows.cache.bytesMax)) return tree.page(node)
   const body = node.body!
   sequential.passed(treeId, node.pageNo, body.pageNoAfter(node.index))
-  readAhead(tree, body, node.index, 0, rows.misses.retrying)
+  if (isAlone) readAhead(tree, body, node.index, 0, rows.misses.retrying)
   return peekPage(tree, node)
+}
+
+/** Has cold pages read together for borrowPage(), and returns what it would wait for. @param nodes ascending */
+export function requestPages(tree: EntryTree, nodes: readonly Node[]): RowRef[] {
+  const pages = nodes.flatMap(node => coldWindowPage(tree, node) ?? [])
+  return pages.length === 0 ? [] : tree.rows.windows!.request(tree.treeId, pages)
 }
 
 /** Requests the page at the cursor. Returns that page if it lies in a window now, valid until the command ends. */

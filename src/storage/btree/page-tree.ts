@@ -259,12 +259,18 @@ export abstract class PageTree<K, P extends Page<K>> {
 
   /** How many keys from `at` on are known to belong to `node`, which is that of keys[at]. Reads nothing. */
   countWithin(node: PageNode<K, P>, keys: readonly K[], at: number): number {
-    const body = this.blockBodyOf(node)
-    const { index } = node
-    if (index + 1 === body.length) return 1
+    if (at + 1 === keys.length) return 1
+    const [{ compare }, next] = [this.codec, this.keyAfter(node)]
+    const isWithin = (key: K): boolean => (next === undefined || compare(key, next) < 0) && compare(key, node.firstKey) >= 0
     let end = at + 1
-    while (end < keys.length && body.compareAt(index + 1, keys[end]) > 0 && body.compareAt(index, keys[end]) <= 0) end++
+    while (end < keys.length && isWithin(keys[end])) end++
     return end - at
+  }
+
+  /** The separator of the next page; undefined for the last page. Reads nothing. */
+  keyAfter(node: PageNode<K, P>): K | undefined {
+    const body = this.blockBodyOf(node)
+    return node.index + 1 < body.length ? body.keyAt(node.index + 1) : this.list.blocks[body.block.index + 1]?.firstKey
   }
 
   /** True when `key`, whose nodeFor() is `node`, lies below its separator: only the tree's first page can. */

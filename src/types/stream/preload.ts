@@ -10,7 +10,6 @@ import type { PageMiss } from '../../storage/cache/page-misses.js'
 import { Requests } from '../../storage/cache/requests.js'
 import type { RecordPage } from '../../storage/pages/record-page.js'
 import type { Rows } from '../../storage/rows.js'
-import type { EntryUse } from './entries/entries.js'
 import { lastIdOf } from './entries/entry-run.js'
 import type { WireSlice } from './entries/entry-run.js'
 import type { Consumer } from './groups/consumer.js'
@@ -28,9 +27,9 @@ export type { Requests }
 /** More would be evicted again before it is used. */
 const BYTES_MAX = 16 << 20
 const CACHE_SHARE_MAX = 1 / 4
-const SMALL_ENTRY_BYTES = 2048
 const GROUPS_MAX = 64
-const REQUESTED_MAX = 128
+const RUN_MAX = 64
+const PROBED_MAX = 1024
 const TRIMMED_IDS_MAX = 1024
 const RANGE_BYTES_MAX = 128 * 1024
 /** For a script, whose group, consumer and count are unknown. */
@@ -65,18 +64,6 @@ export function requestTogether(rows: Rows, count: number, request: (i: number, 
   if (!rows.misses.isCold) return
   const requests = new Requests(rows)
   rows.misses.gather(count, i => request(i, requests))
-  const { miss } = requests
-  if (miss !== undefined && rows.misses.armed) throw miss
-}
-
-/** Requests the pages of these ascending IDs, or as many as are worth one wait. @throws PageMiss */
-export function requestEach(
-  rows: Rows,
-  ids: readonly StreamId[],
-  request: (id: StreamId, requests: Requests) => void,
-): void {
-  const requests = new Requests(rows)
-  for (let i = 0; i < ids.length && requests.missingCount < REQUESTED_MAX; i++) request(ids[i], requests)
   const { miss } = requests
   if (miss !== undefined && rows.misses.armed) throw miss
 }
@@ -125,40 +112,29 @@ export function preloadAppend(
   if (compareIds(stream.maxDeletedId, start) >= 0) stream.countRange(start, stream.maxDeletedId)
   const lastPendingId = noAck || group.pendingCount === 0 ? undefined : group.lastPendingId()
   if (lastPendingId === undefined) return
-  if (compareIds(lastPendingId, start) < 0) return preloadOwned(consumer, start)
+  if (compareIds(lastPendingId, start) < 0) return void preloadOwned(consumer, [start])
   const ids = runs.flatMap(run => Array.from(run.singly(), entry => entry.firstId))
   preloadPending(group, ids, consumer)
 }
 
-export function preloadEntries(stream: StreamValue, ids: readonly StreamId[], use: EntryUse = 'get'): void {
+/** Before StreamGroup.entry(), which reads from the cache. */
+export function preloadEntries(stream: StreamValue, ids: readonly StreamId[]): void {
   if (hasChunks(stream)) return stream.rows.misses.gather(ids.length, i => preloadChunkOf(stream, ids[i]))
-  if (!mayBeCold(stream)) return
-  stream.rows.misses.gather(preloadLimit(stream, ids), i => stream.loadFor(ids, i, use))
+  if (mayBeCold(stream)) stream.rows.misses.gather(preloadLimit(stream, ids), i => stream.loadFor(ids, i))
 }
 
-/** As preloadEntries(), for a command that sends all of them, and so must meet a corrupt one before any change. */
-export function requireEntries(stream: StreamValue, ids: readonly StreamId[]): void {
-  if (hasChunks(stream)) return stream.rows.misses.readFirst(ids.length, i => preloadChunkOf(stream, ids[i]))
-  if (mayBeCold(stream)) stream.rows.misses.readFirst(preloadLimit(stream, ids), i => stream.loadFor(ids, i, 'peek'))
-}
-
-/** Before a consumer reads its own entries again. Its tree names them all, so their pages are fetched together. */
-export function preloadHistory(stream: Stream, group: ConsumerGroup, ids: readonly StreamId[]): void {
-  const { misses } = stream.rows
-  misses.gather(2, part =>
-    part === 0 ? misses.gather(ids.length, i => group.loadPendingFor(ids, i)) : preloadEntries(stream, ids, 'peek'),
-  )
+/** Waits once for the pages of these entries, and for their pending entries in `group`. Nothing is cached. */
+export function requestEntries(stream: StreamValue, ids: readonly StreamId[], group?: StreamGroup): void {
+  if (!mayBeCold(stream)) return preloadEntries(stream, ids)
+  requestTogether(stream.rows, 2, (part, requests) => {
+    if (part === 0) (group as ConsumerGroup | undefined)?.requestPending(ids, requests)
+    else requests.waitFor(stream.list(ids).request())
+  })
 }
 
 /** Before a command asks only whether these entries exist. */
 export function preloadExistence(stream: StreamValue, ids: readonly StreamId[]): void {
-  if (mayBeCold(stream))
-    stream.rows.misses.readFirst(Math.min(ids.length, existenceLimit(stream)), i => stream.loadFor(ids, i, 'has'))
-}
-
-/** For how many IDs that is worth it: only small entries are read. */
-function existenceLimit({ rows }: Stream): number {
-  return preloadBytes(rows) / SMALL_ENTRY_BYTES
+  if (mayBeCold(stream)) stream.list(ids.slice(0, PROBED_MAX)).exist(false)
 }
 
 function preloadChunkOf(stream: PackedStream, id: StreamId): void {
@@ -168,8 +144,11 @@ function preloadChunkOf(stream: PackedStream, id: StreamId): void {
 
 /** Before the pending entries `ids` are removed, released, created or given to `newOwner`. */
 export function preloadPending(group: StreamGroup, ids: readonly StreamId[], newOwner?: GroupConsumer): void {
-  if (!(group instanceof ConsumerGroup) || group.stream.object.isResident) return
-  group.rows.misses.readFirst(ids.length, i => void loadPending(group, ids[i], newOwner))
+  if (isCold(group)) findPending(group, ids, newOwner)
+}
+
+function isCold(group: StreamGroup): group is ConsumerGroup {
+  return group instanceof ConsumerGroup && !group.stream.object.isResident
 }
 
 /** As preloadPending(), and returns the pending entry of each ID. */
@@ -178,18 +157,17 @@ export function findPending(
   ids: readonly StreamId[],
   newOwner: GroupConsumer | undefined,
 ): (Pending | undefined)[] {
-  if (!(group instanceof ConsumerGroup) || group.stream.object.isResident) return ids.map(id => group.pending(id))
+  if (!isCold(group)) return ids.map(id => group.pending(id))
   const rows: (Pending | undefined)[] = []
-  group.rows.misses.readFirst(ids.length, i => void (rows[i] = loadPending(group, ids[i], newOwner)))
+  group.rows.misses.readFirst(ids.length, i => {
+    const row = (rows[i] = group.pending(ids[i]))
+    // An ID below all others is missed without a read, but inserted into the first page.
+    if (row === undefined) group.firstPendingId()
+    if (row?.owner === newOwner) return
+    preloadOwned(row?.owner, [ids[i]])
+    preloadOwned(newOwner, [ids[i]])
+  })
   return rows
-}
-
-function loadPending(group: ConsumerGroup, id: StreamId, newOwner: GroupConsumer | undefined): Pending | undefined {
-  const pending = group.pending(id)
-  // An ID below all others is missed without a read, but inserted into the first page.
-  if (pending === undefined) group.firstPendingId()
-  preloadTransfer(id, pending?.owner, newOwner)
-  return pending
 }
 
 /** As preloadPending(), for entries that were already looked up. */
@@ -198,21 +176,27 @@ export function preloadClaims(
   claims: readonly { readonly row: Pending }[],
   newOwner: GroupConsumer | undefined,
 ): void {
-  if (!(group instanceof ConsumerGroup) || group.stream.object.isResident) return
-  group.rows.misses.readFirst(claims.length, i => preloadTransfer(claims[i].row.id, claims[i].row.owner, newOwner))
+  if (!isCold(group)) return
+  const ids = claims.map(({ row }) => row.id)
+  group.rows.misses.readFirst(claims.length, at => {
+    const { owner } = claims[at].row
+    let end = at + 1
+    while (end < claims.length && claims[end].row.owner === owner && end < at + RUN_MAX) end++
+    if (owner === newOwner) return end - at
+    const run = ids.slice(at, end)
+    return Math.min(preloadOwned(owner, run), preloadOwned(newOwner, run))
+  })
 }
 
-function preloadTransfer(id: StreamId, from: GroupConsumer | undefined, to: GroupConsumer | undefined): void {
-  if (from === to) return
-  preloadOwned(from, id)
-  preloadOwned(to, id)
-}
-
-function preloadOwned(consumer: GroupConsumer | undefined, id: StreamId): void {
+/** Reads the consumer's page for the first of `ids`. Returns how many of them need no other. */
+function preloadOwned(consumer: GroupConsumer | undefined, ids: readonly StreamId[]): number {
   // owned() would create a missing tree, which is a change.
-  if (consumer === undefined || consumer.pendingCount === 0) return
+  if (consumer === undefined || consumer.pendingCount === 0) return ids.length
   const owned = (consumer as Consumer).ownedPages()
-  if (owned.count > 0) owned.page(owned.nodeFor(id)!)
+  const node = owned.nodeFor(ids[0])
+  if (node === undefined) return ids.length
+  owned.page(node)
+  return owned.countWithin(node, ids, 0)
 }
 
 /** Before ConsumerGroup.ackAll(). Entries that were delivered together cost one lookup. */
@@ -293,6 +277,6 @@ export function preloadLikely(stream: Stream): void {
     const ends = group.pendingCount > 0 ? [group.firstPendingId()!, group.lastPendingId()!] : []
     if (group.consumerCount > GUESSED_PARTS_MAX) return
     const consumers = group.consumers()
-    for (const id of ends) misses.gather(consumers.length, k => preloadOwned(consumers[k], id))
+    for (const id of ends) misses.gather(consumers.length, k => void preloadOwned(consumers[k], [id]))
   })
 }

@@ -12,7 +12,7 @@ import type { DroppedReferences } from './groups/dropped-references.js'
 import type { GroupCounters, StreamCounters } from './groups/read-progress.js'
 import type { IdempotenceWindow } from './idempotence-window.js'
 import type { PelMatches, PelSearch } from './pel/pel-search.js'
-import type { Claimable, GroupConsumer, Located, PelState, Pending } from './pel/pending.js'
+import type { Claimable, GroupConsumer, Located, PelState, Pending, Redelivery } from './pel/pending.js'
 import type { StreamCapacity } from './stream-capacity.js'
 import type { OpenNode } from './stream-metadata.js'
 import type { MacroNode, NodeLimits } from './trim/node-rules.js'
@@ -244,6 +244,8 @@ export interface StreamGroup {
   dropPending(start: StreamId, end: StreamId): number
   /** Creates or overwrites the pending entry `id`. Call settlePending() after the last of many. */
   setPending(id: StreamId, owner: GroupConsumer, deliveredMs: number, deliveries: Count): void
+  /** As setPending() for each in turn, but faster for neighbours. */
+  setAllPending(changes: readonly Redelivery[], owner: GroupConsumer, deliveredMs: number): void
   /** As setPending(), of one that was located. */
   setLocated(found: Located, owner: GroupConsumer, deliveredMs: number, deliveries: Count): void
   /** Keeps what searches look at tight. */

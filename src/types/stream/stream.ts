@@ -19,12 +19,11 @@ import type { TypeSpec } from '../key-value.js'
 import type { LongRead } from '../long-read.js'
 import { addCounts } from './count.js'
 import type { Count } from './count.js'
-import type { EntryUse } from './entries/entries.js'
 import { extensionType } from './extension-type.js'
 import { catchUp } from './groups/dropped-references.js'
 import type { WirePage } from '../../storage/pages/wire-page.js'
 import type { EntryCache } from './entries/entry-cache.js'
-import type { ListSize } from './entries/entry-sizes.js'
+import type { EntryList } from './entries/entry-list.js'
 import type { EntryFinder } from './entries/entry-finder.js'
 import { fieldsOfEntry } from './entries/entry-run.js'
 import type { EncodedEntries, EntryRun, WireSlice } from './entries/entry-run.js'
@@ -229,8 +228,13 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   }
 
   /** See Entries.loadFor(). */
-  loadFor(ids: readonly StreamId[], at: number, use: EntryUse): number {
-    return this.entries.loadFor(ids, at, use)
+  loadFor(ids: readonly StreamId[], at: number): number {
+    return this.entries.loadFor(ids, at)
+  }
+
+  /** @throws PageMiss, CorruptionError */
+  list(ids: readonly StreamId[]): EntryList {
+    return this.entries.list(ids)
   }
 
   finder(): EntryFinder {
@@ -360,10 +364,6 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     return this.entries.coldIdsOrCount(start, max)
   }
 
-  sizeOf(ids: readonly StreamId[]): ListSize {
-    return this.entries.sizeOf(ids, Infinity)
-  }
-
   bytesFrom(start: StreamId, max: number, backwards = false): number {
     const tail = backwards ? undefined : this.entries.tailFrom(start)
     if (tail === undefined) return this.entries.sizeFrom(start, max, Infinity, backwards).bytes
@@ -380,7 +380,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   countFittingAmong(ids: readonly StreamId[], bytesMax: number): number {
     if (ids.length <= 1 || this.entryBytes <= bytesMax) return ids.length
-    return unlessCorrupt(() => this.entries.sizeOf(ids, bytesMax).count, ids.length)
+    return unlessCorrupt(() => this.list(ids).countFitting(bytesMax), ids.length)
   }
 
   /** True only if the entries from `id` on need no read. */

@@ -1,8 +1,8 @@
 // XAUTOCLAIM: the idle pending entries from an ID on change owner. Each step is journaled as an outcome.
 
-import { ReplyError, replyErrors } from '../../../base/errors.js'
+import { CorruptionError, ReplyError, replyErrors } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
-import { ID_MAX, ID_MIN, STREAM_ID_BYTES } from '../../../base/stream-id.js'
+import { compareIds, ID_MAX, ID_MIN, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { StreamIdList } from '../../../base/stream-id-list.js'
 import { buffersFit, itemsThatFit, UNCHECKED_BYTES } from '../../../base/working-memory.js'
@@ -10,14 +10,9 @@ import type { Reply } from '../../../resp/reply.js'
 import { oneMore, subtractCounts } from '../../../types/stream/count.js'
 import { listedIds } from '../../../types/stream/id-source.js'
 import type { IdList } from '../../../types/stream/id-source.js'
-import {
-  preloadClaims,
-  preloadEntries,
-  preloadExistence,
-  preloadPending,
-  requireEntries,
-} from '../../../types/stream/preload.js'
-import type { Count, Pending, PelMatches, StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
+import { preloadClaims, preloadExistence, preloadPending, requestEntries } from '../../../types/stream/preload.js'
+import { ConsumerGroup } from '../../../types/stream/stream-api.js'
+import type { Count, PelMatches, Pending, StreamValue } from '../../../types/stream/stream-api.js'
 import { JoinedReply, ListedReply, ShortReply } from '../../shared/long-reply.js'
 import type { LongReply } from '../../shared/long-reply.js'
 import type { Args } from '../../table/args.js'
@@ -28,19 +23,13 @@ import { withRoom } from '../forms.js'
 import { groupOf, streamAt } from '../lookup.js'
 import type { FoundGroup } from '../target.js'
 import { requireConsumerRoom } from './disk-limits.js'
-import {
-  areStreamed,
-  isStreamable,
-  requireEntriesFit,
-  streamedEntries,
-  entryToSend,
-  writeAllFound,
-} from '../read/entries-by-id.js'
+import { areHeld, findEntries, isStreamable, streamedEntries, writeAllFound } from '../read/entries-by-id.js'
+import type { EntryUse, FoundEntry } from '../read/entries-by-id.js'
 import { CHANGED_ROW_BYTES, identityOf, prefersSteps, stepEntries, stepRows } from '../steps.js'
 import { startAt } from '../arguments.js'
 import { commit } from './commit.js'
 import { DeliveryPlan } from './delivery-plan.js'
-import { openGroup } from './preload.js'
+import { firstIds, openGroup } from './preload.js'
 
 interface AutoClaimOptions {
   key: string
@@ -63,6 +52,8 @@ const ROWS_PER_ENTRY = 10
  */
 const SKIPPING_PENDING_MIN = 1000
 const PRELOADED_MAX = 10_000
+/** A search that opens more pages than this in vain goes on in another step. */
+const STEP_PAGES = 256
 
 function parseAutoClaim(a: Args): AutoClaimOptions {
   const options: AutoClaimOptions = {
@@ -96,7 +87,7 @@ interface Progress {
   next: StreamId | undefined
   rowsLeft: number
   readonly goesOn: boolean
-  /** A last attempt has ended the reply. */
+  /** A last attempt or a corrupt page has ended the reply. */
   isCut: boolean
   readonly claimed: StreamIdList
   readonly deleted: StreamIdList
@@ -122,74 +113,72 @@ function removedFrom(stream: StreamValue): Count {
   return subtractCounts(stream.entriesAdded, stream.length)
 }
 
-/**
- * What one step will do is found before anything changes, since changes would disturb the search. The result's
- * `rowsLeft` is that of the whole command.
- */
+/** Changes nothing. @param step the most rows to find */
 function search(
   found: FoundGroup,
   options: AutoClaimOptions,
   progress: Progress,
-  step: number,
-  nowMs: number,
+  { nowMs, step, pagesMax }: { nowMs: number; step: number; pagesMax: number },
 ): PelMatches {
   const { stream, group } = found
-  const { minIdleMs } = options
   const start = progress.next!
+  const deliveredMaxMs = options.minIdleMs <= 0 ? Infinity : nowMs - options.minIdleMs
   const foundMax = Math.min(options.count - progress.claimed.count - progress.deleted.count, step)
-  const rowsMax = Math.min(progress.rowsLeft, step * ROWS_PER_ENTRY)
   const { misses } = stream.rows
-  if (misses.retrying) misses.gather(1, () => preloadSearch(found, start, foundMax, nowMs - minIdleMs))
+  if (misses.retrying && deliveredMaxMs < Infinity) misses.gather(1, () => preloadSearch(found, start, foundMax))
   const { extension } = group
-  const look = group.searchIdle({
-    start,
-    deliveredMaxMs: minIdleMs <= 0 ? Infinity : nowMs - minIdleMs,
-    foundMax,
-    rowsMax,
-    goesOn: progress.goesOn && rowsMax === progress.rowsLeft,
-    accepts: extension && (row => extension.mayClaim(row, nowMs)),
-  })
-  preloadClaims(group, look.claims, group.consumer(options.consumer))
-  preloadPending(group, look.deletedIds)
-  return rowsMax === progress.rowsLeft ? look : { ...look, rowsLeft: progress.rowsLeft - rowsMax + look.rowsLeft }
+  const accepts = extension && ((row: Pending) => extension.mayClaim(row, nowMs))
+  const { rowsLeft: rowsMax, goesOn } = progress
+  return group.searchIdle({ start, deliveredMaxMs, foundMax, rowsMax, goesOn, pagesMax, accepts })
 }
 
-/** The search asks whether the entries exist of idle rows, and of the first rows on the way to them. */
-function preloadSearch({ stream, group }: FoundGroup, start: StreamId, count: number, deliveredMaxMs: number): void {
-  const idle = firstIds(group.pendingIdleRange(start, ID_MAX, deliveredMaxMs), count)
-  preloadExistence(stream, idle)
-  preloadExistence(stream, firstIds(group.pendingRange(start, idle[count - 1] ?? ID_MAX), count * ROWS_PER_ENTRY))
+/** The search asks one by one whether the entries exist that a trim or deletion may have reached. */
+function preloadSearch({ stream, group }: FoundGroup, start: StreamId, count: number): void {
+  if (!(group instanceof ConsumerGroup)) return
+  const end = group.intactFrom() ?? ID_MAX
+  if (compareIds(start, end) < 0)
+    preloadExistence(stream, firstIds(group.pendingRange(start, end), Math.min(count * ROWS_PER_ENTRY, STEP_PAGES)))
 }
 
-function firstIds(rows: Iterable<Pending>, max: number): StreamId[] {
-  const ids: StreamId[] = []
-  for (const { id } of rows) if (ids.push(id) >= Math.min(max, PRELOADED_MAX)) break
-  return ids
+/** What was committed, with the entry of each claim. */
+interface Claimed extends PelMatches {
+  readonly entries: readonly FoundEntry[]
 }
 
-/** Commits what the group's extension leaves of a search, and returns that. */
+/** Plans and commits what the group's extension leaves of a search. @throws PageMiss, CorruptionError, ReplyError */
 function carryOut(
   ctx: CommandContext,
   found: FoundGroup,
   options: AutoClaimOptions,
-  look: PelMatches,
-  hasEarlier = false,
-): PelMatches {
-  const { key, justId } = options
-  const target = { key, ...found }
-  requireConsumerRoom(ctx, found.group, options.consumer)
-  const rules = extensionOf(found.stream)?.claimRules(ctx, target, options.consumer, justId)
-  const done = rules?.filter(look, options.minIdleMs, hasEarlier) ?? look
+  matches: PelMatches,
+  { use, hasEarlier }: { use: EntryUse; hasEarlier: boolean },
+): Claimed {
+  const { key, justId, consumer } = options
+  const { stream, group } = found
+  const ids = matches.claims.map(({ row }) => row.id)
+  let entries = findEntries(ctx, found, ids, justId ? 'probe' : use)
+  let done = matches
+  if (entries.includes(undefined)) {
+    const deletedIds = matches.deletedIds.concat(ids.filter((_, i) => entries[i] === undefined)).sort(compareIds)
+    done = { ...matches, claims: matches.claims.filter((_, i) => entries[i] !== undefined), deletedIds }
+  }
+  preloadClaims(group, done.claims, group.consumer(consumer))
+  preloadPending(group, done.deletedIds)
+  requireConsumerRoom(ctx, group, consumer)
+  const target = { key, stream, group }
+  const rules = extensionOf(stream)?.claimRules(ctx, target, consumer, justId)
+  done = rules?.filter(done, options.minIdleMs, hasEarlier) ?? done
+  if (done.claims.length < ids.length) {
+    const left = new Set(done.claims)
+    entries = entries.filter((_, i) => left.has(matches.claims[i]))
+  }
   const plan = new DeliveryPlan(target, options)
-  plan.claims = done.claims.map(found => {
-    const { id, deliveries } = found.row
-    return { id, deliveries: justId ? deliveries : oneMore(deliveries), found }
-  })
+  plan.claims = done.claims.map(({ row: { id, deliveries } }) => ({ id, deliveries: justId ? deliveries : oneMore(deliveries) }))
   plan.removed = done.deletedIds
   plan.impliesConsumer = true
   plan.extension = rules
   commit(ctx, plan)
-  return done
+  return { claims: done.claims, deletedIds: done.deletedIds, next: done.next, rowsLeft: matches.rowsLeft, entries }
 }
 
 function runAutoClaim(ctx: CommandContext, options: AutoClaimOptions): void {
@@ -199,41 +188,40 @@ function runAutoClaim(ctx: CommandContext, options: AutoClaimOptions): void {
   const earlier = ctx.progress as Progress | undefined
   if (earlier !== undefined && earlier.groupId === identityOf(found.group)) return runStep(ctx, found, options, earlier)
   const mayStep = ctx.mayContinue && isStreamable(found)
-  if (mayStep && prefersSteps(ctx) && most > stepEntries(ctx))
-    return runStep(ctx, found, options, firstProgress(found, options))
+  const progress = firstProgress(found, options)
+  if (mayStep && prefersSteps(ctx) && most > stepEntries(ctx)) return runStep(ctx, found, options, progress)
   // One row more than fits shows that the command must take steps, or be refused.
   const rowsMax =
     most * CHANGED_ROW_BYTES <= UNCHECKED_BYTES || ctx.replaying ? Infinity : itemsThatFit(CHANGED_ROW_BYTES)
-  const progress = firstProgress(found, options)
-  const look = search(found, { ...options, count: Math.min(options.count, rowsMax + 1) }, progress, Infinity, ctx.nowMs)
-  if (look.claims.length + look.deletedIds.length > rowsMax) {
-    if (mayStep) return runStep(ctx, found, options, firstProgress(found, options))
+  const limits = { nowMs: ctx.nowMs, step: rowsMax + 1, pagesMax: mayStep ? STEP_PAGES : Infinity }
+  const matches = search(found, options, progress, limits)
+  if (matches.isPaused === true || matches.claims.length + matches.deletedIds.length > rowsMax) {
+    if (mayStep) return runStep(ctx, found, options, progress)
     throw new ReplyError(replyErrors.noMemory)
   }
-  const sent = options.justId ? [] : look.claims.map(({ row }) => row.id)
-  const isStreamed = areStreamed(ctx, found, sent)
-  if (!isStreamed) requireEntriesFit(ctx, found, sent)
-  requireEntries(found.stream, sent)
-  const entries = isStreamed ? [] : sent.map(id => entryToSend(found, id))
-  const { claims, deletedIds, next } = carryOut(ctx, found, options, look)
-  const ids = claims === look.claims && !options.justId ? sent : claims.map(({ row }) => row.id)
+  const { claims, deletedIds, next, entries } = carryOut(ctx, found, options, matches, { use: 'send', hasEarlier: false })
+  const ids = claims.map(({ row }) => row.id)
   const { reply } = ctx
   writeHead(reply, next, ids.length)
-  if (isStreamed) return ctx.stream(withDeleted(streamedEntries(found, listedIds(ids)), deletedIds))
   if (options.justId) for (const id of ids) reply.streamId(id)
-  else writeAllFound(reply, ids, ids === sent ? entries : entriesAmong(ids, sent, entries))
+  else if (areHeld(entries)) writeAllFound(reply, ids, entries)
+  else return ctx.stream(withDeleted(streamedEntries(found, listedIds(ids)), deletedIds))
   reply.array(deletedIds.length)
   for (const id of deletedIds) reply.streamId(id)
 }
 
-/** The entries of `ids`, which an extension has left of `all`. */
-function entriesAmong(
-  ids: readonly StreamId[],
-  all: readonly StreamId[],
-  entries: readonly (WireSlice | undefined)[],
-): (WireSlice | undefined)[] {
-  const byId = new Map(all.map((id, i) => [id, entries[i]]))
-  return ids.map(id => byId.get(id))
+function claimSome(ctx: CommandContext, found: FoundGroup, options: AutoClaimOptions, progress: Progress): void {
+  const { claimed, deleted } = progress
+  const matches = search(found, options, progress, { nowMs: ctx.nowMs, step: stepRows(ctx), pagesMax: STEP_PAGES })
+  const done = carryOut(ctx, found, options, matches, { use: 'verify', hasEarlier: claimed.count > 0 })
+  const isLast = done.claims.some(
+    ({ row }) => !options.justId && found.group.extension?.isLastAttempt(row.id, row.deliveries) === true,
+  )
+  for (const { row } of done.claims) claimed.push(row.id)
+  for (const id of done.deletedIds) deleted.push(id)
+  progress.next = done.next
+  progress.rowsLeft = done.rowsLeft
+  progress.isCut = isLast || done.next !== matches.next
 }
 
 /** The reply's IDs take 16 bytes each. If memory has no room for more, the cursor leaves the rest to the next call. */
@@ -248,16 +236,13 @@ function runStep(ctx: CommandContext, found: FoundGroup, options: AutoClaimOptio
     listed < options.count &&
     buffersFit(2 * listed * STREAM_ID_BYTES)
   ) {
-    const look = search(found, options, progress, stepRows(ctx), ctx.nowMs)
-    const done = carryOut(ctx, found, options, look, claimed.count > 0)
-    const isLast = done.claims.some(
-      ({ row }) => !options.justId && found.group.extension?.isLastAttempt(row.id, row.deliveries) === true,
-    )
-    for (const { row } of done.claims) claimed.push(row.id)
-    for (const id of done.deletedIds) deleted.push(id)
-    progress.next = done.next
-    progress.rowsLeft = look.rowsLeft
-    progress.isCut = isLast || done.next !== look.next
+    try {
+      claimSome(ctx, found, options, progress)
+    } catch (error) {
+      // What was committed must be sent. The next call meets the error before it takes anything.
+      if (!(error instanceof CorruptionError) || listed === 0) throw error
+      progress.isCut = true
+    }
     return ctx.continueWith(progress)
   }
   ctx.keyspace.rows.misses.disarm()
@@ -307,12 +292,12 @@ export const xautoclaim = defineCommand<AutoClaimOptions>({
   preload(db, options, nowMs) {
     const found = openGroup(db, options.key, options.group)
     if (found === undefined) return
-    const { claims } = search(found, options, firstProgress(found, options), PRELOADED_MAX, nowMs)
-    if (!options.justId)
-      preloadEntries(
-        found.stream,
-        claims.map(({ row }) => row.id),
-      )
+    const limits = { nowMs, step: PRELOADED_MAX, pagesMax: STEP_PAGES }
+    const { claims } = search(found, options, firstProgress(found, options), limits)
+    const ids = claims.map(({ row }) => row.id)
+    preloadClaims(found.group, claims, found.group.consumer(options.consumer))
+    if (options.justId) preloadExistence(found.stream, ids)
+    else requestEntries(found.stream, ids)
   },
   run: runAutoClaim,
 })

@@ -2,28 +2,28 @@
 
 import { ReplyError } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
-import { compareIds, formatId, ID_MIN } from '../../../base/stream-id.js'
+import { compareIds, ID_MIN, idKey } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { oneMore } from '../../../types/stream/count.js'
 import { listedIds } from '../../../types/stream/id-source.js'
-import type { Count, WireSlice } from '../../../types/stream/stream-api.js'
-import { findPending, preloadEntries, preloadExistence, requireEntries } from '../../../types/stream/preload.js'
+import type { Count, Pending } from '../../../types/stream/stream-api.js'
+import { findPending } from '../../../types/stream/preload.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
 import { extensionOf } from '../extension.js'
 import { withRoom } from '../forms.js'
 import { groupOf, streamAt } from '../lookup.js'
-import type { FoundGroup, KeyedGroup } from '../target.js'
+import type { KeyedGroup } from '../target.js'
 import { requireConsumerRoom } from './disk-limits.js'
-import { areStreamed, entryToSend, requireEntriesFit, streamedEntries, writeAllFound } from '../read/entries-by-id.js'
+import { areHeld, findEntries, streamedEntries, writeAllFound } from '../read/entries-by-id.js'
+import type { FoundEntry } from '../read/entries-by-id.js'
 import { tryParse, unwrap, idAt, takeId } from '../arguments.js'
 import { commit } from './commit.js'
 import { DeliveryPlan } from './delivery-plan.js'
 import type { Claim as PlannedClaim } from './delivery-plan.js'
 import { preloadPipeline } from './pipeline-preload.js'
 import type { PipelinedClaim } from './pipeline-preload.js'
-import { openGroup } from './preload.js'
 
 interface ClaimOptions {
   key: string
@@ -94,62 +94,72 @@ function deliveryTimeMs(claim: Claim, nowMs: number): number {
   return asked === undefined || asked < 0 || asked > nowMs ? nowMs : asked
 }
 
-/** Reads what the bookkeeping needs. Returns the IDs whose entries the reply may contain. */
-function preloadClaim({ stream, group }: FoundGroup, { consumer, claim }: ClaimOptions, nowMs: number): StreamId[] {
-  const { ids, justId, force, minIdleMs } = unwrap(claim)
-  const rows = findPending(group, ids, group.consumer(consumer))
-  preloadExistence(stream, force ? ids : ids.filter((_, i) => rows[i] !== undefined))
-  return justId ? [] : ids.filter((_, i) => rows[i]?.isIdle(nowMs, minIdleMs) ?? force)
-}
-
 function pipelined({ key, group, consumer, claim }: ClaimOptions): PipelinedClaim[] {
   if (claim instanceof ReplyError) return []
   return [{ key, group, consumer, ids: claim.ids, minIdleMs: claim.minIdleMs, justId: claim.justId }]
 }
 
-/** The plan for some IDs, none of which is named twice. */
-function planClaim(ctx: CommandContext, target: KeyedGroup, options: ClaimOptions, ids: StreamId[]): DeliveryPlan {
+/** Reads the entries that the reply may contain, and asks only whether the others exist. By the place of the ID. */
+function entriesOf(
+  ctx: CommandContext,
+  target: KeyedGroup,
+  { ids, justId, force, minIdleMs }: Claim,
+  rows: readonly (Pending | undefined)[],
+): readonly FoundEntry[] {
+  const isSent = (i: number): boolean => !justId && (rows[i]?.isIdle(ctx.nowMs, minIdleMs) ?? force)
+  const isProbed = (i: number): boolean => !isSent(i) && (force || rows[i] !== undefined)
+  const sentIds = ids.filter((_, i) => isSent(i))
+  const sent = findEntries(ctx, target, sentIds, ascend(sentIds) ? 'send' : 'hold')
+  if (sentIds.length === ids.length) return sent
+  const probedIds = ids.filter((_, i) => isProbed(i))
+  const probed = findEntries(ctx, target, probedIds, 'probe')
+  let [nextSent, nextProbed] = [0, 0]
+  return ids.map((_, i) => (isSent(i) ? sent[nextSent++] : isProbed(i) ? probed[nextProbed++] : undefined))
+}
+
+/** Returns the plan, and the entry of each of its claims. @throws PageMiss, CorruptionError, ReplyError */
+function planClaim(ctx: CommandContext, target: KeyedGroup, options: ClaimOptions): [DeliveryPlan, FoundEntry[]] {
   const { group } = target
   const claim = unwrap(options.claim)
+  const { ids, minIdleMs } = claim
+  const rows = findPending(group, ids, group.consumer(options.consumer))
+  const found = entriesOf(ctx, target, claim, rows)
   const rules = extensionOf(target.stream)?.claimRules(ctx, target, options.consumer, claim.justId)
-  const [claims, removed]: [PlannedClaim[], StreamId[]] = [[], []]
-  for (const id of ids) {
-    const found = group.locatePending(id)
-    if (found === undefined && !claim.force) continue
-    if (!group.hasEntry(id) && rules?.renewsDeleted(found?.row) !== true) {
-      if (found !== undefined && rules?.keepsDeleted(id, claim.minIdleMs) !== true) removed.push(id)
-      continue
-    }
-    if (found !== undefined && !found.row.isIdle(ctx.nowMs, claim.minIdleMs)) continue
-    if (rules?.admits(id, found?.row, claim.deliveries !== undefined) === false) continue
+  const [claims, removed, entries]: [PlannedClaim[], StreamId[], FoundEntry[]] = [[], [], []]
+  const claimedMs = deliveryTimeMs(claim, ctx.nowMs)
+  /** The count of deliveries that each ID has got so far, if it was claimed. */
+  const named = ascend(ids) ? undefined : new Map<string, Count | undefined>()
+  for (let i = 0; i < ids.length; i++) {
+    const [id, row] = [ids[i], rows[i]]
     // A row that FORCE makes has been delivered once already in Redis' eyes.
-    const before = found === undefined ? 1 : found.row.deliveries
-    claims.push({ id, deliveries: claim.deliveries ?? (claim.justId ? before : oneMore(before)), found })
+    let before: Count | undefined = row?.deliveries ?? 1
+    if (named?.has(idKey(id)) === true) {
+      // Redis claims it as the earlier claim has left it. An extension's rules judge each entry once.
+      before = named.get(idKey(id))
+      if (before === undefined || rules !== undefined || ctx.nowMs - claimedMs < minIdleMs) continue
+    } else {
+      named?.set(idKey(id), undefined)
+      if (row === undefined && !claim.force) continue
+      if (found[i] === undefined && rules?.renewsDeleted(row) !== true) {
+        if (row !== undefined && rules?.keepsDeleted(id, minIdleMs) !== true) removed.push(id)
+        continue
+      }
+      if (row?.isIdle(ctx.nowMs, minIdleMs) === false) continue
+      if (rules?.admits(id, row, claim.deliveries !== undefined) === false) continue
+    }
+    const deliveries = claim.deliveries ?? (claim.justId ? before : oneMore(before))
+    named?.set(idKey(id), deliveries)
+    claims.push({ id, deliveries })
+    entries.push(found[i])
   }
   const plan = new DeliveryPlan(target, options)
   plan.claims = claims
   plan.removed = removed
-  plan.claimedMs = deliveryTimeMs(claim, ctx.nowMs)
+  plan.claimedMs = claimedMs
   if (compareIds(claim.lastId, group.lastDeliveredId) > 0) plan.lastId = claim.lastId
   plan.impliesConsumer = true
   plan.extension = rules
-  return plan
-}
-
-/** Cuts the list before each ID that is named again, because that is claimed as its first claim leaves it. */
-function withoutRepeats(ids: StreamId[]): StreamId[][] {
-  if (ascend(ids)) return [ids]
-  const parts: StreamId[][] = [[]]
-  const named = new Set<string>()
-  for (const id of ids) {
-    if (named.has(formatId(id))) {
-      named.clear()
-      parts.push([])
-    }
-    named.add(formatId(id))
-    parts.at(-1)!.push(id)
-  }
-  return parts
+  return [plan, entries]
 }
 
 function ascend(ids: readonly StreamId[]): boolean {
@@ -160,26 +170,14 @@ function runClaim(ctx: CommandContext, options: ClaimOptions): void {
   const { key } = options
   const { stream, group } = groupOf(withRoom(ctx, key, streamAt(ctx, key), options.consumer.length), key, options.group)
   const target = { key, stream, group }
-  const { ids, justId } = unwrap(options.claim)
-  const sent = preloadClaim(target, options, ctx.nowMs)
-  const isStreamed = ascend(sent) && areStreamed(ctx, target, sent)
-  if (!isStreamed) requireEntriesFit(ctx, target, sent)
-  requireEntries(stream, sent)
+  const [plan, entries] = planClaim(ctx, target, options)
   requireConsumerRoom(ctx, group, options.consumer)
-  const claimed: StreamId[] = []
-  const entries: (WireSlice | undefined)[] = []
-  for (const part of withoutRepeats(ids)) {
-    const plan = planClaim(ctx, target, options, part)
-    for (const { id } of plan.claims) {
-      claimed.push(id)
-      if (!justId && !isStreamed) entries.push(entryToSend(target, id))
-    }
-    commit(ctx, plan)
-  }
-  ctx.reply.array(claimed.length)
-  if (isStreamed) return ctx.stream(streamedEntries(target, listedIds(claimed)))
-  if (justId) for (const id of claimed) ctx.reply.streamId(id)
-  else writeAllFound(ctx.reply, claimed, entries)
+  commit(ctx, plan)
+  const ids = plan.claims.map(({ id }) => id)
+  ctx.reply.array(ids.length)
+  if (unwrap(options.claim).justId) for (const id of ids) ctx.reply.streamId(id)
+  else if (areHeld(entries)) writeAllFound(ctx.reply, ids, entries)
+  else ctx.stream(streamedEntries(target, listedIds(ids)))
 }
 
 export const xclaim = defineCommand<ClaimOptions>({
@@ -193,10 +191,7 @@ export const xclaim = defineCommand<ClaimOptions>({
   complexity: 'O(log N) per ID',
   tips: ['nondeterministic_output'],
   parse: a => ({ key: a.key(), group: a.text(), consumer: a.text(), claim: tryParse(a, parseClaim) }),
-  preload(db, options, nowMs) {
-    const found = openGroup(db, options.key, options.group)
-    if (found !== undefined) preloadEntries(found.stream, preloadClaim(found, options, nowMs))
-  },
+  preload: (db, options, nowMs) => preloadPipeline(db, pipelined(options), nowMs),
   preloadAll: (db, all, nowMs) => preloadPipeline(db, all.flatMap(pipelined), nowMs),
   run: runClaim,
 })

@@ -53,13 +53,8 @@ function commitClaims(ctx: CommandContext, plan: DeliveryPlan, consumer: GroupCo
   const { key, group } = plan.target
   const { claims, claimedMs = ctx.nowMs, lastId } = plan
   if (lastId !== undefined) group.raiseLastDeliveredId(lastId)
-  // Adding or removing a pending entry moves the others.
-  const arePlaced = claims.every(({ found }) => found !== undefined)
-  for (const { id, deliveries, found } of claims) {
-    if (arePlaced) group.setLocated(found!, consumer, claimedMs, deliveries)
-    else group.setPending(id, consumer, claimedMs, deliveries)
-    outcome.assigned(id, deliveries)
-  }
+  if (claims.length > 0) group.setAllPending(claims, consumer, claimedMs)
+  for (const { id, deliveries } of claims) outcome.assigned(id, deliveries)
   group.settlePending()
   for (const id of plan.removed) {
     group.ack(id)

@@ -2,7 +2,6 @@
 // reads what the changes will need, so it may miss a page or meet a corrupt one. commit() then carries it out.
 
 import type { StreamId } from '../../../base/stream-id.js'
-import type { Located } from '../../../types/stream/pel/pending.js'
 import { mayBeCold, preloadAppend } from '../../../types/stream/preload.js'
 import type { Count, WireSlice } from '../../../types/stream/stream-api.js'
 import type { StreamReply } from '../read/replies.js'
@@ -20,8 +19,6 @@ export interface Recipient {
 export interface Claim {
   readonly id: StreamId
   readonly deliveries: Count
-  /** Saves a search, unless the plan also makes other entries pending. */
-  readonly found?: Located | undefined
 }
 
 /** The changes that a group's extension makes with a plan. It journals them itself. */

@@ -5,12 +5,12 @@ import type { StreamId } from '../../../base/stream-id.js'
 import type { Reply } from '../../../resp/reply.js'
 import { oneMore } from '../../../types/stream/count.js'
 import { listedIds } from '../../../types/stream/id-source.js'
-import { preloadExistence, requireEntries } from '../../../types/stream/preload.js'
 import type { GroupConsumer, Pending, WireSlice } from '../../../types/stream/stream-api.js'
 import type { LongReply } from '../../shared/long-reply.js'
 import type { CommandContext } from '../../table/context.js'
 import { extensionOf } from '../extension.js'
-import { areStreamed, entryToSend, streamedEntries, writeAllFound } from '../read/entries-by-id.js'
+import { areHeld, findEntries, streamedEntries, writeAllFound } from '../read/entries-by-id.js'
+import type { FoundEntry } from '../read/entries-by-id.js'
 import type { StreamReply } from '../read/replies.js'
 import type { KeyedGroup, ReadTarget } from '../target.js'
 import { DeliveryPlan } from './delivery-plan.js'
@@ -61,17 +61,17 @@ export function findHistory({ group }: KeyedGroup, consumer: GroupConsumer | und
   return history
 }
 
-/** Counts a delivery of each entry that still exists. @param exists by the index of its row */
+/** Counts a delivery of each entry that still exists. @param entries by the index of their rows */
 function planOf(
   ctx: CommandContext,
   options: ReadOptions,
   target: KeyedGroup,
   { rows, exhausted }: History,
-  exists: (index: number) => boolean,
+  entries: readonly FoundEntry[],
 ): DeliveryPlan {
   const plan = new DeliveryPlan(target, options)
   plan.isHistory = true
-  plan.claims = rows.filter((_, i) => exists(i)).map(({ id, deliveries }) => ({ id, deliveries: oneMore(deliveries) }))
+  plan.claims = rows.filter((_, i) => entries[i] !== undefined).map(({ id, deliveries }) => ({ id, deliveries: oneMore(deliveries) }))
   plan.writesElsewhere = exhausted.length > 0
   if (exhausted.length > 0)
     plan.extension = { before: () => extensionOf(target.stream)?.reads.failSpent(ctx, target, exhausted) }
@@ -86,8 +86,7 @@ export function planRedelivery(
   history: History,
 ): DeliveryPlan {
   const ids = history.rows.map(({ id }) => id)
-  preloadExistence(target.stream, ids)
-  return planOf(ctx, options, target, history, i => target.group.hasEntry(ids[i]))
+  return planOf(ctx, options, target, history, findEntries(ctx, target, ids, 'verify'))
 }
 
 /** A history read that ends in this run. @throws PageMiss, CorruptionError */
@@ -97,14 +96,13 @@ export function planHistory(
   target: ReadTarget,
   budget: ReadBudget | undefined,
 ): DeliveryPlan {
-  const { key, stream, group, id: after } = target
+  const { key, group, id: after } = target
   const query = { after, count: options.count, rowsMax: Infinity, hasEarlier: false, budget }
   const history = findHistory(target, group.consumer(options.consumer), query)
   const ids = history.rows.map(({ id }) => id)
-  requireEntries(stream, ids)
-  const entries = areStreamed(ctx, target, ids) ? undefined : ids.map(id => entryToSend(target, id))
-  const plan = planOf(ctx, options, target, history, i => (entries ? entries[i] !== undefined : group.hasEntry(ids[i])))
-  plan.reply = entries
+  const entries = findEntries(ctx, target, ids, 'send')
+  const plan = planOf(ctx, options, target, history, entries)
+  plan.reply = areHeld(entries)
     ? new HistoryReply(key, ids, entries)
     : () => new StreamedReply(key, ids.length, streamedEntries(target, listedIds(ids)))
   return plan

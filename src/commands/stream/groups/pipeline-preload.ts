@@ -4,14 +4,7 @@
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Database } from '../../../keyspace/keyspace.js'
 import { ascending } from '../../../types/stream/id-order.js'
-import {
-  mayBeCold,
-  preloadEntries,
-  preloadExistence,
-  preloadLimit,
-  preloadPending,
-  requestEach,
-} from '../../../types/stream/preload.js'
+import { mayBeCold, preloadExistence, preloadPending, requestEntries, requestTogether } from '../../../types/stream/preload.js'
 import type { ConsumerGroup } from '../../../types/stream/stream-api.js'
 import { openGroup } from './preload.js'
 
@@ -51,12 +44,11 @@ function preloadBatch(db: Database, claim: PipelinedClaim, ids: readonly StreamI
   if (found === undefined) return
   const { stream, group } = found
   const { rows } = stream
-  if (mayBeCold(stream)) requestEach(rows, ids, (id, requests) => (group as ConsumerGroup).requestPending(id, requests))
+  if (mayBeCold(stream)) requestTogether(rows, 1, (_, requests) => (group as ConsumerGroup).requestPending(ids, requests))
   rows.misses.gather(2, part => {
     if (part === 0) return preloadPending(group, ids, group.consumer(claim.consumer))
     const idle = ids.filter(id => group.pending(id)?.isIdle(nowMs, claim.minIdleMs) === true)
     if (claim.justId) preloadExistence(stream, idle)
-    else if (!mayBeCold(stream)) preloadEntries(stream, idle)
-    else requestEach(rows, idle.slice(0, preloadLimit(stream, idle)), (id, requests) => stream.request(id, requests))
+    else requestEntries(stream, idle)
   })
 }

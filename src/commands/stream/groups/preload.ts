@@ -9,9 +9,8 @@ import {
   preloadBytes,
   preloadClaims,
   preloadDelivery,
-  preloadEntries,
-  preloadHistory,
   requestDelivery,
+  requestEntries,
 } from '../../../types/stream/preload.js'
 import type { PackedGroup } from '../../../types/stream/packed/packed-group.js'
 import type { Consumer, ConsumerGroup, Pending, StreamValue } from '../../../types/stream/stream-api.js'
@@ -54,15 +53,19 @@ export function preloadRead(found: FoundGroup, id: StreamId, options: ReadOption
   if (id !== ID_NEW) {
     const start = nextId(id)
     if (start === undefined || consumer === undefined || consumer.pendingCount === 0) return
-    if (!mayBeCold(stream)) return void preloadEntriesOf(stream, group.pendingRange(start, ID_MAX, consumer), count)
-    const ids = (consumer as Consumer).idsFrom(start, Math.min(count, LISTED_MAX))
-    return preloadHistory(stream, group as ConsumerGroup, ids)
+    // A long read that has begun to verify its entries needs the first ones no more.
+    if (stream.rows.attempt.kept !== undefined) return
+    // The consumer's own tree names its entries, so both kinds of pages are fetched together.
+    const ids = mayBeCold(stream)
+      ? (consumer as Consumer).idsFrom(start, Math.min(count, LISTED_MAX))
+      : firstIds(group.pendingRange(start, ID_MAX, consumer), count)
+    return requestEntries(stream, ids, group)
   }
   if (group.isIndexed && !(mayBeCold(stream) && group.extension!.isAllPlain)) return
   extensionOf(stream)?.reads.preload(found, options, nowMs)
   const idleMsMin = options.claimIdleMs
   if (idleMsMin !== undefined) {
-    if (stream.rows.misses.retrying) preloadEntriesOf(stream, group.oldestUnheld(nowMs - idleMsMin), count)
+    if (stream.rows.misses.retrying) requestEntries(stream, firstIds(group.oldestUnheld(nowMs - idleMsMin), count))
     const max = Math.min(count, LISTED_MAX)
     const claims = claimable(group, { nowMs, idleMsMin, max }, new ReadBudget(max, preloadBytes(stream.rows)))
     preloadClaims(group, claims, consumer)
@@ -79,10 +82,9 @@ function likelyCount(stream: StreamValue, { count, countMax = count, sizeMax }: 
   return Math.min(count, countMax, fitting)
 }
 
-/** Fetches the entries of the first `max` of `pending` together, rather than page by page. Returns their IDs. */
-export function preloadEntriesOf(stream: StreamValue, pending: Iterable<Pending>, max: number): StreamId[] {
+/** The IDs of the first `max` of `pending`, or of as many as are worth preloading. */
+export function firstIds(pending: Iterable<Pending>, max: number): StreamId[] {
   const ids: StreamId[] = []
   for (const { id } of pending) if (ids.push(id) >= Math.min(max, LISTED_MAX)) break
-  preloadEntries(stream, ids)
   return ids
 }

@@ -33,8 +33,6 @@ const ARGC_SUMMARY = 3
 const ARGC_RANGE_MIN = 6
 const ARGC_IDLE_MIN = 8
 const ARGC_MAX = 9
-/** Of a consumer that owns so much of a PEL, idle entries are looked for among everybody's. */
-const SHARE_OF_ALL = 1 / 8
 
 function parsePending(a: Args): PendingOptions {
   const argc = a.request.argc
@@ -105,7 +103,8 @@ function writeRows(ctx: CommandContext, group: StreamGroup, options: PendingOpti
   }
   const most = Math.min(count, owner?.pendingCount ?? group.pendingCount)
   if (most === 0) return reply.array(0)
-  const mayStream = most > LISTED_AT_ONCE && ctx.mayStream && group instanceof ConsumerGroup
+  const isPaged = ctx.mayStream && group instanceof ConsumerGroup
+  const mayStream = most > LISTED_AT_ONCE && isPaged
   if (mayStream && minIdleMs <= 0) {
     const { from, to } = group.pendingSpan(start, end, count, owner as Consumer | undefined)
     if (to - from > LISTED_AT_ONCE) {
@@ -116,17 +115,19 @@ function writeRows(ctx: CommandContext, group: StreamGroup, options: PendingOpti
   }
   const rows: Pending[] = []
   const memory = new WorkingMemory()
-  const seenMax = mayStream ? stepEntries(ctx) : Infinity
-  const isAmongAll = minIdleMs > 0 && mayStream && (owner?.pendingCount ?? 0) >= group.pendingCount * SHARE_OF_ALL
+  const heldMax = mayStream ? stepEntries(ctx) : Infinity
+  // A search among the entries of one consumer would take as long as the consumer has entries.
+  const isAmongAll = minIdleMs > 0 && isPaged && owner !== undefined && owner.pendingCount > LISTED_AT_ONCE
   const range =
     minIdleMs > 0
       ? group.pendingIdleRange(start, end, nowMs - minIdleMs, isAmongAll ? undefined : owner)
       : group.pendingRange(start, end, owner)
-  let seen = 0
+  let others = 0
   for (const row of range) {
-    if (minIdleMs > 0 && ++seen > seenMax)
+    const isOthers = isAmongAll && row.owner !== owner
+    if (isOthers ? ++others > LISTED_AT_ONCE : minIdleMs > 0 && rows.length >= heldMax)
       return streamIdle(ctx, group as ConsumerGroup, options, owner as Consumer | undefined)
-    if (isAmongAll && row.owner !== owner) continue
+    if (isOthers) continue
     memory.charge(LISTED_ROW_BYTES)
     if (rows.push(row) === count) break
   }
@@ -136,7 +137,7 @@ function writeRows(ctx: CommandContext, group: StreamGroup, options: PendingOpti
   for (const row of rows) writeRow(reply, row, nowMs)
 }
 
-/** For more idle entries than a command may hold. */
+/** For more idle entries than a command may hold, or may pass over. */
 function streamIdle(
   ctx: CommandContext,
   group: ConsumerGroup,

@@ -5,7 +5,9 @@ import { ReplyError, replyErrors } from '../../../base/errors.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { buffersFit, UNCHECKED_BYTES } from '../../../base/working-memory.js'
 import type { Reply } from '../../../resp/reply.js'
+import type { EntryList, Findings } from '../../../types/stream/entries/entry-list.js'
 import type { IdSource } from '../../../types/stream/id-source.js'
+import { preloadEntries } from '../../../types/stream/preload.js'
 import { Stream } from '../../../types/stream/stream-api.js'
 import type { WireSlice } from '../../../types/stream/stream-api.js'
 import { LONG_REPLY_BYTES, ReadReply } from '../../shared/long-reply.js'
@@ -18,46 +20,82 @@ export function isStreamable({ stream, group }: FoundGroup): boolean {
   return stream instanceof Stream && group.extension?.hasPayloads !== true
 }
 
-/** Whether these entries are sent by streamedEntries(). They must ascend then. @throws PageMiss */
-export function areStreamed(ctx: CommandContext, found: FoundGroup, ids: readonly StreamId[]): boolean {
-  const { stream } = found
-  if (ids.length < 2 || stream.entryBytes <= LONG_REPLY_BYTES || !ctx.mayStream || !isStreamable(found)) return false
-  const { entryBytes, pageBytes } = (stream as Stream).sizeOf(ids)
-  return entryBytes > LONG_REPLY_BYTES || pageBytes > UNCHECKED_BYTES
+/** A command plans again after each batch of pages, which takes too long for more IDs than this. */
+const YIELDING_IDS_MAX = 32_768
+
+/**
+ * What a command needs of its entries: only to know that they exist; to have them verified, for a later step to send;
+ * to send them, which a long reply of ascending IDs does with streamedEntries(); or to hold them all.
+ */
+export type EntryUse = 'probe' | 'verify' | 'send' | 'hold'
+
+/** An entry, valid until the command ends; true for one that exists and is not held; undefined for a deleted one. */
+export type FoundEntry = WireSlice | true | undefined
+
+/** Reads and verifies all that `use` needs, before any change. @throws PageMiss, CorruptionError, ReplyError OOM */
+export function findEntries(
+  ctx: CommandContext,
+  found: FoundGroup,
+  ids: readonly StreamId[],
+  use: EntryUse,
+): readonly FoundEntry[] {
+  const { stream, group } = found
+  if (ids.length === 0) return []
+  if (!(stream instanceof Stream)) {
+    if (use !== 'probe') preloadEntries(stream, ids)
+    return ids.map(id => (use === 'probe' ? group.hasEntry(id) || undefined : group.entry(id)))
+  }
+  const list = stream.list(ids)
+  const entries = use === 'probe' || use === 'verify' || isStreamed(ctx, found, list, use) ? probe(ctx, list, use) : list.read()
+  const { extension } = group
+  return extension?.hasPayloads === true ? ids.map((id, i) => extension.payloadOf(id) ?? entries[i]) : entries
 }
 
-/** Before a command holds these entries together. @throws ReplyError OOM, PageMiss */
-export function requireEntriesFit(ctx: CommandContext, { stream }: FoundGroup, ids: readonly StreamId[]): void {
-  if (ctx.replaying || stream.entryBytes <= UNCHECKED_BYTES || !(stream instanceof Stream)) return
-  const { entryBytes, pageBytes } = stream.sizeOf(ids)
+/** @throws ReplyError OOM if the entries must be held, and do not fit */
+function isStreamed(ctx: CommandContext, found: FoundGroup, list: EntryList, use: EntryUse): boolean {
+  if (found.stream.entryBytes <= LONG_REPLY_BYTES || ctx.replaying) return false
+  const { entryBytes, pageBytes } = list
+  const isLong = list.ids.length > 1 && (entryBytes > LONG_REPLY_BYTES || pageBytes > UNCHECKED_BYTES)
+  if (isLong && use === 'send' && ctx.mayStream && isStreamable(found)) return true
   if (!buffersFit(Math.max(entryBytes, pageBytes))) throw new ReplyError(replyErrors.noMemory)
+  return false
 }
 
-/** The entry, valid until the command ends. */
-export function entryToSend(found: FoundGroup, id: StreamId): WireSlice | undefined {
-  return isStreamable(found) ? (found.stream as Stream).peek(id) : found.group.entry(id)
+function probe(ctx: CommandContext, list: EntryList, use: EntryUse): FoundEntry[] {
+  const { attempt } = ctx.keyspace.rows
+  const mayYield = attempt.armed && ctx.mayContinue && list.ids.length <= YIELDING_IDS_MAX
+  return list.exist(use !== 'probe', mayYield ? ((attempt.kept ??= new Map()) as Findings) : undefined)
+}
+
+/** Whether writeAllFound() can send them. Otherwise streamedEntries() must. */
+export function areHeld(entries: readonly FoundEntry[]): entries is readonly (WireSlice | undefined)[] {
+  return !entries.includes(true)
 }
 
 /** As writeAllFound(). Nothing that may fail must follow, or the snapshot would stay open. */
 export function streamedEntries({ stream }: FoundGroup, ids: IdSource): LongReply {
   return new ReadReply((stream as Stream).longReadOf(ids), reply => (id, bytes, from, to) => {
-    if (bytes === undefined) writeFound(reply, id, undefined)
+    if (bytes === undefined) writeDeleted(reply, id)
     else reply.wire(bytes, from, to)
   })
 }
 
 /** Writes each entry, or its ID and a null array if it was deleted. */
-export function writeAllFound(
-  reply: Reply,
-  ids: readonly StreamId[],
-  entries: readonly (WireSlice | undefined)[],
-): void {
+export function writeAllFound(reply: Reply, ids: readonly StreamId[], entries: readonly (WireSlice | undefined)[]): void {
   if (ids.length > 1) reply.expect?.(entries)
-  for (let i = 0; i < ids.length; i++) writeFound(reply, ids[i], entries[i])
+  for (let i = 0; i < ids.length; i++) {
+    const entry = entries[i]
+    if (entry === undefined) {
+      writeDeleted(reply, ids[i])
+      continue
+    }
+    let { to } = entry
+    while (entries[i + 1]?.bytes === entry.bytes && entries[i + 1]!.from === to) to = entries[++i]!.to
+    reply.wire(entry.bytes, entry.from, to)
+  }
 }
 
-function writeFound(reply: Reply, id: StreamId, entry: WireSlice | undefined): void {
-  if (entry !== undefined) return reply.wire(entry.bytes, entry.from, entry.to)
+function writeDeleted(reply: Reply, id: StreamId): void {
   reply.array(2)
   reply.streamId(id)
   reply.nullArray()

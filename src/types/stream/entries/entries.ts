@@ -26,8 +26,9 @@ import type { IdSource } from '../id-source.js'
 import { coldIdsOf, nextColdPage } from './cold-ids.js'
 import { EntryCache } from './entry-cache.js'
 import { EntryFinder } from './entry-finder.js'
-import { sizeOfList, sizeOfRange } from './entry-sizes.js'
-import type { ListSize, RangeSize } from './entry-sizes.js'
+import { EntryList } from './entry-list.js'
+import { sizeOfRange } from './entry-sizes.js'
+import type { RangeSize } from './entry-sizes.js'
 import { EntryRun } from './entry-run.js'
 import { FoundEntries, RankedEntries } from './entry-read.js'
 import type { LiveEntries, VisitFound, VisitRun } from './entry-read.js'
@@ -44,8 +45,6 @@ export type { WireSlice } from './entry-run.js'
  */
 const SEALED_BYTES_MIN = 1024
 
-/** The method that will be called for an entry. */
-export type EntryUse = 'get' | 'peek' | 'has'
 type Tree = OrderedPages<StreamId, WirePage>
 type Node = PageNode<StreamId, WirePage>
 
@@ -222,32 +221,33 @@ export class Entries implements LiveEntries {
     return position && new EntryRun(this.#tree.page(position.node), position.index, 1)
   }
 
-  /** As get(), valid until the command ends. It caches no page that the command has borrowed. */
+  /** As get(), valid until the command ends. A cold page is read into a window. */
   peek(id: StreamId): EntryRun | undefined {
-    const node = this.#nodeWith(id)
-    if (node === undefined) return undefined
-    const page = peekPage(this.#pages, node)
+    return this.#find(id, borrowPage)
+  }
+
+  #find(id: StreamId, pageOf: typeof peekPage): EntryRun | undefined {
+    const node = this.#tree.nodeFor(id)
+    if (node === undefined || this.#pages.isBefore(id, node)) return undefined
+    const page = pageOf(this.#pages, node)
     const index = page.lowerBound(id)
     return index < page.count && page.isAt(index, id) ? new EntryRun(page, index, 1) : undefined
   }
 
-  /** The only node that can have the entry. */
-  #nodeWith(id: StreamId): Node | undefined {
-    const node = this.#tree.nodeFor(id)
-    return node === undefined || this.#pages.isBefore(id, node) ? undefined : node
-  }
-
-  /** Reads the page of ids[at]. Returns how many IDs from there on need no other. @throws CorruptionError */
-  loadFor(ids: readonly StreamId[], at: number, use: EntryUse): number {
-    const node = this.#nodeWith(ids[at])
-    if (node === undefined) return 1
-    if (use === 'get') this.#pages.page(node).index()
-    else if (use === 'peek' || coldIdsOf(this.#metadata, node) === undefined) borrowPage(this.#pages, node).index()
+  /** Reads the page of ids[at] into the cache. Returns how many IDs from there on need no other. */
+  loadFor(ids: readonly StreamId[], at: number): number {
+    const node = this.#tree.nodeFor(ids[at])
+    if (node === undefined || this.#pages.isBefore(ids[at], node)) return 1
+    this.#pages.page(node).index()
     return this.#pages.countWithin(node, ids, at)
   }
 
+  list(ids: readonly StreamId[]): EntryList {
+    return new EntryList(this.#tree, this.#metadata, ids)
+  }
+
   has(id: StreamId): boolean {
-    return this.coldIdsAround(id)?.some(one => equalIds(one, id)) ?? this.peek(id) !== undefined
+    return this.coldIdsAround(id)?.some(one => equalIds(one, id)) ?? this.#find(id, peekPage) !== undefined
   }
 
   /** As coldIdsOf(), for the page that holds `id` or would take it. */
@@ -286,11 +286,6 @@ export class Entries implements LiveEntries {
       }
     }
     return ids
-  }
-
-  /** See sizeOfList(). */
-  sizeOf(ids: readonly StreamId[], bytesMax: number): ListSize {
-    return sizeOfList(this.#tree, ids, bytesMax)
   }
 
   /** See sizeOfRange(). */

@@ -9,6 +9,8 @@ import type { WirePage } from '../../../storage/pages/wire-page.js'
 import { borrowPage } from '../../../storage/btree/entry-pages.js'
 
 export class EntryFinder {
+  /** How often it has turned to another page. */
+  searches = 0
   readonly #tree: PageTree<StreamId, WirePage>
   #page: WirePage | undefined
   /** Index behind the entry that was found last. */
@@ -29,6 +31,7 @@ export class EntryFinder {
       this.#next++
       return true
     }
+    this.searches++
     const id = getId(bytes, at)
     const coldIds = this.coldIdsAround(id)
     if (coldIds !== undefined) return coldIds.some(one => equalIds(one, id))

@@ -3,7 +3,7 @@
 
 import { unlessCorrupt } from '../../../base/errors.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import type { OrderedPages, PageNode } from '../../../storage/btree/ordered-pages.js'
+import type { OrderedPages } from '../../../storage/btree/ordered-pages.js'
 import type { Descriptor } from '../../../storage/btree/encoded-descriptors.js'
 import type { WirePage } from '../../../storage/pages/wire-page.js'
 
@@ -12,14 +12,6 @@ type Tree = OrderedPages<StreamId, WirePage>
 export interface RangeSize {
   entries: number
   bytes: number
-}
-
-export interface ListSize {
-  /** How many of the IDs were measured. */
-  count: number
-  entryBytes: number
-  /** The pages that these entries would keep in memory. */
-  pageBytes: number
 }
 
 const scratch: Descriptor = { pageNo: 0, count: 0, bodyBytes: 0, summary: 0, deltaBytes: 0, deltaRuns: 0 }
@@ -62,23 +54,4 @@ function entriesFrom(page: WirePage | undefined, start: StreamId, backwards: boo
   if (page === undefined || page.arena !== undefined) return 1
   const below = page.lowerBound(start)
   return backwards ? Math.min(below + 1, page.count) : page.count - below
-}
-
-/** Measures the entries with these IDs, and stops behind the one that exceeds `bytesMax`. @throws PageMiss */
-export function sizeOfList(tree: Tree, ids: readonly StreamId[], bytesMax: number): ListSize {
-  const size = { count: ids.length, entryBytes: 0, pageBytes: 0 }
-  const counted = new Set<PageNode<StreamId, WirePage>>()
-  tree.rows.misses.readFirst(ids.length, i => {
-    const node = tree.nodeFor(ids[i])
-    if (node === undefined || tree.isBefore(ids[i], node)) return 1
-    const each = node.bodyBytes / node.count
-    const entries = Math.min(tree.countWithin(node, ids, i), Math.floor((bytesMax - size.entryBytes) / each) + 1)
-    size.entryBytes += entries * each
-    if (!counted.has(node)) size.pageBytes += node.bodyBytes
-    counted.add(node)
-    if (size.entryBytes <= bytesMax) return entries
-    size.count = i + entries
-    return ids.length
-  })
-  return size
 }

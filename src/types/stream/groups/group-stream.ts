@@ -31,6 +31,7 @@ export interface GroupStream extends StreamCounters {
   rank(id: StreamId): number
   idAtRank(rank: number): StreamId
   get(id: StreamId): WireSlice | undefined
+  peek(id: StreamId): WireSlice | undefined
   /** See StreamGroup.borrowEntry(). */
   borrow(id: StreamId): WireSlice | undefined
   finder(): EntryFinder

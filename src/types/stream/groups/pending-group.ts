@@ -1,6 +1,6 @@
 // The consumers and pending entries of a consumer group in pages. See StreamGroup.
 
-import { compareIds, getId, nextId } from '../../../base/stream-id.js'
+import { compareIds, getId, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { StreamIdList } from '../../../base/stream-id-list.js'
 import type { LongRead } from '../../long-read.js'
@@ -9,10 +9,10 @@ import type { Count } from '../count.js'
 import type { Requests } from '../../../storage/cache/requests.js'
 import type { EntryRun, WireSlice } from '../entries/entry-run.js'
 import { referencesMayCome } from './group-search.js'
-import type { PelMatches, PelSearch } from '../pel/pel-search.js'
+import type { EntryLookup, PelMatches, PelSearch } from '../pel/pel-search.js'
 import type { Span, VisitPending } from '../pel/pel-read.js'
 import { HELD } from '../pel/pel-record.js'
-import type { Claimable, Located, PelState, Pending } from '../pel/pending.js'
+import type { Claimable, Located, PelState, Pending, Redelivery } from '../pel/pending.js'
 import { describeDelivery, entriesReadAfter, positionAfter } from './read-progress.js'
 import type { Delivery } from './read-progress.js'
 import { GroupMetadata } from './group-metadata.js'
@@ -20,6 +20,7 @@ import { GroupMetadata } from './group-metadata.js'
 /** The pages of one batch are in memory together. */
 const DELIVERY_BATCH = 10_000
 const DELIVERY_BATCH_BYTES = 4 << 20
+const SHORT_STREAM_BYTES = 64 * 1024
 const NO_SPAN: Span = { from: 0, to: 0 }
 const NOTHING_FOUND: PelMatches = { claims: [], deletedIds: [], next: undefined, rowsLeft: 0 }
 
@@ -155,11 +156,24 @@ export abstract class PendingGroup extends GroupMetadata {
 
   searchIdle(query: PelSearch): PelMatches {
     if (this.pendingCount === 0) return NOTHING_FOUND
-    const [entries, extension] = [this.stream.finder(), this.ownExtension]
-    if (extension?.hasPayloads !== true) return this.held.pel().search(query, entries)
-    return this.held.pel().search(query, {
-      has: (bytes, at) => extension.payloadOf(getId(bytes, at)) !== undefined || entries.has(bytes, at),
-    })
+    const [finder, extension, pel] = [this.stream.finder(), this.ownExtension, this.held.pel()]
+    const intactFrom = query.deliveredMaxMs === Infinity ? undefined : this.intactFrom()
+    if (extension?.hasPayloads !== true) return pel.search(query, finder, intactFrom)
+    const has: EntryLookup['has'] = (bytes, at) =>
+      extension.payloadOf(getId(bytes, at)) !== undefined || finder.has(bytes, at)
+    return pel.search(query, { has, searches: 0 }, intactFrom)
+  }
+
+  /**
+   * No trim or deletion has reached the pending entries from this ID on, so a sweep need not read their entries.
+   * Undefined if that is not known, and for a stream so short that reading it costs little.
+   */
+  intactFrom(): StreamId | undefined {
+    const { stream } = this
+    if (stream.entryBytes <= SHORT_STREAM_BYTES) return undefined
+    if (compareIds(this.lastPendingId() ?? ID_MIN, stream.lastId) > 0) return undefined
+    const firstId = stream.entriesAdded === stream.length ? ID_MIN : stream.firstId
+    return compareIds(firstId, stream.maxDeletedId) > 0 ? firstId : nextId(stream.maxDeletedId)
   }
 
   pendingRange(start: StreamId, end: StreamId, consumer?: Consumer): Iterable<Pending> {
@@ -196,7 +210,7 @@ export abstract class PendingGroup extends GroupMetadata {
     const hasPayloads = this.ownExtension?.hasPayloads === true
     return this.held.pel().claimable(
       deliveredMaxMs,
-      id => this.entry(id),
+      id => this.ownExtension?.payloadOf(id) ?? this.stream.peek(id),
       (first, next) => !hasPayloads && this.#isGone(first, next),
     )
   }
@@ -249,13 +263,8 @@ export abstract class PendingGroup extends GroupMetadata {
     return this.pendingCount > 0 && this.held.pel().remove(id)
   }
 
-  requestPending(id: StreamId, requests: Requests): void {
-    if (this.pendingCount > 0) this.held.pel().request(id, requests)
-  }
-
-  /** See Pel.loadFor(). */
-  loadPendingFor(ids: readonly StreamId[], at: number): number {
-    return this.held.pel().loadFor(ids, at)
+  requestPending(ids: readonly StreamId[], requests: Requests): void {
+    if (this.pendingCount > 0) this.held.pel().request(ids, requests)
   }
 
   /** See Pel.areRecent(). */
@@ -269,6 +278,10 @@ export abstract class PendingGroup extends GroupMetadata {
 
   setPending(id: StreamId, owner: Consumer, deliveredMs: number, deliveries: Count): void {
     if (this.held.pel().set(id, owner, deliveredMs, deliveries)) referencesMayCome(this.stream)
+  }
+
+  setAllPending(changes: readonly Redelivery[], owner: Consumer, deliveredMs: number): void {
+    if (this.held.pel().setAll(changes, owner, deliveredMs)) referencesMayCome(this.stream)
   }
 
   setLocated(found: Located, owner: Consumer, deliveredMs: number, deliveries: Count): void {

@@ -8,7 +8,7 @@ import type { WireSlice } from '../entries/entry-run.js'
 import type { PelMatches, PelSearch } from '../pel/pel-search.js'
 import { eachPelRecord, HELD, PEL_RECORD_BYTES, RELEASED } from '../pel/pel-record.js'
 import { Pending } from '../pel/pending.js'
-import type { Claimable, GroupConsumer, Located, PelObserver } from '../pel/pending.js'
+import type { Claimable, GroupConsumer, Located, PelObserver, Redelivery } from '../pel/pending.js'
 import { GroupCursor, PENDING } from './group-cursor.js'
 import { addToField, compareWith, GROUP, rankAmong, readCount, readId, writeCount, writeId } from './layout.js'
 import { ABSENT, findEntry, idAtRank } from './packed-entries.js'
@@ -172,6 +172,10 @@ export abstract class PackedPel extends GroupCursor {
 
   setPending(id: StreamId, owner: GroupConsumer, deliveredMs: number, deliveries: Count): void {
     this.put(id, owner.number, deliveredMs, deliveries)
+  }
+
+  setAllPending(changes: readonly Redelivery[], owner: GroupConsumer, deliveredMs: number): void {
+    for (const { id, deliveries } of changes) this.setPending(id, owner, deliveredMs, deliveries)
   }
 
   setLocated({ row }: Located, owner: GroupConsumer, deliveredMs: number, deliveries: Count): void {

@@ -50,6 +50,8 @@ class Candidate {
   ) {}
 }
 
+/** A search yields after so many pages in which it found nothing. Their bounds are tight then, so it gets further. */
+export const LOOSE_PAGES_MAX = 16
 /** Above every time and place. */
 const NOTHING_VISIBLE = Number.MAX_SAFE_INTEGER
 
@@ -75,6 +77,7 @@ class Walk {
   readonly #timeMax: number
   readonly #nodes: Node[] = []
   readonly #blocks: Block[] = []
+  #loosePages = 0
 
   constructor(
     private readonly tree: Tree,
@@ -109,13 +112,14 @@ class Walk {
   /** @param bound under which the page was queued */
   openPage(node: Node, bound: number): void {
     const { tree, query } = this
-    if (this.#isGone(node.firstKey, keyAfter(tree, node))) {
+    if (this.#isGone(node.firstKey, tree.keyAfter(node))) {
       node.visibleSummary = NOTHING_VISIBLE
       return
     }
     const page = tree.page(node)
     tighten(tree, node)
     const time = query.hidden ? page.summary : page.visibleSummary
+    if (time > this.#timeMax && ++this.#loosePages === LOOSE_PAGES_MAX) tree.rows.misses.yield()
     // The page waits for its real turn, so that the queue does not collect the records of every loose page.
     if (time > bound) return this.#add(time, node.firstKey, undefined, node)
     const { bytes, count } = page
@@ -134,11 +138,6 @@ class Walk {
     for (const node of this.#nodes) tighten(this.tree, node)
     for (const block of this.#blocks) if (block.body !== undefined) this.tree.blockRefreshed(block)
   }
-}
-
-/** The separator of the next page; undefined for the last page. */
-function keyAfter(tree: Tree, { body, index }: Node): StreamId | undefined {
-  return index + 1 < body!.length ? body!.keyAt(index + 1) : tree.blocks[body!.block.index + 1]?.firstKey
 }
 
 function tighten(tree: Tree, node: Node): void {

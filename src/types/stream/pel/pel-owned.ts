@@ -5,6 +5,7 @@ import { compareIds, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { OrderedPages } from '../../../storage/btree/ordered-pages.js'
 import type { RecordPage } from '../../../storage/pages/record-page.js'
+import type { ReadRecord } from './pel-search.js'
 import { brokenPel } from './pel-trees.js'
 import type { Pending } from './pending.js'
 
@@ -19,26 +20,36 @@ export interface OwnedQuery {
   readonly deliveredMaxMs: number
 }
 
-/** Ascending; they may change while they are taken. @param get reads a record of `tree` */
+/** Ascending; they may change while they are taken. @param version counts the changes of both trees */
 export function* ownedIdle(
   tree: Tree,
-  get: (id: StreamId) => Pending | undefined,
+  read: ReadRecord,
+  version: () => number,
   { owned, start, end, deliveredMaxMs }: OwnedQuery,
 ): Generator<Pending> {
   let from: StreamId | undefined = start
   while (from !== undefined) {
     const position = owned.seek(from)
     if (position === undefined) return
-    const id: StreamId = owned.page(position.node).keyAt(position.index)
+    const ids: RecordPage = owned.page(position.node)
+    let id: StreamId = ids.keyAt(position.index)
     if (compareIds(id, end) > 0) return
-    const node = deliveredMaxMs === Infinity ? undefined : tree.nodeFor(id)
+    const node = tree.nodeFor(id)
     if (node !== undefined && node.summary > deliveredMaxMs) {
       from = tree.nextWithSummaryAtMost(node, deliveredMaxMs)?.firstKey
       continue
     }
-    const pending = get(id)
-    if (pending === undefined) throw brokenPel(id)
-    if (pending.deliveredMs <= deliveredMaxMs) yield pending
+    const page = node && tree.page(node)
+    let index = page?.indexOf(id) ?? -1
+    if (page === undefined || index < 0) throw brokenPel(id)
+    // What was delivered together lies side by side in both trees.
+    for (let at = position.index, before = version(); ;) {
+      const row = read(page, index)
+      id = row.id
+      if (row.deliveredMs <= deliveredMaxMs) yield row
+      if (version() !== before || ++at === ids.count || ++index === page.count) break
+      if (!page.isAt(index, ids.keyAt(at)) || page.compareAt(index, end) > 0) break
+    }
     from = nextId(id)
   }
 }

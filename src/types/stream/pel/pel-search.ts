@@ -1,10 +1,11 @@
 // Searches of a PEL in the order of its IDs: which of some IDs are pending, and XAUTOCLAIM's walk, row by row for a
 // while, as Redis does, then over what is idle only, whole pages of other rows unread. Nothing is changed.
 
+import { compareIds } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { StreamIdList } from '../../../base/stream-id-list.js'
 import type { PageNode } from '../../../storage/btree/page-node.js'
-import type { PageTree } from '../../../storage/btree/page-tree.js'
+import type { PageTree, Position } from '../../../storage/btree/page-tree.js'
 import type { RecordPage } from '../../../storage/pages/record-page.js'
 import type { Located, Pending } from './pending.js'
 import { consumerAt, deliveredMsAt, RELEASED } from './pel-record.js'
@@ -14,6 +15,7 @@ type Node = PageNode<StreamId, RecordPage>
 
 /** See EntryFinder. */
 export interface EntryLookup {
+  readonly searches: number
   has(bytes: Uint8Array, at: number): boolean
 }
 
@@ -27,33 +29,37 @@ export interface PelSearch {
   readonly rowsMax: number
   /** Whether it goes on behind those. */
   readonly goesOn: boolean
+  /** It pauses when it has opened so many more pages than it has found rows. */
+  readonly pagesMax?: number
   /** Whether an idle row may be claimed; all may when undefined. */
   readonly accepts?: ((row: Pending) => boolean) | undefined
 }
 
 export interface PelMatches {
-  /** Idle rows whose entry is there. */
-  readonly claims: readonly Located[]
-  /** Rows whose entry is not there: all that were looked at one by one, behind those the idle ones. */
+  /** Idle rows. Whether their entries exist is for the caller to find out, who may need the entries anyway. */
+  readonly claims: readonly Pick<Located, 'row'>[]
+  /** Other rows that were looked at one by one, and whose entry is not there. */
   readonly deletedIds: readonly StreamId[]
   /** The first row that was not looked at, behind `rowsMax` the first idle one; undefined at the end. */
   readonly next: StreamId | undefined
   /** What is left of `rowsMax`. */
   readonly rowsLeft: number
+  /** `pagesMax` has ended it, and `next` is where it goes on. */
+  readonly isPaused?: boolean
+}
+
+interface Bounds {
+  /** No page whose summary is above it holds an idle row. */
+  readonly summaryMax: number
+  /** The rows from this ID on have their entries. */
+  readonly intactFrom: StreamId | undefined
 }
 
 /** How the PEL reads a record. */
 export type ReadRecord = (page: RecordPage, index: number) => Pending
 
-/** @param summaryMax no page whose summary is above it holds an idle row */
-export function search(
-  tree: Tree,
-  read: ReadRecord,
-  entries: EntryLookup,
-  query: PelSearch,
-  summaryMax: number,
-): PelMatches {
-  return new Walk(tree, read, entries, query, summaryMax).run()
+export function search(tree: Tree, read: ReadRecord, entries: EntryLookup, query: PelSearch, bounds: Bounds): PelMatches {
+  return new Walk(tree, read, entries, query, bounds).run()
 }
 
 /**
@@ -97,78 +103,96 @@ function firstFrom(ids: readonly StreamId[], from: number, page: RecordPage, ind
 }
 
 class Walk {
-  readonly #claims: Located[] = []
+  readonly #claims: Pick<Located, 'row'>[] = []
   readonly #deletedIds: StreamId[] = []
-  #rows = 0
+  #rowsLeft: number
+  #pages = 0
 
   constructor(
     readonly tree: Tree,
     readonly read: ReadRecord,
     readonly entries: EntryLookup,
     readonly query: PelSearch,
-    readonly summaryMax: number,
-  ) {}
+    readonly bounds: Bounds,
+  ) {
+    this.#rowsLeft = query.rowsMax
+  }
 
   run(): PelMatches {
     const { tree, query } = this
-    let rowsLeft = query.rowsMax
-    let position = tree.seek(query.start)
-    while (position !== undefined) {
+    for (let position = tree.seek(query.start); position !== undefined; position = this.#after(position.node)) {
       const { node, index } = position
-      const page = tree.page(node)
-      const end = Math.min(page.count, index + rowsLeft)
-      for (let i = index; i < end; i++) {
-        if (this.#isFull) return this.#upTo(page.keyAt(i))
-        this.#take(node, page, i)
-        this.#rows++
+      const page = this.#open(node)
+      const found = this.#found
+      for (let i = index; i < page.count; i++, this.#rowsLeft--) {
+        if (this.#isFull || (this.#rowsLeft === 0 && !query.goesOn)) return this.#upTo(page.keyAt(i))
+        if (this.#rowsLeft === 0) return this.#skip(node, i)
+        if (this.#isTired) return this.#upTo(page.keyAt(i), true)
+        this.#take(page, i)
       }
-      rowsLeft -= end - index
-      if (end < page.count) {
-        if (!query.goesOn || this.#isFull) return this.#upTo(page.keyAt(end))
-        return this.#skip(node, end)
-      }
-      const next = tree.next(node)
-      position = next && { node: next, index: 0 }
+      if (index === 0 && found === this.#found) this.#tighten(node, page)
     }
     return this.#upTo(undefined)
   }
 
+  /** The next row to look at. Rows that are neither idle nor deleted are only counted, whole pages of them unread. */
+  #after(node: Node): Position<StreamId, RecordPage> | undefined {
+    const { tree } = this
+    const { summaryMax, intactFrom } = this.bounds
+    const next = tree.next(node)
+    const isIntact = next !== undefined && intactFrom !== undefined && compareIds(next.firstKey, intactFrom) >= 0
+    if (!isIntact || next.summary <= summaryMax || this.#isFull) return next && { node: next, index: 0 }
+    const [rank, idle] = [tree.countBefore(next), tree.nextWithSummaryAtMost(next, summaryMax)]
+    const passed = Math.min((idle === undefined ? tree.count : tree.countBefore(idle)) - rank, this.#rowsLeft)
+    this.#rowsLeft -= passed
+    return tree.at(rank + passed)
+  }
+
+  get #found(): number {
+    return this.#claims.length + this.#deletedIds.length
+  }
+
   get #isFull(): boolean {
-    return this.#claims.length + this.#deletedIds.length >= this.query.foundMax
+    return this.#found >= this.query.foundMax
   }
 
-  #upTo(next: StreamId | undefined): PelMatches {
-    return { claims: this.#claims, deletedIds: this.#deletedIds, next, rowsLeft: this.query.rowsMax - this.#rows }
+  get #isTired(): boolean {
+    return this.#pages + this.entries.searches - this.#found > (this.query.pagesMax ?? Infinity)
   }
 
-  /** Goes on from record `from` of the page of `first`. */
+  #open(node: Node): RecordPage {
+    this.#pages++
+    return this.tree.page(node)
+  }
+
+  #upTo(next: StreamId | undefined, isPaused = false): PelMatches {
+    return { claims: this.#claims, deletedIds: this.#deletedIds, next, rowsLeft: this.#rowsLeft, isPaused }
+  }
+
+  /** Goes on from record `from` of the page of `first`, over idle rows only. */
   #skip(first: Node, from: number): PelMatches {
-    const { tree, summaryMax } = this
-    let start = from
-    let node: Node | undefined = first.summary > summaryMax ? this.#nextBehind(first) : first
-    if (node !== first) start = 0
-    while (node !== undefined) {
-      const page = tree.page(node)
-      const found = this.#claims.length + this.#deletedIds.length
+    const { tree } = this
+    const { summaryMax } = this.bounds
+    for (let node: Node | undefined = first; node !== undefined; node = tree.nextWithSummaryAtMost(node, summaryMax)) {
+      const page = this.#open(node)
+      const [start, found] = [node === first ? from : 0, this.#found]
+      if (this.#isTired) return this.#upTo(page.keyAt(start), !this.#isFull)
       for (let i = page.firstAtMost(start, summaryMax); i < page.count; i = page.firstAtMost(i + 1, summaryMax)) {
         if (!this.#isIdle(page, i)) continue
         // The cursor is the next idle row, so that no call is made only to learn that there is none.
         if (this.#isFull) return this.#upTo(page.keyAt(i))
-        this.#take(node, page, i)
+        this.#take(page, i)
       }
-      // One in which nothing is found had loose bounds; tight ones keep searches away.
-      if (start === 0 && found === this.#claims.length + this.#deletedIds.length) {
-        page.refreshSummary()
-        tree.summaryRefreshed(node)
-      }
-      start = 0
-      node = this.#nextBehind(node)
+      if (start === 0 && found === this.#found) this.#tighten(node, page)
     }
     return this.#upTo(undefined)
   }
 
-  #nextBehind(node: Node): Node | undefined {
-    return this.tree.nextWithSummaryAtMost(node, this.summaryMax)
+  /** For a page in which nothing was found. Tight bounds keep later searches away. */
+  #tighten(node: Node, page: RecordPage): void {
+    if (node.summary > this.bounds.summaryMax) return
+    page.refreshSummary()
+    this.tree.summaryRefreshed(node)
   }
 
   #isIdle(page: RecordPage, index: number): boolean {
@@ -176,13 +200,11 @@ class Walk {
     return deliveredMsAt(page.bytes, at) <= this.query.deliveredMaxMs || consumerAt(page.bytes, at) === RELEASED
   }
 
-  #take(node: Node, page: RecordPage, index: number): void {
-    const { entries } = this
-    if (!entries.has(page.bytes, page.keyOffsetAt(index))) {
-      this.#deletedIds.push(page.keyAt(index))
-    } else if (this.#isIdle(page, index)) {
-      const row = this.read(page, index)
-      if (this.query.accepts?.(row) !== false) this.#claims.push({ row, place: { node, index } })
-    }
+  #take(page: RecordPage, index: number): void {
+    const { intactFrom } = this.bounds
+    const row = this.#isIdle(page, index) ? this.read(page, index) : undefined
+    if (row !== undefined && this.query.accepts?.(row) !== false) return void this.#claims.push({ row })
+    if (intactFrom !== undefined && page.compareAt(index, intactFrom) >= 0) return
+    if (!this.entries.has(page.bytes, page.keyOffsetAt(index))) this.#deletedIds.push(page.keyAt(index))
   }
 }

@@ -14,19 +14,24 @@ export function insertId(tree: RecordTree, id: StreamId): void {
   tree.changed(node)
 }
 
-export function removeId(tree: RecordTree, id: StreamId): void {
-  const found = tree.find(id)
-  if (found === undefined) throw brokenPel(id)
-  tree.willChange(found.node).removeRange(found.index, found.index + 1)
-  tree.changed(found.node)
+/** Inserts the IDs of records [from, to) of `ids`. */
+export function insertIdsOf(tree: RecordTree, ids: RecordPage, from: number, to: number): void {
+  for (let at = from; at < to;) {
+    const node = tree.nodeForInsert(ids.keyAt(at))
+    const page = tree.page(node)
+    const next = at + 1 < to ? tree.keyAfter(node) : undefined
+    do page.insert(ids.keyAt(at++))
+    while (at < to && page.bodyBytes <= tree.codec.bodyBytesMax && (next === undefined || ids.compareAt(at, next) < 0))
+    tree.changed(node)
+  }
 }
 
-/** Removes record `from` of `ids` from `tree`, and those behind it that follow it there; returns how many. */
-export function removeRunOf(tree: RecordTree, ids: RecordPage, from: number): number {
+/** Removes record `from` of `ids` from `tree`, and those up to `to` that follow it there; returns how many. */
+export function removeRunOf(tree: RecordTree, ids: RecordPage, from: number, to = ids.count): number {
   const found = tree.find(ids.keyAt(from))
   if (found === undefined) throw brokenPel(ids.keyAt(from))
   const page = tree.willChange(found.node)
-  const max = Math.min(ids.count - from, page.count - found.index)
+  const max = Math.min(to - from, page.count - found.index)
   let run = 1
   while (run < max && page.compareAt(found.index + run, ids.keyAt(from + run)) === 0) run++
   page.removeRange(found.index, found.index + run)

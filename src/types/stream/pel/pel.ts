@@ -6,6 +6,7 @@
 import { compareIds, formatId, nextId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { StreamIdList } from '../../../base/stream-id-list.js'
+import { DescriptorCursor } from '../../../storage/btree/descriptor-cursor.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import { OrderedPages } from '../../../storage/btree/ordered-pages.js'
 import type { PageNode, Position } from '../../../storage/btree/ordered-pages.js'
@@ -17,7 +18,7 @@ import type { Consumers } from '../groups/consumers.js'
 import type { Count } from '../count.js'
 import type { EntryRun } from '../entries/entry-run.js'
 import { appendDelivery, appendRecent } from './pel-delivery.js'
-import { oldestFirst } from './pel-oldest.js'
+import { LOOSE_PAGES_MAX, oldestFirst } from './pel-oldest.js'
 import type { IsGone } from './pel-oldest.js'
 import {
   consumerAt,
@@ -35,8 +36,8 @@ import { ownedIdle } from './pel-owned.js'
 import { OwnedRead, pelRead, spanOf } from './pel-read.js'
 import type { Span, VisitPending } from './pel-read.js'
 import { Pending } from './pending.js'
-import type { Claimable, Located, PelObserver, PelState, Releases } from './pending.js'
-import { brokenPel, insertId, removeId, removeRunOf } from './pel-trees.js'
+import type { Claimable, Located, PelObserver, PelState, Redelivery, Releases } from './pending.js'
+import { brokenPel, insertId, insertIdsOf, removeRunOf } from './pel-trees.js'
 import type { LongRead } from '../../long-read.js'
 import { RecentDeliveries } from './recent-deliveries.js'
 
@@ -44,6 +45,7 @@ type RecordTree = OrderedPages<StreamId, RecordPage>
 type RecordNode = PageNode<StreamId, RecordPage>
 
 const REMOVED_AT_ONCE = 4096
+const REQUESTED_MAX = 128
 
 export class Pel {
   observer: PelObserver | undefined
@@ -174,15 +176,16 @@ export class Pel {
     return { row: new Pending(id, recent.ownerAt(index), deliveredMs, 1), place: undefined }
   }
 
-  /** Reads the page of ids[at]. Returns how many IDs from there on need no other. */
-  loadFor(ids: readonly StreamId[], at: number): number {
-    const place = this.#pages.find(ids[at])
-    return place === undefined ? 1 : this.#pages.countWithin(place.node, ids, at)
-  }
-
-  /** Requests the page that can have `id`. */
-  request(id: StreamId, requests: Requests): void {
-    if (!this.#recent.covers(id)) this.#pages.requestKey(id, requests)
+  /** Requests the pages that can have these ascending IDs, or as many as are worth one wait. */
+  request(ids: readonly StreamId[], requests: Requests): void {
+    const cursor = new DescriptorCursor(this.#pages, requests)
+    for (let at = 0; at < ids.length && requests.missingCount < REQUESTED_MAX;) {
+      const id = ids[at++]
+      if (this.#recent.covers(id) || !cursor.seek(id)) continue
+      requests.add(cursor.rows())
+      const next = cursor.nextKey
+      while (at < ids.length && (next === undefined || compareIds(ids[at], next) < 0)) at++
+    }
   }
 
   /** Whether no page can have any of these IDs. */
@@ -250,12 +253,24 @@ export class Pel {
 
   /** Creates or overwrites the record of `id`; true when there was none. Without an owner, the time is its place. */
   set(id: StreamId, owner: Consumer | undefined, deliveredMs: number, deliveries: Count): boolean {
-    return this.#set(id, owner, deliveredMs, deliveries)
+    return this.setAll([{ id, deliveries }], owner, deliveredMs)
+  }
+
+  /** As set() for each in turn; true when it has created any. Neighbours with the same owner take one step. */
+  setAll(changes: readonly Redelivery[], owner: Consumer | undefined, timeOrPlace: number): boolean {
+    let hasCreated = false
+    for (let at = 0; at < changes.length;) {
+      const found = this.#tree.find(changes[at].id)
+      if (found === undefined) this.#insert(changes[at++], owner, timeOrPlace)
+      else at += this.#overwrite(found, changes, at, owner, timeOrPlace)
+      hasCreated ||= found === undefined
+    }
+    return hasCreated
   }
 
   /** As set(), of one that was located. */
   setFound({ row, place }: Located, owner: Consumer, deliveredMs: number, deliveries: Count): void {
-    this.#overwrite(place ?? this.#tree.find(row.id)!, row.id, owner, deliveredMs, deliveries)
+    this.#overwrite(place ?? this.#tree.find(row.id)!, [{ id: row.id, deliveries }], 0, owner, deliveredMs)
   }
 
   /**
@@ -273,14 +288,14 @@ export class Pel {
 
   /** As set(), of an entry that belongs to nobody from now on; it is the last of those. */
   disown(id: StreamId, deliveries: Count): boolean {
-    const isNew = this.#set(id, undefined, this.#releases.next, deliveries)
+    const isNew = this.set(id, undefined, this.#releases.next, deliveries)
     this.#releases.next++
     return isNew
   }
 
   /** As disown(), for an entry that an extension holds. */
   hold(id: StreamId, deliveries: Count): boolean {
-    return this.#set(id, undefined, HELD, deliveries)
+    return this.set(id, undefined, HELD, deliveries)
   }
 
   /** The held entries, ascending. */
@@ -294,42 +309,51 @@ export class Pel {
     }
   }
 
-  #set(id: StreamId, owner: Consumer | undefined, timeOrPlace: number, deliveries: Count): boolean {
-    const found = this.#tree.find(id)
-    if (found === undefined) {
-      this.#version++
-      this.#enter(id, owner)
-      const node = this.#tree.nodeForInsert(id)
-      const page = this.#tree.page(node)
-      const number = owner === undefined ? RELEASED : owner.number
-      this.#write(node, page, page.insert(id), number, timeOrPlace, deliveries)
-      return true
-    }
-    this.#overwrite(found, id, owner, timeOrPlace, deliveries)
-    return false
+  #insert({ id, deliveries }: Redelivery, owner: Consumer | undefined, timeOrPlace: number): void {
+    const tree = this.#tree
+    this.#version++
+    if (owner === undefined) this.#countReleases(1)
+    else insertId(owner.owned(), id)
+    const node = tree.nodeForInsert(id)
+    const page = tree.page(node)
+    write(page, page.insert(id), owner, timeOrPlace, deliveries)
+    tree.changed(node)
+    if (owner !== undefined) this.observer?.onDelivered(timeOrPlace)
   }
 
+  /** Applies changes[from], and those behind it whose records follow with the same owner. Returns how many. */
   #overwrite(
     { node, index }: Position<StreamId, RecordPage>,
-    id: StreamId,
+    changes: readonly Redelivery[],
+    from: number,
     owner: Consumer | undefined,
     timeOrPlace: number,
-    deliveries: Count,
-  ): void {
-    const page = this.#tree.page(node)
-    const at = page.payloadAt(index)
-    const number = consumerAt(page.bytes, at)
-    const numberNow = owner === undefined ? RELEASED : owner.number
-    this.#version++
-    if (number !== numberNow) {
-      this.#leave(id, number)
-      this.#enter(id, owner)
+  ): number {
+    const tree = this.#tree
+    let page = tree.page(node)
+    const number = consumerAt(page.bytes, page.payloadAt(index))
+    const max = Math.min(page.count, index + changes.length - from)
+    let end = index + 1
+    while (end < max && consumerAt(page.bytes, page.payloadAt(end)) === number) {
+      if (!page.isAt(end, changes[from + end - index].id)) break
+      end++
     }
-    const before = deliveredMsAt(page.bytes, at)
-    this.#write(node, this.#tree.willChange(node), index, numberNow, timeOrPlace, deliveries)
-    if (number === RELEASED && timeOrPlace !== HELD) this.observer?.onUnheld(id)
-    // Only what was among the first to be delivered held the bounds down; mostly the page knows who is next.
-    if (before < timeOrPlace && before >= page.visibleSummary) this.#loosen(node)
+    this.#version++
+    if (number !== (owner?.number ?? RELEASED)) this.#transfer(page, index, end, number, owner)
+    page = tree.willChange(node)
+    let isLoose = false
+    for (let i = index; i < end; i++) {
+      const before = deliveredMsAt(page.bytes, page.payloadAt(i))
+      write(page, i, owner, timeOrPlace, changes[from + i - index].deliveries)
+      // Only what was among the first to be delivered held the bounds down; mostly the page knows who is next.
+      isLoose ||= before < timeOrPlace && before >= page.visibleSummary
+    }
+    tree.changed(node)
+    if (owner !== undefined) this.observer?.onDelivered(timeOrPlace)
+    if (number === RELEASED && timeOrPlace !== HELD)
+      for (let i = index; i < end; i++) this.observer?.onUnheld(changes[from + i - index].id)
+    if (isLoose) this.#loosen(node)
+    return end - index
   }
 
   #loosen(node: RecordNode): void {
@@ -337,16 +361,17 @@ export class Pel {
     this.#loosened = node
   }
 
-  #enter(id: StreamId, owner: Consumer | undefined): void {
-    if (owner !== undefined) return insertId(owner.owned(), id)
-    this.#onChange()
-    this.#releases.count++
+  /** Takes the IDs of records [from, to) from the consumer with `number`, and gives them to `owner`. */
+  #transfer(page: RecordPage, from: number, to: number, number: number, owner: Consumer | undefined): void {
+    if (number === RELEASED) this.#countReleases(from - to)
+    else for (let at = from; at < to;) at += removeRunOf(this.#consumers.numbered(number).owned(), page, at, to)
+    if (owner === undefined) this.#countReleases(to - from)
+    else insertIdsOf(owner.owned(), page, from, to)
   }
 
-  #leave(id: StreamId, number: number): void {
-    if (number !== RELEASED) return removeId(this.#consumers.numbered(number).owned(), id)
+  #countReleases(count: number): void {
     this.#onChange()
-    this.#releases.count--
+    this.#releases.count += count
   }
 
   /** False when `id` is not pending. */
@@ -497,6 +522,7 @@ export class Pel {
     const tree = this.#tree
     const summaryMax = this.#summaryMax(deliveredMaxMs)
     let from: StreamId | undefined = start
+    let loosePages = 0
     while (from !== undefined) {
       let node: RecordNode | undefined = this.#tree.nodeFor(from)
       if (node !== undefined && node.summary > summaryMax) node = tree.nextWithSummaryAtMost(node, summaryMax)
@@ -526,6 +552,7 @@ export class Pel {
       if (!found && first === 0) {
         page.refreshSummary()
         tree.summaryRefreshed(node)
+        if (page.summary > summaryMax && ++loosePages === LOOSE_PAGES_MAX) tree.rows.misses.yield()
       }
       from = tree.next(node)?.firstKey
     }
@@ -542,9 +569,9 @@ export class Pel {
   }
 
   /** What an XAUTOCLAIM finds. */
-  search(query: PelSearch, entries: EntryLookup): PelMatches {
+  search(query: PelSearch, entries: EntryLookup, intactFrom: StreamId | undefined): PelMatches {
     const summaryMax = this.#summaryMax(query.deliveredMaxMs)
-    return search(this.#tree, (page, index) => this.#read(page, index), entries, query, summaryMax)
+    return search(this.#tree, (page, index) => this.#read(page, index), entries, query, { summaryMax, intactFrom })
   }
 
   /**
@@ -610,7 +637,7 @@ export class Pel {
   /** As idleRange(), of what `consumer` owns. */
   ownedIdleRange(consumer: Consumer, start: StreamId, end: StreamId, deliveredMaxMs: number): Iterable<Pending> {
     const query = { owned: consumer.owned(), start, end, deliveredMaxMs }
-    return ownedIdle(this.#tree, id => this.get(id), query)
+    return ownedIdle(this.#tree, (page, index) => this.#read(page, index), () => this.#version, query)
   }
 
   /** As it is now. */
@@ -631,21 +658,11 @@ export class Pel {
     const owner = this.#consumers.numbered(number)
     return new Pending(page.keyAt(index), owner, deliveredMsAt(bytes, at), deliveriesAt(bytes, at))
   }
+}
 
-  #write(
-    node: RecordNode,
-    page: RecordPage,
-    index: number,
-    owner: number,
-    timeOrPlace: number,
-    deliveries: Count,
-  ): void {
-    const at = page.payloadAt(index)
-    putPelRecord(page.bytes, at, timeOrPlace, deliveries, owner)
-    page.written(index)
-    this.#tree.changed(node)
-    if (owner !== RELEASED) this.observer?.onDelivered(timeOrPlace)
-  }
+function write(page: RecordPage, index: number, owner: Consumer | undefined, time: number, deliveries: Count): void {
+  putPelRecord(page.bytes, page.payloadAt(index), time, deliveries, owner?.number ?? RELEASED)
+  page.written(index)
 }
 
 /** The list of remove(). */

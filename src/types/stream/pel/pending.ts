@@ -47,6 +47,12 @@ export class Pending {
   }
 }
 
+/** A pending entry's new count of deliveries. */
+export interface Redelivery {
+  readonly id: StreamId
+  readonly deliveries: Count
+}
+
 /** A pending entry and its entry in the stream. */
 export interface Claimable<E> {
   readonly row: Pending

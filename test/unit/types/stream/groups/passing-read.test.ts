@@ -1,9 +1,8 @@
 import t from 'tap'
-import { formatId, ID_MAX, ID_MIN, idOf } from '../../../../../src/base/stream-id.js'
-import { preloadHistory } from '../../../../../src/types/stream/preload.js'
+import { ID_MIN, idOf } from '../../../../../src/base/stream-id.js'
 import { Stream } from '../../../../../src/types/stream/stream.js'
 import { MemoryRows } from '../../../../support/memory-rows.js'
-import { append, entryWire, reopened, textOf } from '../stream-fixture.js'
+import { append, entryWire, textOf } from '../stream-fixture.js'
 import { deliver } from '../../../../support/deliver.js'
 
 const fieldsOf = (n, bytes) => ['f', String(n).padEnd(bytes, '.')]
@@ -34,28 +33,4 @@ t.test('a group reads a backlog whole and in order, whatever the sizes', async t
       t.ok(got === expected && group.pendingCount === entries, `${bytes} bytes, COUNT ${count}`)
     }
   }
-})
-
-t.test('a history read preloads all the pages that it needs', async t => {
-  const rows = new MemoryRows()
-  let stream = backlog(rows, 6000, 100)
-  for (let turn = 0; turn < 600; turn++) {
-    const group = stream.group('g')
-    deliver(group, group.ensureConsumer(`c${turn % 30}`, 0).consumer, 10, 0, false)
-  }
-  stream = reopened(rows, stream)
-  const group = stream.group('g')
-  const consumer = group.consumer('c3')
-  const ids = consumer.idsFrom(idOf(35), 150)
-  rows.attempt.arm({ has: () => true })
-  preloadHistory(stream, group, ids)
-  const found = rows.misses.ifResident(() => {
-    const listed = []
-    for (const { id } of group.pendingRange(idOf(35), ID_MAX, consumer)) {
-      if (listed.push(formatId(stream.get(id).firstId)) === 150) break
-    }
-    return listed
-  })
-  t.equal(ids.length, 150)
-  t.same(found, ids.map(formatId))
 })

@@ -16,7 +16,7 @@ const NOW_MS = 1_000_000
 /** Entries 1-0 … `size`-0, all pending with one consumer since NOW_MS. */
 function pending(rows: MemoryRows, size: number): { stream: Stream; group: ConsumerGroup } {
   const stream = Stream.create(rows)
-  for (let ms = 1; ms <= size; ms++) append(stream, idOf(ms))
+  for (let ms = 1; ms <= size; ms++) append(stream, idOf(ms), ['f', 'v'.repeat(20)])
   const group = stream.createGroup('g', ID_MIN, 0)
   deliver(group, group.ensureConsumer('ann', 0).consumer, size, NOW_MS, false)
   return { stream, group }
@@ -32,8 +32,9 @@ function expected(stream: Stream, group: ConsumerGroup, query: PelSearch) {
     if (rowsLeft < 0 && !idle) continue
     const full = claims.length + deleted.length >= query.foundMax
     if (full || (rowsLeft <= 0 && !query.goesOn)) return { claims, deleted, next: formatId(row.id) }
-    if (rowsLeft-- > 0 && !stream.has(row.id)) deleted.push(formatId(row.id))
-    else if (idle) (stream.has(row.id) ? claims : deleted).push(formatId(row.id))
+    if (idle) claims.push(formatId(row.id))
+    else if (rowsLeft > 0 && !stream.has(row.id)) deleted.push(formatId(row.id))
+    rowsLeft--
   }
   return { claims, deleted, next: undefined }
 }
@@ -49,7 +50,7 @@ t.test('it finds what its contract says, wherever it begins and ends', SLOW, asy
   for (let round = 0; round < 400; round++) {
     const id = idOf(random.between(1, 3_000))
     const fate = random.below(5)
-    if (fate === 0) stream.delete(id)
+    if (fate === 0 && id.msLo < round * 5) stream.delete(id)
     else if (fate === 1) group.ack(id)
     else if (fate === 2) group.release(id, 1)
     else group.setPending(id, ann, NOW_MS - random.below(1_000), 1)
@@ -71,12 +72,12 @@ t.test('it finds what its contract says, wherever it begins and ends', SLOW, asy
   }
 })
 
-t.test('what it found can be changed in place, one after the other', async t => {
+t.test('what it found changes owner across the pages of both trees', async t => {
   const { group } = pending(new MemoryRows(), 1_000)
   const bob = group.ensureConsumer('bob', 0).consumer
   const query = { start: idOf(200), deliveredMaxMs: NOW_MS, foundMax: 500, rowsMax: 5_000, goesOn: false }
   const { claims } = group.searchIdle(query)
-  for (const found of claims) group.setLocated(found, bob, NOW_MS + 5, 9)
+  group.setAllPending(claims.map(({ row }) => ({ id: row.id, deliveries: 9 })), bob, NOW_MS + 5)
   group.settlePending()
   t.same(
     [...group.pendingRange(ID_MIN, ID_MAX, bob)].map(({ id }) => id.msLo),
@@ -104,5 +105,5 @@ t.test('behind the rows it looks at one by one it reads only pages that hold som
     group.searchIdle(query).claims.map(({ row }) => row.id.msLo),
     [6_000, 12_000, 19_000],
   )
-  t.equal(pages, 8, 'for each of the three, and for the first rows, a page of the PEL and one of the stream')
+  t.equal(pages, 5, 'a page of the PEL for each of the three, for the first rows and for the last one')
 })

@@ -1,0 +1,163 @@
+// Reads the entries with given IDs inside a command, as claims and history reads do. The descriptors tell which pages
+// the IDs need, so those that are cold are read together, into windows. The stream must not change meanwhile.
+
+import { compareIds, equalIds, formatId } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import { borrowPage, requestPages } from '../../../storage/btree/entry-pages.js'
+import type { EntryTree } from '../../../storage/btree/entry-pages.js'
+import type { PageNode } from '../../../storage/btree/page-node.js'
+import { PageMiss } from '../../../storage/cache/page-misses.js'
+import type { RowRef } from '../../../storage/cache/page-misses.js'
+import type { WirePage } from '../../../storage/pages/wire-page.js'
+import type { MetadataRow } from '../metadata-row.js'
+import { coldIdsOf } from './cold-ids.js'
+import { EntryRun } from './entry-run.js'
+
+/** The IDs [from, to) of the list, which can only lie in the page of `node`. */
+interface Part {
+  readonly node: PageNode<StreamId, WirePage>
+  readonly from: number
+  readonly to: number
+}
+
+/** In place of an entry that is not held. */
+type Exists = true | undefined
+
+/** What earlier runs of a command have found in the pages that they read, by the name of the part. */
+export type Findings = Map<string, { readonly ids: readonly StreamId[]; readonly exist: readonly Exists[] }>
+
+export class EntryList {
+  readonly #parts: Part[] = []
+
+  /** @throws PageMiss, CorruptionError */
+  constructor(
+    private readonly tree: EntryTree,
+    private readonly metadata: MetadataRow,
+    readonly ids: readonly StreamId[],
+  ) {
+    tree.rows.misses.readFirst(ids.length, from => {
+      const node = tree.nodeFor(ids[from])
+      if (node === undefined || tree.isBefore(ids[from], node)) return 1
+      const count = tree.countWithin(node, ids, from)
+      this.#parts.push({ node, from, to: from + count })
+      return count
+    })
+  }
+
+  /** About the bytes of the entries. */
+  get entryBytes(): number {
+    return this.#parts.reduce((sum, { node, from, to }) => sum + ((to - from) * node.bodyBytes) / node.count, 0)
+  }
+
+  /** The bytes of the pages that the entries would keep in memory. */
+  get pageBytes(): number {
+    return nodesOf(this.#parts).reduce((sum, node) => sum + node.bodyBytes, 0)
+  }
+
+  /** How many of the IDs it takes for their entries to exceed `bytesMax`; all of them if they do not. */
+  countFitting(bytesMax: number): number {
+    let left = bytesMax
+    for (const { node, from, to } of this.#parts) {
+      const each = node.bodyBytes / node.count
+      if ((to - from) * each > left) return from + Math.floor(left / each) + 1
+      left -= (to - from) * each
+    }
+    return this.ids.length
+  }
+
+  /** Has as many cold pages read as the windows hold. Returns what a command must wait for. */
+  request(): RowRef[] {
+    return this.#request(this.#batch(this.#parts, 0))
+  }
+
+  /** The entry of each ID, valid until the command ends. @throws PageMiss, CorruptionError */
+  read(): (EntryRun | undefined)[] {
+    const entries = new Array<EntryRun | undefined>(this.ids.length).fill(undefined)
+    this.#visit(this.#parts, (at, page, index) => (entries[at] = new EntryRun(page, index, 1)))
+    return entries
+  }
+
+  /**
+   * Whether each entry exists. It holds one batch of pages at a time.
+   * @param verifies whether large entries are read too, although their IDs are known
+   * @param findings lets the command yield after each batch; without it, the batches after the first block the server
+   * @throws PageMiss, CorruptionError
+   */
+  exist(verifies: boolean, findings?: Findings): Exists[] {
+    const { ids, tree } = this
+    const { misses, windows } = tree.rows
+    const exist = new Array<Exists>(ids.length).fill(undefined)
+    const unknown = this.#parts.filter(part => !this.#recall(part, exist, verifies, findings))
+    for (let at = 0; at < unknown.length;) {
+      const batch = this.#batch(unknown, at)
+      const visit = (): void => this.#visit(batch, at => (exist[at] = true))
+      const visitBriefly = (): void => (windows === undefined ? visit() : windows.briefly(visit))
+      if (batch.length === unknown.length) visit()
+      else if (at === 0 || findings !== undefined) visitBriefly()
+      else misses.blocking(visitBriefly)
+      at += batch.length
+      if (findings === undefined || at === unknown.length) continue
+      for (const part of batch)
+        findings.set(this.#nameOf(part), { ids: ids.slice(part.from, part.to), exist: exist.slice(part.from, part.to) })
+      misses.yield()
+    }
+    return exist
+  }
+
+  /** Fills in `exist` for the part, if that needs no read of its page. */
+  #recall(part: Part, exist: Exists[], verifies: boolean, findings: Findings | undefined): boolean {
+    const { node, from, to } = part
+    const coldIds = verifies ? undefined : coldIdsOf(this.metadata, node)
+    const found = findings === undefined || findings.size === 0 ? undefined : findings.get(this.#nameOf(part))
+    if (coldIds === undefined && found?.ids.every((id, i) => equalIds(id, this.ids[from + i])) !== true) return false
+    for (let at = from; at < to; at++)
+      exist[at] = coldIds === undefined ? found!.exist[at - from] : coldIds.some(id => equalIds(id, this.ids[at])) || undefined
+    return true
+  }
+
+  /** A page that has lost or gained an entry gets another name. */
+  #nameOf({ node, from, to }: Part): string {
+    return `${this.tree.treeId} ${node.pageNo} ${node.count} ${node.bodyBytes} ${formatId(this.ids[from])} ${to - from}`
+  }
+
+  /** The parts from `first` on whose cold pages fit the windows together; at least one. */
+  #batch(parts: readonly Part[], first: number): readonly Part[] {
+    let left = this.tree.rows.windows?.rangeBytesMax ?? Infinity
+    for (let end = first; end < parts.length; end++) {
+      if (parts[end].node.resident === undefined) left -= parts[end].node.bodyBytes
+      if (left < 0 && end > first) return parts.slice(first, end)
+    }
+    return first === 0 ? parts : parts.slice(first)
+  }
+
+  #request(parts: readonly Part[]): RowRef[] {
+    const cold = parts.filter(({ node }) => node.resident === undefined)
+    return cold.length === 0 ? [] : requestPages(this.tree, nodesOf(cold))
+  }
+
+  /** Calls `found` for each ID that has an entry. The pages beyond one batch go into the cache. */
+  #visit(parts: readonly Part[], found: (at: number, page: WirePage, index: number) => void): void {
+    const { ids, tree } = this
+    const mayBorrow = !this.metadata.object.isResident && tree.rows.buffers.isOpen
+    const waits = mayBorrow ? this.#request(this.#batch(parts, 0)) : undefined
+    if (waits !== undefined && waits.length > 0) throw new PageMiss(waits)
+    tree.rows.misses.readFirst(parts.length, i => {
+      const { node, from, to } = parts[i]
+      const page = borrowPage(tree, node)
+      for (let at = from, next = page.count; at < to; at++) {
+        // What was delivered together lies side by side.
+        const isNext = next < page.count && page.isAt(next, ids[at])
+        const index = isNext ? next : page.lowerBound(ids[at])
+        if (!isNext && (index === page.count || !page.isAt(index, ids[at]))) continue
+        found(at, page, index)
+        next = index + 1
+      }
+    })
+  }
+}
+
+/** Each once, in the order of their IDs. */
+function nodesOf(parts: readonly Part[]): Part['node'][] {
+  const nodes = parts.map(({ node }) => node)
+  return nodes.length < 2 ? nodes : [...new Set(nodes)].sort((one, other) => compareIds(one.firstKey, other.firstKey))
+}
