@@ -30,6 +30,7 @@ const CASES: [string, string, string?][] = [
   ['history', `${READ} ann COUNT 300 STREAMS a b 0 0`],
   ['under a policy', `${READ} ann COUNT 10 STREAMS a b > >`, 'XCFGSET b GROUP g MAXPENDING 1205'],
   ['XCLAIM', `XCLAIM a g new 0 ${SCATTERED} 1500-0 FORCE LASTID 1400-0`],
+  ['XCLAIM with repeated IDs', `XCLAIM a g new 0 5-0 5-0 ${SCATTERED} 1500-0 1500-0 FORCE`],
   ['XAUTOCLAIM', 'XAUTOCLAIM a g new 0 0 COUNT 600'],
   ['XGROUP DELCONSUMER', 'XGROUP DELCONSUMER a g ann'],
 ]

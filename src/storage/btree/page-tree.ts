@@ -261,7 +261,8 @@ export abstract class PageTree<K, P extends Page<K>> {
   countWithin(node: PageNode<K, P>, keys: readonly K[], at: number): number {
     if (at + 1 === keys.length) return 1
     const [{ compare }, next] = [this.codec, this.keyAfter(node)]
-    const isWithin = (key: K): boolean => (next === undefined || compare(key, next) < 0) && compare(key, node.firstKey) >= 0
+    const isWithin = (key: K): boolean =>
+      (next === undefined || compare(key, next) < 0) && compare(key, node.firstKey) >= 0
     let end = at + 1
     while (end < keys.length && isWithin(keys[end])) end++
     return end - at

@@ -8,7 +8,7 @@
 const SLOTS = 1 << 14
 const MARK = { HASH: 0, STREAK: 1, AHEAD: 2, WINDOW: 3, WORDS: 4 } as const
 /** The consecutive pages that make a reader sequential. A single short range also reads a few pages in a row. */
-const STREAK_MIN = 6
+export const STREAK_MIN = 6
 const WINDOW_MAX = 64
 
 /** Pages [from, to), counted from the reader's next page. */

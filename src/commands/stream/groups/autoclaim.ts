@@ -173,7 +173,10 @@ function carryOut(
     entries = entries.filter((_, i) => left.has(matches.claims[i]))
   }
   const plan = new DeliveryPlan(target, options)
-  plan.claims = done.claims.map(({ row: { id, deliveries } }) => ({ id, deliveries: justId ? deliveries : oneMore(deliveries) }))
+  plan.claims = done.claims.map(({ row: { id, deliveries } }) => ({
+    id,
+    deliveries: justId ? deliveries : oneMore(deliveries),
+  }))
   plan.removed = done.deletedIds
   plan.impliesConsumer = true
   plan.extension = rules
@@ -196,10 +199,13 @@ function runAutoClaim(ctx: CommandContext, options: AutoClaimOptions): void {
   const limits = { nowMs: ctx.nowMs, step: rowsMax + 1, pagesMax: mayStep ? STEP_PAGES : Infinity }
   const matches = search(found, options, progress, limits)
   if (matches.isPaused === true || matches.claims.length + matches.deletedIds.length > rowsMax) {
-    if (mayStep) return runStep(ctx, found, options, progress)
+    if (mayStep) return ctx.continueWith(progress, false)
     throw new ReplyError(replyErrors.noMemory)
   }
-  const { claims, deletedIds, next, entries } = carryOut(ctx, found, options, matches, { use: 'send', hasEarlier: false })
+  const { claims, deletedIds, next, entries } = carryOut(ctx, found, options, matches, {
+    use: 'send',
+    hasEarlier: false,
+  })
   const ids = claims.map(({ row }) => row.id)
   const { reply } = ctx
   writeHead(reply, next, ids.length)

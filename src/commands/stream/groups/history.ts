@@ -71,7 +71,9 @@ function planOf(
 ): DeliveryPlan {
   const plan = new DeliveryPlan(target, options)
   plan.isHistory = true
-  plan.claims = rows.filter((_, i) => entries[i] !== undefined).map(({ id, deliveries }) => ({ id, deliveries: oneMore(deliveries) }))
+  plan.claims = rows
+    .filter((_, i) => entries[i] !== undefined)
+    .map(({ id, deliveries }) => ({ id, deliveries: oneMore(deliveries) }))
   plan.writesElsewhere = exhausted.length > 0
   if (exhausted.length > 0)
     plan.extension = { before: () => extensionOf(target.stream)?.reads.failSpent(ctx, target, exhausted) }

@@ -46,7 +46,8 @@ export function findEntries(
     return ids.map(id => (use === 'probe' ? group.hasEntry(id) || undefined : group.entry(id)))
   }
   const list = stream.list(ids)
-  const entries = use === 'probe' || use === 'verify' || isStreamed(ctx, found, list, use) ? probe(ctx, list, use) : list.read()
+  const entries =
+    use === 'probe' || use === 'verify' || isStreamed(ctx, found, list, use) ? probe(ctx, list, use) : list.read()
   const { extension } = group
   return extension?.hasPayloads === true ? ids.map((id, i) => extension.payloadOf(id) ?? entries[i]) : entries
 }
@@ -81,7 +82,11 @@ export function streamedEntries({ stream }: FoundGroup, ids: IdSource): LongRepl
 }
 
 /** Writes each entry, or its ID and a null array if it was deleted. */
-export function writeAllFound(reply: Reply, ids: readonly StreamId[], entries: readonly (WireSlice | undefined)[]): void {
+export function writeAllFound(
+  reply: Reply,
+  ids: readonly StreamId[],
+  entries: readonly (WireSlice | undefined)[],
+): void {
   if (ids.length > 1) reply.expect?.(entries)
   for (let i = 0; i < ids.length; i++) {
     const entry = entries[i]

@@ -1,6 +1,7 @@
 // Reads the entries with given IDs inside a command, as claims and history reads do. The descriptors tell which pages
 // the IDs need, so those that are cold are read together, into windows. The stream must not change meanwhile.
 
+import { unlessCorrupt } from '../../../base/errors.js'
 import { compareIds, equalIds, formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { borrowPage, requestPages } from '../../../storage/btree/entry-pages.js'
@@ -8,10 +9,12 @@ import type { EntryTree } from '../../../storage/btree/entry-pages.js'
 import type { PageNode } from '../../../storage/btree/page-node.js'
 import { PageMiss } from '../../../storage/cache/page-misses.js'
 import type { RowRef } from '../../../storage/cache/page-misses.js'
+import { STREAK_MIN } from '../../../storage/cache/sequential-reads.js'
 import type { WirePage } from '../../../storage/pages/wire-page.js'
 import type { MetadataRow } from '../metadata-row.js'
 import { coldIdsOf } from './cold-ids.js'
 import { EntryRun } from './entry-run.js'
+import { readOnFrom } from './read-ahead.js'
 
 /** The IDs [from, to) of the list, which can only lie in the page of `node`. */
 interface Part {
@@ -74,7 +77,24 @@ export class EntryList {
   read(): (EntryRun | undefined)[] {
     const entries = new Array<EntryRun | undefined>(this.ids.length).fill(undefined)
     this.#visit(this.#parts, (at, page, index) => (entries[at] = new EntryRun(page, index, 1)))
+    if (this.#parts.length > 0) this.#readOn()
     return entries
+  }
+
+  /** A reader that has passed page after page gets the next ones read ahead, and keeps only the window that it is in. */
+  #readOn(): void {
+    const { tree } = this
+    const { windows, attempt, buffers } = tree.rows
+    const { node } = this.#parts.at(-1)!
+    const current = node.resident === undefined && buffers.isOpen ? windows?.find(tree.treeId, node.pageNo) : undefined
+    if (current === undefined) return
+    const streak = attempt.reads.sequential.continued(tree.treeId, node.pageNo, node.body!.pageNoAfter(node.index))
+    if (streak < STREAK_MIN) return
+    for (const part of this.#parts) {
+      const window = windows!.find(tree.treeId, part.node.pageNo)?.window
+      if (window !== undefined && window !== current.window) window.stays = false
+    }
+    unlessCorrupt(() => readOnFrom(tree, node.body!, node.index, this.entryBytes, streak), undefined)
   }
 
   /**
@@ -111,7 +131,8 @@ export class EntryList {
     const found = findings === undefined || findings.size === 0 ? undefined : findings.get(this.#nameOf(part))
     if (coldIds === undefined && found?.ids.every((id, i) => equalIds(id, this.ids[from + i])) !== true) return false
     for (let at = from; at < to; at++)
-      exist[at] = coldIds === undefined ? found!.exist[at - from] : coldIds.some(id => equalIds(id, this.ids[at])) || undefined
+      exist[at] =
+        coldIds === undefined ? found!.exist[at - from] : coldIds.some(id => equalIds(id, this.ids[at])) || undefined
     return true
   }
 

@@ -7,7 +7,7 @@
 //      8     8  deliveries, int64
 //     16     4  consumer number; 0 (RELEASED): nobody's, and the first field is its place among those, from 1
 
-import { getId, putU32, STREAM_ID_BYTES } from '../../../base/stream-id.js'
+import { getId, getU32, putU32, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { PAGE_KIND } from '../../../storage/pages/page.js'
 import { recordCodec } from '../../../storage/pages/record-page.js'
@@ -44,7 +44,7 @@ export function putPelRecord(
 
 /** Without the mark that hides a record (record-page.ts). */
 export function deliveredMsAt(bytes: Buffer, at: number): number {
-  return (bytes.readUInt32BE(at) & 0x7fffffff) * 4294967296 + bytes.readUInt32BE(at + 4)
+  return (getU32(bytes, at) & 0x7fffffff) * 4294967296 + getU32(bytes, at + 4)
 }
 
 export function deliveriesAt(bytes: Buffer, at: number): Count {
@@ -52,7 +52,7 @@ export function deliveriesAt(bytes: Buffer, at: number): Count {
 }
 
 export function consumerAt(bytes: Buffer, at: number): number {
-  return bytes.readUInt32BE(at + PEL_RECORD.CONSUMER)
+  return getU32(bytes, at + PEL_RECORD.CONSUMER)
 }
 
 /** @param records the body of a page */

@@ -58,7 +58,13 @@ interface Bounds {
 /** How the PEL reads a record. */
 export type ReadRecord = (page: RecordPage, index: number) => Pending
 
-export function search(tree: Tree, read: ReadRecord, entries: EntryLookup, query: PelSearch, bounds: Bounds): PelMatches {
+export function search(
+  tree: Tree,
+  read: ReadRecord,
+  entries: EntryLookup,
+  query: PelSearch,
+  bounds: Bounds,
+): PelMatches {
   return new Walk(tree, read, entries, query, bounds).run()
 }
 

@@ -352,7 +352,7 @@ export class Pel {
     if (owner !== undefined) this.observer?.onDelivered(timeOrPlace)
     if (number === RELEASED && timeOrPlace !== HELD)
       for (let i = index; i < end; i++) this.observer?.onUnheld(changes[from + i - index].id)
-    if (isLoose) this.#loosen(node)
+    if (isLoose && page.firstVisible(0, page.visibleSummary) === page.count) this.#loosen(node)
     return end - index
   }
 
@@ -637,7 +637,12 @@ export class Pel {
   /** As idleRange(), of what `consumer` owns. */
   ownedIdleRange(consumer: Consumer, start: StreamId, end: StreamId, deliveredMaxMs: number): Iterable<Pending> {
     const query = { owned: consumer.owned(), start, end, deliveredMaxMs }
-    return ownedIdle(this.#tree, (page, index) => this.#read(page, index), () => this.#version, query)
+    return ownedIdle(
+      this.#tree,
+      (page, index) => this.#read(page, index),
+      () => this.#version,
+      query,
+    )
   }
 
   /** As it is now. */

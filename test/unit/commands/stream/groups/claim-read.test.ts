@@ -85,12 +85,12 @@ t.test('many deleted entries are looked for once, not at every call, and XAUTOCL
   streams.ask('XTRIM s MAXLEN 2')
   streams.ctx.clock.advance(50)
   let looks = 0
-  const { get } = Stream.prototype
-  Stream.prototype.get = function (id) {
+  const { peek } = Stream.prototype
+  Stream.prototype.peek = function (id) {
     looks++
-    return get.call(this, id)
+    return peek.call(this, id)
   }
-  t.teardown(() => void (Stream.prototype.get = get))
+  t.teardown(() => void (Stream.prototype.peek = peek))
   const claims = () => {
     looks = 0
     return entriesOf(streams.ask('XREADGROUP GROUP g bob CLAIM 10 COUNT 1 STREAMS s >')).length

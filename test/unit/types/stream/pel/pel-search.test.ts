@@ -77,7 +77,11 @@ t.test('what it found changes owner across the pages of both trees', async t => 
   const bob = group.ensureConsumer('bob', 0).consumer
   const query = { start: idOf(200), deliveredMaxMs: NOW_MS, foundMax: 500, rowsMax: 5_000, goesOn: false }
   const { claims } = group.searchIdle(query)
-  group.setAllPending(claims.map(({ row }) => ({ id: row.id, deliveries: 9 })), bob, NOW_MS + 5)
+  group.setAllPending(
+    claims.map(({ row }) => ({ id: row.id, deliveries: 9 })),
+    bob,
+    NOW_MS + 5,
+  )
   group.settlePending()
   t.same(
     [...group.pendingRange(ID_MIN, ID_MAX, bob)].map(({ id }) => id.msLo),

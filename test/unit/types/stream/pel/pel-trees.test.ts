@@ -7,7 +7,7 @@ import type { RecordPage } from '../../../../../src/storage/pages/record-page.js
 import { MemoryRows } from '../../../../support/memory-rows.js'
 import { StoreObject } from '../../../../../src/storage/row.js'
 import { ownedCodec } from '../../../../../src/types/stream/pel/pel-record.js'
-import { insertId, removeId, removeRunOf } from '../../../../../src/types/stream/pel/pel-trees.js'
+import { insertId, insertIdsOf, removeRunOf } from '../../../../../src/types/stream/pel/pel-trees.js'
 
 type Tree = OrderedPages<StreamId, RecordPage>
 
@@ -29,11 +29,14 @@ function idsIn(tree: Tree): number[] {
 
 const numbers = (count: number) => Array.from({ length: count }, (_, i) => i + 1)
 
-t.test('IDs go in and out in any order; one that is not there is damage', async t => {
-  const tree = treeOf([5, 1, 3])
-  removeId(tree, idOf(3))
-  t.same(idsIn(tree), [1, 5])
-  t.throws(() => removeId(tree, idOf(3)), CorruptionError)
+t.test('a run of IDs goes in across the separator of a page', async t => {
+  const tree = treeOf(numbers(3_000))
+  const run = treeOf(numbers(3_000).slice(300, 700))
+  const ids = run.page(run.first()!)
+  for (let i = 0; i < ids.count;) i += removeRunOf(tree, ids, i)
+  insertIdsOf(tree, ids, 0, ids.count)
+  t.same(idsIn(tree), numbers(3_000))
+  t.ok(numbers(3_000).every(n => tree.find(idOf(n)) !== undefined))
 })
 
 t.test('what lies side by side in both goes in one step a page', async t => {
