@@ -28,6 +28,7 @@ export type { Requests }
 const BYTES_MAX = 16 << 20
 const CACHE_SHARE_MAX = 1 / 4
 const GROUPS_MAX = 64
+/** The claims that one lookup of a consumer's page may cover. */
 const RUN_MAX = 64
 const PROBED_MAX = 1024
 const TRIMMED_IDS_MAX = 1024
@@ -61,7 +62,10 @@ function rangeLimit(stream: Stream, start: StreamId, count: number): number {
 
 /** If data are likely to be cold, calls `request` for each index, and waits once for all that is missing. */
 export function requestTogether(rows: Rows, count: number, request: (i: number, requests: Requests) => void): void {
-  if (!rows.misses.isCold) return
+  if (rows.misses.isCold) requestAll(rows, count, request)
+}
+
+function requestAll(rows: Rows, count: number, request: (i: number, requests: Requests) => void): void {
   const requests = new Requests(rows)
   rows.misses.gather(count, i => request(i, requests))
   const { miss } = requests
@@ -126,7 +130,7 @@ export function preloadEntries(stream: StreamValue, ids: readonly StreamId[]): v
 /** Waits once for the pages of these entries, and for their pending entries in `group`. Nothing is cached. */
 export function requestEntries(stream: StreamValue, ids: readonly StreamId[], group?: StreamGroup): void {
   if (!mayBeCold(stream)) return preloadEntries(stream, ids)
-  requestTogether(stream.rows, 2, (part, requests) => {
+  requestAll(stream.rows, 2, (part, requests) => {
     if (part === 0) (group as ConsumerGroup | undefined)?.requestPending(ids, requests)
     else requests.waitFor(stream.list(ids).request())
   })

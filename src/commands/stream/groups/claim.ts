@@ -96,7 +96,8 @@ function deliveryTimeMs(claim: Claim, nowMs: number): number {
 
 function pipelined({ key, group, consumer, claim }: ClaimOptions): PipelinedClaim[] {
   if (claim instanceof ReplyError) return []
-  return [{ key, group, consumer, ids: claim.ids, minIdleMs: claim.minIdleMs, justId: claim.justId }]
+  const { ids, minIdleMs, justId, force } = claim
+  return [{ key, group, consumer, ids, minIdleMs, justId, force }]
 }
 
 /** Reads the entries that the reply may contain, and asks only whether the others exist. By the place of the ID. */

@@ -24,6 +24,7 @@ export interface PipelinedClaim {
   readonly consumer: string
   readonly minIdleMs: number
   readonly justId: boolean
+  readonly force: boolean
 }
 
 /** @throws PageMiss */
@@ -42,7 +43,7 @@ export function preloadPipeline(db: Database, claims: readonly PipelinedClaim[],
 
 function areAlike(one: PipelinedClaim, other: PipelinedClaim): boolean {
   if (one.key !== other.key || one.group !== other.group || one.consumer !== other.consumer) return false
-  return one.minIdleMs === other.minIdleMs && one.justId === other.justId
+  return one.minIdleMs === other.minIdleMs && one.justId === other.justId && one.force === other.force
 }
 
 function preloadBatch(db: Database, claim: PipelinedClaim, ids: readonly StreamId[], nowMs: number): void {
@@ -54,8 +55,12 @@ function preloadBatch(db: Database, claim: PipelinedClaim, ids: readonly StreamI
     requestTogether(rows, 1, (_, requests) => (group as ConsumerGroup).requestPending(ids, requests))
   rows.misses.gather(2, part => {
     if (part === 0) return preloadPending(group, ids, group.consumer(claim.consumer))
-    const idle = ids.filter(id => group.pending(id)?.isIdle(nowMs, claim.minIdleMs) === true)
-    if (claim.justId) preloadExistence(stream, idle)
-    else requestEntries(stream, idle)
+    const [sent, probed]: StreamId[][] = [[], []]
+    for (const id of ids) {
+      const isIdle = group.pending(id)?.isIdle(nowMs, claim.minIdleMs) ?? (claim.force || undefined)
+      if (isIdle !== undefined) (isIdle && !claim.justId ? sent : probed).push(id)
+    }
+    requestEntries(stream, sent)
+    preloadExistence(stream, probed)
   })
 }

@@ -127,6 +127,7 @@ export class EntryList {
   /** Fills in `exist` for the part, if that needs no read of its page. */
   #recall(part: Part, exist: Exists[], verifies: boolean, findings: Findings | undefined): boolean {
     const { node, from, to } = part
+    if (node.resident !== undefined) return false
     const coldIds = verifies ? undefined : coldIdsOf(this.metadata, node)
     const found = findings === undefined || findings.size === 0 ? undefined : findings.get(this.#nameOf(part))
     if (coldIds === undefined && found?.ids.every((id, i) => equalIds(id, this.ids[from + i])) !== true) return false
