@@ -205,7 +205,8 @@ await t.test('short ranges at random places are foreground work, and read only t
   await makeCold()
   for (let i = 0; i < 20; i++) {
     await run(client, [
-      `XRANGE model ${1 + ((i * 7) % 20) * 300} + COUNT 10`,
+      // No range begins where a group has stopped, because that would continue its read.
+      `XRANGE model ${2 + ((i * 7) % 20) * 300} + COUNT 10`,
       `XRANGE model ${150 + i * 300} ${160 + i * 300}`,
     ])
   }

@@ -75,13 +75,13 @@ export class EntryList {
 
   /** The entry of each ID, valid until the command ends. @throws PageMiss, CorruptionError */
   read(): (EntryRun | undefined)[] {
-    const entries = new Array<EntryRun | undefined>(this.ids.length).fill(undefined)
+    const entries = this.ids.map((): EntryRun | undefined => undefined)
     this.#visit(this.#parts, (at, page, index) => (entries[at] = new EntryRun(page, index, 1)))
     if (this.#parts.length > 0) this.#readOn()
     return entries
   }
 
-  /** A reader that has passed page after page gets the next ones read ahead, and keeps only the window that it is in. */
+  /** A reader that passes page after page gets the next ones read ahead, and keeps only its current window. */
   #readOn(): void {
     const { tree } = this
     const { windows, attempt, buffers } = tree.rows
@@ -106,7 +106,7 @@ export class EntryList {
   exist(verifies: boolean, findings?: Findings): Exists[] {
     const { ids, tree } = this
     const { misses, windows } = tree.rows
-    const exist = new Array<Exists>(ids.length).fill(undefined)
+    const exist = ids.map((): Exists => undefined)
     const unknown = this.#parts.filter(part => !this.#recall(part, exist, verifies, findings))
     for (let at = 0; at < unknown.length;) {
       const batch = this.#batch(unknown, at)
