@@ -6,11 +6,10 @@ import type { Database } from '../../../keyspace/keyspace.js'
 import { ascending } from '../../../types/stream/id-order.js'
 import {
   mayBeCold,
-  preloadEntries,
   preloadExistence,
-  preloadLimit,
   preloadPending,
-  requestEach,
+  requestEntries,
+  requestTogether,
 } from '../../../types/stream/preload.js'
 import type { ConsumerGroup } from '../../../types/stream/stream-api.js'
 import { openGroup } from './preload.js'
@@ -25,6 +24,7 @@ export interface PipelinedClaim {
   readonly consumer: string
   readonly minIdleMs: number
   readonly justId: boolean
+  readonly force: boolean
 }
 
 /** @throws PageMiss */
@@ -43,7 +43,7 @@ export function preloadPipeline(db: Database, claims: readonly PipelinedClaim[],
 
 function areAlike(one: PipelinedClaim, other: PipelinedClaim): boolean {
   if (one.key !== other.key || one.group !== other.group || one.consumer !== other.consumer) return false
-  return one.minIdleMs === other.minIdleMs && one.justId === other.justId
+  return one.minIdleMs === other.minIdleMs && one.justId === other.justId && one.force === other.force
 }
 
 function preloadBatch(db: Database, claim: PipelinedClaim, ids: readonly StreamId[], nowMs: number): void {
@@ -51,12 +51,16 @@ function preloadBatch(db: Database, claim: PipelinedClaim, ids: readonly StreamI
   if (found === undefined) return
   const { stream, group } = found
   const { rows } = stream
-  if (mayBeCold(stream)) requestEach(rows, ids, (id, requests) => (group as ConsumerGroup).requestPending(id, requests))
+  if (mayBeCold(stream))
+    requestTogether(rows, 1, (_, requests) => (group as ConsumerGroup).requestPending(ids, requests))
   rows.misses.gather(2, part => {
     if (part === 0) return preloadPending(group, ids, group.consumer(claim.consumer))
-    const idle = ids.filter(id => group.pending(id)?.isIdle(nowMs, claim.minIdleMs) === true)
-    if (claim.justId) preloadExistence(stream, idle)
-    else if (!mayBeCold(stream)) preloadEntries(stream, idle)
-    else requestEach(rows, idle.slice(0, preloadLimit(stream, idle)), (id, requests) => stream.request(id, requests))
+    const [sent, probed]: StreamId[][] = [[], []]
+    for (const id of ids) {
+      const isIdle = group.pending(id)?.isIdle(nowMs, claim.minIdleMs) ?? (claim.force || undefined)
+      if (isIdle !== undefined) (isIdle && !claim.justId ? sent : probed).push(id)
+    }
+    requestEntries(stream, sent)
+    preloadExistence(stream, probed)
   })
 }
