@@ -1,6 +1,6 @@
 // The console's frame: the session, the navigation bar, and the view that the URL names.
 
-import { useLayoutEffect, useRef, useState } from 'react'
+import { useEffect, useLayoutEffect, useRef, useState } from 'react'
 import type { ReactNode } from 'react'
 import type { SessionInfo } from '../src/http/api.js'
 import { DialogHost } from './components/dialog.js'
@@ -8,9 +8,10 @@ import { useSubmit } from './components/form.js'
 import { ShardTroubles } from './components/host-shards.js'
 import { Name } from './components/layout.js'
 import { showShortcuts, useShortcuts } from './components/shortcuts.js'
-import { Badge, Empty, Loaded } from './components/status.js'
+import { Badge, Empty, Loaded, ServerNotice } from './components/status.js'
 import { loginRequired, post } from './lib/client.js'
-import { ONCE, useGet } from './lib/query.js'
+import { startHeartbeat } from './lib/freshness.js'
+import { ONCE, refreshAll, useGet } from './lib/query.js'
 import { href, useRoute } from './lib/route.js'
 import type { Route } from './lib/route.js'
 import { useStore } from './lib/store.js'
@@ -49,9 +50,9 @@ function viewOf({ view, params }: Route, session: SessionInfo): ReactNode {
   const db = Number(params.db ?? 0)
   if (view === '') return <OverviewView hostShards={session.hostShards?.length} />
   if (view === 'cluster') return <ClusterView />
-  if (view === 'streams') return <StreamsView db={db} databases={session.clusterEnabled ? 1 : session.databases} />
   // A host adds up the figures of its shards.
   const isOneShard = session.clusterEnabled && session.hostShards === undefined
+  if (view === 'streams') return <StreamsView db={db} databases={session.databases} clustered={isOneShard} />
   if (view === 'queues') return <QueuesView clustered={isOneShard} />
   if (view === 'mailboxes') return <MailboxesView clustered={isOneShard} />
   if (view === 'prefixes') return <PrefixesView clustered={isOneShard} />
@@ -129,7 +130,9 @@ function Frame(props: FrameProps): ReactNode {
   const { db, stream, prefix, group, id } = route.params
   const page = href(route.view, stream === undefined ? { prefix } : { db, stream, group, id })
   const main = useRef<HTMLElement>(null)
+  const isHost = props.session.hostShards !== undefined
   useShortcuts()
+  useEffect(() => startHeartbeat(isHost, refreshAll), [])
   useLayoutEffect(() => {
     main.current?.focus({ preventScroll: true })
     scrollTo(0, 0)
@@ -138,7 +141,8 @@ function Frame(props: FrameProps): ReactNode {
     <>
       <TopBar {...props} />
       <main key={page} ref={main} tabIndex={-1}>
-        {props.session.hostShards && <ShardTroubles />}
+        <ServerNotice isHost={isHost} />
+        {isHost && <ShardTroubles />}
         {viewOf(route, props.session)}
       </main>
       <DialogHost />
@@ -149,11 +153,13 @@ function Frame(props: FrameProps): ReactNode {
 export function App(): ReactNode {
   const query = useGet('/api/session', {}, ONCE)
   const [wantsLogin, setWantsLogin] = useState(false)
-  if (useStore(loginRequired) || query.data?.user === null) return <LoginView />
+  const reason = useStore(loginRequired)
+  if (reason !== undefined || query.data?.user === null) return <LoginView reason={reason} />
   if (wantsLogin) return <LoginView onCancel={() => setWantsLogin(false)} />
   if (query.data === undefined)
     return (
       <main>
+        <ServerNotice />
         <Loaded query={query}>{() => null}</Loaded>
       </main>
     )

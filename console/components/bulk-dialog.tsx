@@ -2,15 +2,18 @@
 
 import { useEffect, useRef, useState } from 'react'
 import type { ReactNode } from 'react'
+import type { Affected } from '../../src/http/api.js'
 import { count, plural } from '../lib/format.js'
 import { refreshAll } from '../lib/query.js'
 import type { Scan } from '../lib/scan.js'
 import { Confirm } from './dialog.js'
 import type { ConfirmProps } from './dialog.js'
+import { Preview } from './preview.js'
 import { ErrorNotice } from './status.js'
 
 interface BulkProps<T> extends Omit<ConfirmProps, 'title' | 'run'> {
   readonly noun: string
+  readonly nouns?: string
   /** The verb in the past tense. */
   readonly past: string
   /** Why an item that was counted may be left. */
@@ -20,8 +23,8 @@ interface BulkProps<T> extends Omit<ConfirmProps, 'title' | 'run'> {
   readonly steps: (found: T) => AsyncIterable<number>
 }
 
-export function BulkDialog<T extends { readonly count: number }>(props: BulkProps<T>): ReactNode {
-  const { verb, noun, past, skipped, scan, steps, children } = props
+export function BulkDialog<T extends Affected | { readonly count: number }>(props: BulkProps<T>): ReactNode {
+  const { verb, noun, nouns = `${noun}s`, past, skipped, scan, steps, children } = props
   const total = scan.found?.count ?? 0
   const [done, setDone] = useState<number>()
   const isStopped = useRef(false)
@@ -40,16 +43,17 @@ export function BulkDialog<T extends { readonly count: number }>(props: BulkProp
       refreshAll()
       throw error
     }
-    if (changed >= total) return `${past} ${plural(changed, noun)}.`
+    if (changed >= total) return `${past} ${plural(changed, noun, nouns)}.`
     const reason = isStopped.current ? 'You stopped the rest.' : skipped
-    return `${past} ${count(changed)} of ${plural(total, noun)}. ${reason}`
+    return `${past} ${count(changed)} of ${plural(total, noun, nouns)}. ${reason}`
   }
-  const title = `${verb} ${scan.isComplete ? plural(total, noun) : `${noun}s`}`
+  const title = `${verb} ${scan.isComplete ? plural(total, noun, nouns) : nouns}`
   return (
     <Confirm {...props} title={title} run={run} disabled={!scan.isComplete || total === 0} onStop={stop}>
       {children}
       <ErrorNotice error={scan.error} />
       {!scan.isComplete && !scan.error && <p aria-busy>Counting… {count(total)} so far</p>}
+      {scan.isComplete && 'firstId' in scan.found! && <Preview of={scan.found} what={plural(total, noun, nouns)} />}
       {done !== undefined && (
         <label className="field">
           {past} {count(done)} of {count(total)}. Keep this page open.

@@ -7,7 +7,7 @@ import type { Action, PrefixRef, StreamRef } from '../../src/http/api.js'
 import { refreshAll } from '../lib/query.js'
 import { route } from '../lib/route.js'
 import { Store, useStore } from '../lib/store.js'
-import { useSubmit } from './form.js'
+import { useSubmit, valuesOf } from './form.js'
 import type { FormValues } from './form.js'
 import { Name } from './layout.js'
 import { ErrorNotice } from './status.js'
@@ -67,13 +67,18 @@ export interface ConfirmProps {
   readonly disabled?: boolean
   /** Asks `run` to end early. */
   readonly onStop?: () => void
+  /** Gets the form's values at first, and after each edit. */
+  readonly onValues?: (values: FormValues) => void
   /** Resolves to the message that reports the result. */
   readonly run: (values: FormValues) => Promise<string>
   readonly children: ReactNode
 }
 
 export function Confirm(props: ConfirmProps): ReactNode {
-  const { title, target, verb, dismiss = 'Cancel', destructive, disabled, onStop, run, children } = props
+  const { title, target, verb, dismiss = 'Cancel', destructive, disabled, onStop, onValues, run, children } = props
+  const form = useRef<HTMLFormElement>(null)
+  const report = (): void => onValues?.(valuesOf(form.current!))
+  useEffect(report, [])
   const { busy, error, onSubmit } = useSubmit(async values => {
     const opened = current.get()
     toast.set({ text: await run(values) })
@@ -82,7 +87,7 @@ export function Confirm(props: ConfirmProps): ReactNode {
   })
   return (
     <Dialog title={title} busy={busy}>
-      <form className="stack" onSubmit={onSubmit}>
+      <form ref={form} className="stack" onSubmit={onSubmit} onChange={report}>
         <p className="muted">
           <Name value={'prefix' in target ? target.prefix : target.stream} />
           {target.group !== undefined && (

@@ -42,6 +42,8 @@ export function Field({ label, hint, choices, multiline, ...input }: FieldProps)
 /** By input name. An unchecked box is absent. */
 export type FormValues = Readonly<Record<string, string>>
 
+export const valuesOf = (form: HTMLFormElement): FormValues => Object.fromEntries(new FormData(form)) as FormValues
+
 interface Submission {
   readonly busy: boolean
   readonly error?: Error
@@ -57,7 +59,7 @@ export function useSubmit(run: (values: FormValues) => Promise<void>): Submissio
       event.preventDefault()
       if (state.busy) return
       setState({ busy: true })
-      run(Object.fromEntries(new FormData(event.currentTarget)) as FormValues).then(
+      run(valuesOf(event.currentTarget)).then(
         () => setState({ busy: false }),
         (error: Error) => setState({ busy: false, error }),
       )

@@ -5,7 +5,7 @@ import type { GroupHealth, Severity } from '../../src/http/api.js'
 import { capitalize, count, duration } from '../lib/format.js'
 import { groupHref } from '../lib/route.js'
 import { Name } from './layout.js'
-import { Badge, Empty } from './status.js'
+import { Empty, Verdict } from './status.js'
 import type { Tone } from './status.js'
 import { Table } from './table.js'
 import type { Column } from './table.js'
@@ -13,11 +13,12 @@ import type { Column } from './table.js'
 export const SEVERITIES: Readonly<Record<Severity, { tone: Tone; label: string }>> = {
   stuck: { tone: 'critical', label: 'Stuck' },
   warning: { tone: 'warning', label: 'Warning' },
+  unknown: { tone: 'neutral', label: 'Unknown' },
   ok: { tone: 'ok', label: 'Healthy' },
 }
 
 export function SeverityBadge({ severity }: { severity: Severity }): ReactNode {
-  return <Badge tone={SEVERITIES[severity].tone}>{SEVERITIES[severity].label}</Badge>
+  return <Verdict tone={SEVERITIES[severity].tone}>{SEVERITIES[severity].label}</Verdict>
 }
 
 export function Reasons({ reasons: [first, ...others] }: { reasons: readonly string[] }): ReactNode {

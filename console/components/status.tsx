@@ -1,14 +1,26 @@
 // Badges, notices, and the loading, empty and error states.
 
 import type { ReactNode } from 'react'
-import { ApiError } from '../lib/client.js'
-import { capitalize } from '../lib/format.js'
+import type { Action } from '../../src/http/api.js'
+import { ApiError, isTransient } from '../lib/client.js'
+import { capitalize, localTime } from '../lib/format.js'
+import { outage, serverHealth } from '../lib/freshness.js'
 import type { Query } from '../lib/query.js'
+import { useStore } from '../lib/store.js'
 
 export type Tone = 'ok' | 'warning' | 'critical' | 'neutral'
 
 export function Badge({ tone, children }: { tone: Tone; children: ReactNode }): ReactNode {
   return <span className={`badge ${tone}`}>{children}</span>
+}
+
+/** A judgement of health. It is withdrawn while the page is old. */
+export function Verdict(props: { tone: Tone; children: ReactNode }): ReactNode {
+  return useStore(outage) === undefined ? <Badge {...props} /> : <Badge tone="neutral">Unknown</Badge>
+}
+
+export function ReadOnlyBadge({ allowed }: { allowed: readonly Action[] }): ReactNode {
+  return allowed.length === 0 && <Badge tone="neutral">Read-only</Badge>
 }
 
 export function Notice({ tone, title, children }: { tone: Tone; title?: string; children?: ReactNode }): ReactNode {
@@ -47,35 +59,53 @@ const EXPLANATIONS: Partial<Record<ApiError['code'], readonly [title: string, ad
   moved: ['On another node', 'Open the console of the node that has this stream.'],
 }
 
-export function ErrorNotice({ error, stale }: { error?: Error; stale?: boolean }): ReactNode {
+export function ErrorNotice({ error, note }: { error?: Error; note?: string }): ReactNode {
   if (error === undefined) return null
   const [title, advice] = (error instanceof ApiError && EXPLANATIONS[error.code]) || []
   return (
     <div className="notice critical" role="alert">
       {title && <strong>{title}</strong>}
       <p>{capitalize(error.message)}</p>
-      <p className="muted">{stale ? 'The data below is out of date.' : advice}</p>
+      <p className="muted">{note ?? advice}</p>
     </div>
   )
 }
 
-export function Loaded<T>({
-  query: { data, error },
-  children,
-}: {
-  query: Query<T>
-  children: (data: T) => ReactNode
-}): ReactNode {
+const clockTime = (ms: number): string => localTime(ms).slice(11)
+
+/** Is on every page. @param isHost it names the troubles of its shards elsewhere */
+export function ServerNotice({ isHost }: { isHost?: boolean }): ReactNode {
+  const [trouble, health] = [useStore(outage), useStore(serverHealth)]
+  if (trouble !== undefined) {
+    const note = `What you see is out of date, from before ${clockTime(trouble.sinceMs)}. It will renew itself.`
+    return (
+      <div className="outage">
+        <ErrorNotice error={trouble.error} note={note} />
+      </div>
+    )
+  }
+  if (isHost || health === undefined || health.state === 'ready') return null
+  return (
+    <Notice tone="critical" title={capitalize(health.state.replace('-', ' '))}>
+      {health.message}
+    </Notice>
+  )
+}
+
+/** Leaves transient errors to the ServerNotice. */
+export function Loaded<T>({ query, children }: { query: Query<T>; children: (data: T) => ReactNode }): ReactNode {
+  const { data, error, oldSinceMs } = query
+  if (error !== undefined && !isTransient(error)) return <ErrorNotice error={error} />
+  if (data === undefined)
+    return (
+      <p className="empty muted" aria-busy>
+        Loading…
+      </p>
+    )
   return (
     <>
-      <ErrorNotice error={error} stale={data !== undefined} />
-      {data !== undefined
-        ? children(data)
-        : !error && (
-            <p className="empty muted" aria-busy>
-              Loading…
-            </p>
-          )}
+      {oldSinceMs !== undefined && <small className="as-of">Not updated since {clockTime(oldSinceMs)}</small>}
+      {children(data)}
     </>
   )
 }

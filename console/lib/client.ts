@@ -7,6 +7,7 @@ import type {
   Page,
   PostRoutes,
   PrefixGroupRef,
+  SessionInfo,
   StreamRef,
 } from '../../src/http/api.js'
 import { queryString } from './route.js'
@@ -25,24 +26,35 @@ export class ApiError extends Error {
   }
 }
 
-/** Set once the server asks for a login. */
-export const loginRequired = new Store(false)
+/** Trying again may help. */
+export const isTransient = (error?: Error): boolean =>
+  error instanceof ApiError && (error.code === 'unreachable' || error.code === 'unavailable')
 
-async function request<T>(path: string, init: RequestInit): Promise<T> {
+export const sleep = (ms: number): Promise<void> => new Promise(resolve => setTimeout(resolve, ms))
+
+/** The server's reason, once it asks for a login. */
+export const loginRequired = new Store<string | undefined>(undefined)
+const requireLogin = (reason?: string): void => loginRequired.set(loginRequired.get() ?? reason)
+
+export async function request<T>(path: string, init: RequestInit): Promise<T> {
   let response: Response
   let body: unknown
   try {
     // A relative path works under a proxy's prefix. Unlike the page's URL, this base never has credentials.
     const url = new URL(`.${path}`, location.origin + location.pathname)
-    response = await fetch(url, { ...init, signal: AbortSignal.timeout(TIMEOUT_MS) })
+    response = await fetch(url, { signal: AbortSignal.timeout(TIMEOUT_MS), ...init })
     body = await response.json()
   } catch {
     const advice = init.method === 'POST' ? 'Check whether the action took effect before you repeat it.' : 'Retrying…'
     throw new ApiError('unreachable', `The server did not answer. ${advice}`)
   }
+  // The server tells this only once, because it then clears the cookie.
+  if (path === '/api/session') requireLogin((body as SessionInfo).loginEnded)
   if (response.ok) return body as T
-  if (response.status === 401 && path !== '/api/login') loginRequired.set(true)
-  const { code = 'internal', message = `HTTP status ${response.status}` } = body as Partial<ApiFailure>
+  // A proxy in front of a server that is down answers by itself.
+  const { code = response.status >= 502 ? 'unreachable' : 'internal', message = `HTTP status ${response.status}` } =
+    body as Partial<ApiFailure>
+  if (response.status === 401 && path !== '/api/login') requireLogin(message)
   throw new ApiError(code, message)
 }
 

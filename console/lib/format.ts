@@ -1,5 +1,7 @@
 // Numbers, durations, times and payloads as text, and the parsers for what users type.
 
+import { isTimeId } from '../../src/http/id-times.js'
+
 export const MISSING = '–'
 
 const whole = new Intl.NumberFormat('en')
@@ -64,14 +66,16 @@ export function localTime(ms: number): string {
 
 /** Empty for an ID that is evidently not a timestamp. */
 export function timeOfId(id: string): string {
-  const ms = Number.parseInt(id)
-  return ms >= 1e11 && ms < 1e13 ? localTime(ms) : ''
+  return isTimeId(id) ? localTime(Number.parseInt(id)) : ''
 }
 
+export const positionHint = (hasTimeIds: boolean): string => (hasTimeIds ? 'ID or YYYY-MM-DD HH:MM' : 'ID')
+
 /** An entry ID, Unix ms, or an ISO time that is local unless it names a zone. Returns an ID or Unix ms. */
-export function parsePosition(input: string): string {
+export function parsePosition(input: string, hasTimeIds = true): string {
   const text = input.trim()
   if (/^\d+(-\d+)?$/.test(text)) return text
+  if (!hasTimeIds) throw new Error('Enter an ID such as 100-0. The IDs of this stream are not times.')
   const [, day, time = '00:00'] = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d\S*))?$/.exec(text) ?? []
   const ms = Date.parse(`${day}T${time}`)
   // Date.parse moves February 30 into March.

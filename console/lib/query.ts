@@ -2,49 +2,63 @@
 
 import { useEffect, useLayoutEffect, useRef, useState } from 'react'
 import type { GetRoutes, Page, Paging } from '../../src/http/api.js'
-import { ApiError, fillPage, get } from './client.js'
+import { ApiError, fillPage, get, isTransient, sleep } from './client.js'
+import { reportTrouble } from './freshness.js'
 import { useRoute } from './route.js'
 import { Store, useStore } from './store.js'
 
 const POLL_MS = 2000
-const TICK_MS = 1000
-/** As an interval: load once, and again only after an action or a transient error. */
+const TICK_MS = 250
+const TYPING_PAUSE_MS = 200
+/** A costly query rests so many times as long as it took. */
+const REST_FACTOR = 5
+const REST_MS_MAX = 15_000
+/** Data is marked as old from this age on. */
+const OLD_MS = 4500
+/** As an interval: load once, and again only after an action, a restart or a transient error. */
 export const ONCE = Infinity
 
 /** After a transient error, `data` is the last good result. */
 export interface Query<T> {
   readonly data?: T
   readonly error?: Error
+  /** When `data` was loaded, by the browser's clock. Present only once that is too long ago. */
+  readonly oldSinceMs?: number
 }
+
+/** The time between loads. Without one, it depends on the cost of the query. */
+type Interval<T> = number | undefined | ((data?: T) => number | undefined)
 
 const revision = new Store(0)
 export const refreshAll = (): void => revision.set(revision.get() + 1)
-
-const isTransient = (error?: Error): boolean =>
-  error instanceof ApiError && (error.code === 'unreachable' || error.code === 'unavailable')
 
 /** `inputs` identifies the data: when it changes, the previous result is dropped. */
 export function useQuery<T>(
   inputs: unknown,
   load: (signal: AbortSignal, previous?: T) => Promise<T>,
-  intervalMs = POLL_MS,
+  interval?: Interval<T>,
 ): Query<T> {
   const key = JSON.stringify(inputs)
   const currentRevision = useStore(revision)
-  const [state, setState] = useState<Query<T> & { key?: string }>({})
+  const [state, setState] = useState<Query<T> & { key?: string; loadedMs?: number }>({})
   const query = state.key === key ? state : {}
+  const { data, error, loadedMs } = query
 
   const reload = useLatest(async (signal: AbortSignal) => {
-    const result = await load(signal, query.data).then(
-      data => ({ data }),
-      (error: Error) => ({ error, data: isTransient(error) ? query.data : undefined }),
+    const result = await load(signal, data).then(
+      loaded => ({ data: loaded, loadedMs: Date.now() }),
+      (failure: Error) => ({ ...(isTransient(failure) && { data, loadedMs }), error: failure }),
     )
     if (!signal.aborted) setState({ key, ...result })
   })
-  const isDue = useLatest((waitedMs: number) => {
+  const restMs = useLatest((tookMs: number) => {
     // Each denied request would add to the server's ACL log.
-    if (document.hidden || (query.error instanceof ApiError && query.error.code === 'forbidden')) return false
-    return waitedMs >= (isTransient(query.error) ? POLL_MS : intervalMs)
+    if (document.hidden || (error instanceof ApiError && error.code === 'forbidden')) return Infinity
+    if (isTransient(error)) return POLL_MS
+    return (
+      (typeof interval === 'function' ? interval(data) : interval) ??
+      Math.min(Math.max(POLL_MS, REST_FACTOR * tookMs), REST_MS_MAX)
+    )
   })
 
   useEffect(() => {
@@ -52,15 +66,33 @@ export function useQuery<T>(
     const { signal } = controller
     void (async () => {
       while (!signal.aborted) {
+        const startMs = performance.now()
         await reload(signal)
-        for (let waitedMs = 0; !signal.aborted && !isDue(waitedMs); waitedMs += TICK_MS) {
-          await new Promise(resolve => setTimeout(resolve, TICK_MS))
-        }
+        const endMs = performance.now()
+        do await sleep(TICK_MS)
+        while (!signal.aborted && performance.now() - endMs < restMs(endMs - startMs))
       }
     })()
     return () => controller.abort()
   }, [key, currentRevision])
-  return query
+  useTrouble(error)
+  return { data, error, oldSinceMs: useIsOld(loadedMs) ? loadedMs : undefined }
+}
+
+function useIsOld(loadedMs: number | undefined): boolean {
+  const [oldMs, setOldMs] = useState<number>()
+  useEffect(() => {
+    const timer = setTimeout(() => setOldMs(loadedMs), OLD_MS)
+    return () => clearTimeout(timer)
+  }, [loadedMs])
+  return oldMs === loadedMs
+}
+
+/** Marks the whole page as old for as long as the error is a transient one. */
+function useTrouble(error: Error | undefined): void {
+  const source = useRef(null)
+  useEffect(() => reportTrouble(source, isTransient(error) ? error : undefined), [error])
+  useEffect(() => () => reportTrouble(source, undefined), [])
 }
 
 export function useGet<P extends keyof GetRoutes>(
@@ -75,11 +107,20 @@ export function useGet<P extends keyof GetRoutes>(
 export function usePage<T>(
   inputs: unknown,
   load: (paging: Paging) => Promise<Page<T>>,
-  intervalMs?: number,
   maxMs?: number,
 ): Query<Page<T>> {
   const { cursor } = useRoute().params
-  return useQuery([inputs, cursor], signal => fillPage(cursor, signal, load, maxMs), intervalMs)
+  return useQuery([inputs, cursor], signal => fillPage(cursor, signal, load, maxMs))
+}
+
+/** The value, once the user has stopped typing. */
+export function useDebounced<T>(value: T): T {
+  const [settled, setSettled] = useState(value)
+  useEffect(() => {
+    const timer = setTimeout(() => setSettled(value), TYPING_PAUSE_MS)
+    return () => clearTimeout(timer)
+  }, [value])
+  return settled
 }
 
 /** Lets a long-running effect call the `callback` of the latest render. */

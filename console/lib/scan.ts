@@ -4,7 +4,9 @@ import { useEffect, useState } from 'react'
 import type { StreamRef } from '../../src/http/api.js'
 import { mergeCauses } from '../../src/http/causes.js'
 import type { Cause, JobFilter } from '../../src/http/queue-api.js'
-import { get, streamRef } from './client.js'
+import { get, isTransient, sleep, streamRef } from './client.js'
+
+const RETRY_MS = 2000
 
 export interface Scan<T> {
   readonly found?: T
@@ -19,7 +21,7 @@ export interface Tally {
   readonly causes: readonly Cause[]
 }
 
-/** `inputs` identifies the list: when it changes, the scan starts again. */
+/** `inputs` identifies the list: when it changes, or after a transient error, the scan starts again. */
 export function useScan<T>(inputs: unknown, steps: () => AsyncIterable<T>): Scan<T> {
   const key = JSON.stringify(inputs)
   const [state, setState] = useState<Scan<T> & { key?: string }>({})
@@ -33,17 +35,21 @@ export function useScan<T>(inputs: unknown, steps: () => AsyncIterable<T>): Scan
       }
       if (isCurrent) setState({ key, found, isComplete: true })
     }
-    run().catch((error: Error) => isCurrent && setState({ key, error }))
+    const fail = async (error: Error): Promise<void> => {
+      if (isCurrent) setState({ key, error })
+      await sleep(RETRY_MS)
+      if (isCurrent && isTransient(error)) run().catch(fail)
+    }
+    run().catch(fail)
     return () => void (isCurrent = false)
   }, [key])
   return state.key === key ? state : {}
 }
 
-/** Counts the jobs that match. @param from a starting cursor; the present by default */
-export function useTally(queue: StreamRef, filter: JobFilter, from?: string): Scan<Tally> {
+/** Counts the jobs that match. @param start a starting cursor */
+export function useTally(queue: StreamRef, filter: JobFilter, start: string): Scan<Tally> {
   const target = streamRef(queue)
-  return useScan([target, filter, from], async function* () {
-    const start = from ?? (await get('/api/queue-cursor', { ...target, state: filter.state })).cursor
+  return useScan([target, filter, start], async function* () {
     let tally: Tally = { start, count: 0, causes: [] }
     for (let cursor = start; ;) {
       const { count, causes, next } = await get('/api/queue-tally', { ...target, ...filter, cursor })

@@ -3,7 +3,7 @@
 import type { ReactNode } from 'react'
 import type { ClusterNode, ClusterShard, ClusterView as Cluster } from '../../src/http/api.js'
 import { Card, Heading, Stat } from '../components/layout.js'
-import { Badge, Empty, Loaded, Notice, WriteRefusal } from '../components/status.js'
+import { Badge, Empty, Loaded, Notice, Verdict, WriteRefusal } from '../components/status.js'
 import { Table } from '../components/table.js'
 import type { Column } from '../components/table.js'
 import { capitalize, count, plural } from '../lib/format.js'
@@ -16,16 +16,16 @@ const slotCount = ({ slots }: ClusterShard): number => slots.reduce((sum, [first
 const percent = (slots: number): string => `${(100 * slots) / SLOTS}%`
 
 function nodeStatus({ online, inSync, role }: ClusterNode): ReactNode {
-  if (online === false) return <Badge tone="critical">Offline</Badge>
-  if (inSync === false) return <Badge tone="warning">Not in sync</Badge>
-  if (inSync && role === 'replica') return <Badge tone="ok">In sync</Badge>
-  return online ? <Badge tone="ok">Online</Badge> : <Badge tone="neutral">Unknown</Badge>
+  if (online === false) return <Verdict tone="critical">Offline</Verdict>
+  if (inSync === false) return <Verdict tone="warning">Not in sync</Verdict>
+  if (inSync && role === 'replica') return <Verdict tone="ok">In sync</Verdict>
+  return online ? <Verdict tone="ok">Online</Verdict> : <Verdict tone="neutral">Unknown</Verdict>
 }
 
 function clusterStatus({ enabled, ok, writeRefusal, shards }: Cluster): ReactNode {
-  if ((enabled && !ok) || writeRefusal !== null) return <Badge tone="critical">Down</Badge>
+  if ((enabled && !ok) || writeRefusal !== null) return <Verdict tone="critical">Down</Verdict>
   const isDegraded = shards.some(({ nodes }) => nodes.some(node => node.online === false || node.inSync === false))
-  return isDegraded ? <Badge tone="warning">Degraded</Badge> : <Badge tone="ok">Serving</Badge>
+  return isDegraded ? <Verdict tone="warning">Degraded</Verdict> : <Verdict tone="ok">Serving</Verdict>
 }
 
 const COLUMNS: readonly Column<ClusterNode>[] = [

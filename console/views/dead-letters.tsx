@@ -10,7 +10,7 @@ import { Empty } from '../components/status.js'
 import { PagedTable } from '../components/table.js'
 import type { Column } from '../components/table.js'
 import { count } from '../lib/format.js'
-import { ONCE, usePage } from '../lib/query.js'
+import { usePage } from '../lib/query.js'
 import type { Query } from '../lib/query.js'
 import { groupHref, streamHref } from '../lib/route.js'
 import { getLetters, PurgeLetterDialog, RedriveLetterDialog } from './letter-actions.js'
@@ -24,13 +24,9 @@ const REASONS = new Map([
   ['max-deliveries', 'Out of attempts'],
 ])
 
-const POLL_MS = 5000
-
 function useLetters(owner: Owner, search: FieldSearch | undefined): Query<Page<DeadLetter>> {
-  // Without letters of its own, each poll would walk those of all groups that share the stream.
-  const hasLetters = owner.deadLetters > 0
   const load = (paging: Paging): Promise<Page<DeadLetter>> => getLetters(owner, { ...search, ...paging })
-  return usePage([owner.group, hasLetters, search], load, hasLetters && !search ? POLL_MS : ONCE, searchMsOf(search))
+  return usePage([owner.group, search], load, searchMsOf(search))
 }
 
 function Reason({ letter: { reason, consumer } }: { letter: DeadLetter }): ReactNode {

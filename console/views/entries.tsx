@@ -11,7 +11,7 @@ import { Empty, ErrorNotice, Loaded } from '../components/status.js'
 import { PagedTable } from '../components/table.js'
 import type { Column } from '../components/table.js'
 import { fillPage, get, PAGE_SIZE } from '../lib/client.js'
-import { parsePosition, timeOfId } from '../lib/format.js'
+import { parsePosition, positionHint, timeOfId } from '../lib/format.js'
 import { ONCE, useGet, useQuery } from '../lib/query.js'
 import type { Query } from '../lib/query.js'
 import { setParams, streamHref, useRoute } from '../lib/route.js'
@@ -21,11 +21,12 @@ function useEntries(input: EntryQuery, search: FieldSearch | undefined, live: bo
   return useQuery(
     [input, search],
     signal => (search && !live ? fillPage(input.cursor, signal, load, searchMsOf(search)) : load({ count: PAGE_SIZE })),
-    live ? 1000 : ONCE,
+    // An entry that the user has opened must not be pushed off the page.
+    () => (live ? 1000 : document.querySelector('details[open]') ? ONCE : undefined),
   )
 }
 
-export function Entries({ target }: { target: StreamRef }): ReactNode {
+export function Entries({ target, hasTimeIds }: { target: StreamRef; hasTimeIds: boolean }): ReactNode {
   const { params } = useRoute()
   const { from, cursor } = params
   const live = params.live === '1'
@@ -33,7 +34,7 @@ export function Entries({ target }: { target: StreamRef }): ReactNode {
   const search = useFieldSearch()
   const query = useEntries({ ...target, order, from, cursor }, search, live)
   const { error, onSubmit } = useSubmit(async ({ position }) =>
-    setParams({ from: position.trim() === '' ? undefined : parsePosition(position), live: undefined }),
+    setParams({ from: position.trim() === '' ? undefined : parsePosition(position, hasTimeIds), live: undefined }),
   )
   const columns: Column<Entry>[] = [
     { label: 'ID', kind: 'compact', cell: row => <EntryId id={row.id} stream={target} /> },
@@ -45,8 +46,8 @@ export function Entries({ target }: { target: StreamRef }): ReactNode {
         <input
           key={from}
           name="position"
-          aria-label="Start at an ID or time"
-          placeholder="ID or YYYY-MM-DD HH:MM"
+          aria-label="Start at"
+          placeholder={positionHint(hasTimeIds)}
           autoComplete="off"
           defaultValue={(from !== undefined && /^\d+000$/.test(from) && timeOfId(from)) || from}
         />
@@ -88,7 +89,7 @@ export function Entries({ target }: { target: StreamRef }): ReactNode {
 }
 
 export function EntryView({ target, id }: { target: StreamRef; id: string }): ReactNode {
-  const query = useGet('/api/entry', { ...target, id }, ONCE)
+  const query = useGet('/api/entry', { ...target, id })
   return (
     <>
       <Heading title={id} parents={<Breadcrumb {...target} />}>

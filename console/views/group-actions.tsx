@@ -1,103 +1,160 @@
-// The dialogs that acknowledge, release and rewind a group's entries, and that pause and resume it.
+// The dialogs that acknowledge, release, hand over and rewind a group's entries, and that pause and resume it.
 
 import type { ReactNode } from 'react'
-import type { GroupDetail } from '../../src/http/api.js'
+import type { Affected, GroupDetail, PendingEntry, RewindRequest, SeenDelivery } from '../../src/http/api.js'
+import { joinSpans, spanOf } from '../../src/http/spans.js'
+import { BulkDialog } from '../components/bulk-dialog.js'
 import { Confirm } from '../components/dialog.js'
 import { Field } from '../components/form.js'
 import type { FormValues } from '../components/form.js'
+import { Preview, PreviewDialog } from '../components/preview.js'
 import { get, groupRef, post } from '../lib/client.js'
-import { entryCount, exactDuration, localTime, parseDuration, parsePosition, timeOfId } from '../lib/format.js'
+import {
+  count,
+  duration,
+  entryCount,
+  exactDuration,
+  localTime,
+  parseDuration,
+  parsePosition,
+  timeOfId,
+} from '../lib/format.js'
+import { useScan } from '../lib/scan.js'
 
 const REWIND_DEFAULT_MS = 300_000
 
-interface Selection {
+export interface Selection {
   readonly group: GroupDetail
-  readonly ids: readonly string[]
+  readonly rows: readonly PendingEntry[]
   readonly onDone: () => void
 }
 
-export function AckDialog({ group, ids, onDone }: Selection): ReactNode {
-  const run = async (): Promise<string> => {
-    const { count } = await post('/api/ack', { ...groupRef(group), ids })
+const idsOf = (rows: readonly PendingEntry[]): string[] => rows.map(({ id }) => id)
+const seen = ({ id, consumer, deliveries }: PendingEntry): SeenDelivery => ({ id, consumer, deliveries })
+
+function SelectionDialog(
+  props: Selection & { verb: string; past: string; destructive?: boolean; children: ReactNode } & {
+    send(values: FormValues): Promise<{ count: number }>
+  },
+): ReactNode {
+  const { group, rows, onDone, verb, past, send, destructive, children } = props
+  const run = async (values: FormValues): Promise<string> => {
+    const { count: changed } = await send(values)
     onDone()
-    return `Acknowledged ${entryCount(count)}.`
+    if (changed === rows.length) return `${past} ${entryCount(changed)}.`
+    return `${past} ${count(changed)} of ${entryCount(rows.length)}. The others have changed meanwhile.`
   }
   return (
-    <Confirm title={`Acknowledge ${entryCount(ids.length)}`} target={group} verb="Acknowledge" run={run} destructive>
-      <p>Acknowledged entries count as done. This group will not retry them, even if no worker has finished them.</p>
-      <pre>{ids.join(', ')}</pre>
+    <Confirm title={`${verb} ${entryCount(rows.length)}`} target={group} {...{ verb, run, destructive }}>
+      {children}
+      <Preview of={spanOf(idsOf(rows))} />
     </Confirm>
+  )
+}
+
+export function AckDialog(props: Selection): ReactNode {
+  const send = () => post('/api/ack', { ...groupRef(props.group), ids: idsOf(props.rows) })
+  return (
+    <SelectionDialog {...props} verb="Acknowledge" past="Acknowledged" send={send} destructive>
+      <p>Acknowledged entries count as done. This group will not retry them, even if no worker has finished them.</p>
+    </SelectionDialog>
   )
 }
 
 export function AckTrimmedDialog({ group, consumer }: { group: GroupDetail; consumer?: string }): ReactNode {
-  const run = async (): Promise<string> => {
-    const target = groupRef(group)
-    let total = 0
+  const target = groupRef(group)
+  const scan = useScan(target, async function* () {
+    const pages: string[][] = []
+    let span = spanOf([])
     let cursor: string | undefined
     do {
       const { items, next } = await get('/api/pending', { ...target, consumer, trimmedOnly: true, cursor, count: 200 })
-      if (items.length > 0) total += (await post('/api/ack', { ...target, ids: items.map(row => row.id) })).count
+      if (items.length > 0) pages.push(idsOf(items))
+      yield { pages, ...(span = joinSpans(span, spanOf(idsOf(items)))) }
       cursor = next ?? undefined
     } while (cursor !== undefined)
-    return `Acknowledged ${entryCount(total)}.`
+  })
+  async function* steps({ pages }: { pages: string[][] }): AsyncGenerator<number> {
+    for (const ids of pages) yield (await post('/api/ack', { ...target, ids })).count
   }
+  const words = { verb: 'Acknowledge', past: 'Acknowledged', skipped: 'The others have changed meanwhile.' }
   return (
-    <Confirm title="Acknowledge all trimmed entries" target={group} verb="Acknowledge" run={run} destructive>
+    <BulkDialog {...words} noun="trimmed entry" nouns="trimmed entries" {...{ target, scan, steps }} destructive>
       <p>Every pending entry without a payload will count as done. The other pending entries stay as they are.</p>
       {consumer !== undefined && <pre>Only of the consumer {consumer}</pre>}
-    </Confirm>
+    </BulkDialog>
   )
 }
 
-export function ReleaseDialog({ group, ids, onDone }: Selection): ReactNode {
+export function ReleaseDialog(props: Selection): ReactNode {
+  const { group, rows } = props
   const hasNoPolicy = group.policy !== null && Object.values(group.policy).every(value => value === null)
-  const run = async (): Promise<string> => {
-    const { count } = await post('/api/release', { ...groupRef(group), ids })
-    onDone()
-    return `Released ${entryCount(count)}.`
-  }
+  const send = () => post('/api/release', { ...groupRef(group), entries: rows.map(seen) })
   return (
-    <Confirm title={`Release ${entryCount(ids.length)}`} target={group} verb="Release" run={run}>
+    <SelectionDialog {...props} verb="Release" past="Released" send={send}>
       <p>
         Released entries lose their consumer, and the attempt does not count. If that consumer is still working, they
         may be processed twice.
       </p>
       {hasNoPolicy && (
         <p>
-          This group has no delivery policy, so a worker must claim them, as with <code>XAUTOCLAIM</code>.
+          This group has no delivery policy, so only a claim such as <code>XAUTOCLAIM</code> will get them. If your
+          workers do not claim, choose <strong>Hand over</strong> instead.
         </p>
       )}
-      <pre>{ids.join(', ')}</pre>
-    </Confirm>
+    </SelectionDialog>
+  )
+}
+
+export function HandOverDialog(props: Selection): ReactNode {
+  const { group, rows } = props
+  // The first choice is the consumer that was seen last, unless it has these entries already.
+  const owns = (name: string): number => Number(rows.every(({ consumer }) => consumer === name))
+  const consumers = group.consumerList.toSorted((a, b) => owns(a.name) - owns(b.name) || a.idleMs - b.idleMs)
+  const labels = consumers.map(({ name, idleMs }, index) => [index, `${name} (seen ${duration(idleMs)} ago)`])
+  const send = ({ to }: FormValues) =>
+    post('/api/hand-over', { ...groupRef(group), to: consumers[Number(to)].name, entries: rows.map(seen) })
+  return (
+    <SelectionDialog {...props} verb="Hand over" past="Handed over" send={send}>
+      <p>
+        The new consumer gets the entries when it reads its own pending ones, with the ID <code>0</code>. If the present
+        consumer is still working, they may be processed twice.
+      </p>
+      <Field label="New consumer" name="to" choices={Object.fromEntries(labels)} />
+    </SelectionDialog>
   )
 }
 
 export function RewindDialog({ group }: { group: GroupDetail }): ReactNode {
-  const position = group.lastDeliveredId
-  const positionMs = Number.parseInt(position)
+  const { lastDeliveredId: position, hasTimeIds, nowMs } = group
+  const requestOf = ({ from }: FormValues): RewindRequest => ({
+    ...groupRef(group),
+    from: parsePosition(from, hasTimeIds),
+  })
   const run = async (values: FormValues): Promise<string> => {
-    const toMs = Number(parsePosition(values.time))
-    await post('/api/rewind', { ...groupRef(group), toMs })
-    return `The group now reads from ${localTime(toMs)}.`
+    const request = requestOf(values)
+    await post('/api/rewind', request)
+    return `The group now reads from ${timeOfId(request.from) || request.from}.`
   }
-  const suggested = localTime(Math.max(0, Math.min(positionMs, group.nowMs) - REWIND_DEFAULT_MS)).replace(' ', 'T')
+  const preview = (values: FormValues): Promise<Affected> | undefined =>
+    values.from ? get('/api/rewind-preview', requestOf(values)) : undefined
+  const timeField = {
+    hint: `Time zone: ${Intl.DateTimeFormat().resolvedOptions().timeZone}`,
+    type: 'datetime-local',
+    step: 1,
+    defaultValue:
+      timeOfId(position) && localTime(Math.min(Number.parseInt(position), nowMs) - REWIND_DEFAULT_MS).replace(' ', 'T'),
+  }
   return (
-    <Confirm title="Rewind the group" target={group} verb="Rewind" run={run} destructive>
+    <PreviewDialog title="Rewind the group" target={group} verb="Rewind" preview={preview} run={run} destructive>
       <p>
-        Entries from this time on are delivered again, even acknowledged ones. The group has read up to{' '}
-        {timeOfId(position) || position}.
+        Entries from this point on are delivered again, even acknowledged ones.{' '}
+        {position === '0-0'
+          ? 'The group is still at the start.'
+          : `The group has read up to ${timeOfId(position) || position}.`}
       </p>
-      <Field
-        label="Read again from"
-        hint={`Time zone: ${Intl.DateTimeFormat().resolvedOptions().timeZone}`}
-        name="time"
-        type="datetime-local"
-        step={1}
-        defaultValue={suggested}
-        required
-      />
-    </Confirm>
+      <Field label="Read again from" name="from" {...(hasTimeIds ? timeField : { placeholder: 'ID' })} />
+    </PreviewDialog>
   )
 }
 

@@ -7,7 +7,7 @@ import { Breadcrumb } from '../components/breadcrumb.js'
 import { ActionButton } from '../components/dialog.js'
 import { SEVERITIES, SeverityBadge } from '../components/group-table.js'
 import { Card, Heading, NameLink, Stat, Tabs } from '../components/layout.js'
-import { Badge, Empty, Loaded, Notice } from '../components/status.js'
+import { Empty, Loaded, Notice, ReadOnlyBadge } from '../components/status.js'
 import { Table } from '../components/table.js'
 import type { Column } from '../components/table.js'
 import { streamRef } from '../lib/client.js'
@@ -129,14 +129,20 @@ export function GroupView({ target }: { target: GroupRef }): ReactNode {
       >
         {data && (
           <>
-            {data.allowed.length === 0 && <Badge tone="neutral">Read-only</Badge>}
+            <ReadOnlyBadge allowed={data.allowed} />
             {data.queue && <a href={queueHref(data)}>Show as job queue</a>}
             {data.policy?.pauseMs || data.limitedBy === 'pause' ? (
               <ActionButton action="policy" on={data} label="Resume" dialog={<ResumeDialog group={data} />} primary />
             ) : (
               <ActionButton action="policy" on={data} label="Pause" dialog={<PauseDialog group={data} />} />
             )}
-            <ActionButton action="rewind" on={data} label="Rewind" dialog={<RewindDialog group={data} />} />
+            <ActionButton
+              action="rewind"
+              on={data}
+              label="Rewind"
+              dialog={<RewindDialog group={data} />}
+              unavailable={data.queue && 'Ended jobs would run again. Retry them on the queue’s page.'}
+            />
             <ActionButton
               action="redrive"
               on={data}

@@ -3,13 +3,14 @@
 import type { ReactNode } from 'react'
 import { isFinalState } from 'millrace-client/shared/job-limits'
 import type { JobState } from 'millrace-client/shared/job-limits'
-import type { JobChange, JobDetail, QueueDetail, StreamRef } from '../../src/http/api.js'
+import type { Affected, JobChange, JobDetail, QueueDetail, StreamRef } from '../../src/http/api.js'
 import type { JobFilter, JobKey } from '../../src/http/queue-api.js'
+import { joinSpans, spanOf } from '../../src/http/spans.js'
 import { BulkDialog } from '../components/bulk-dialog.js'
 import { Confirm } from '../components/dialog.js'
+import { Preview } from '../components/preview.js'
 import { get, groupRef, post, streamRef } from '../lib/client.js'
-import { useScan, useTally } from '../lib/scan.js'
-import type { Tally } from '../lib/scan.js'
+import { useScan } from '../lib/scan.js'
 import { FilterSummary } from './job-filter.js'
 
 /** The largest value of PAUSE, which queue.pause() sets too. */
@@ -17,7 +18,7 @@ const UNTIL_RESUMED_MS = 10 ** 13
 
 const WORDS = {
   retry: { verb: 'Retry', past: 'Retried', skipped: 'The others have changed, have no data, or their IDs are in use.' },
-  promote: { verb: 'Run', past: 'Released', skipped: 'The others were already due, or have changed meanwhile.' },
+  promote: { verb: 'Run', past: 'Brought forward', skipped: 'The others were already due, or have changed meanwhile.' },
   remove: { verb: 'Remove', past: 'Removed', skipped: 'The others have changed meanwhile.', destructive: true },
 }
 
@@ -27,6 +28,7 @@ interface ChangeProps {
 }
 
 const keyOf = ({ job, atMs }: JobKey): JobKey => ({ job, atMs })
+const spanOfJobs = (jobs: readonly JobKey[]): Affected => spanOf(jobs.map(({ job }) => job))
 
 export function changesOf(state: JobState): JobChange[] {
   if (state === 'dead') return ['retry', 'remove']
@@ -52,8 +54,16 @@ function effectOf(change: JobChange, state: JobState): string {
 export function ChangeMatchingDialog(props: ChangeProps & { filter: JobFilter; start?: string }): ReactNode {
   const { change, filter } = props
   const target = streamRef(props.queue)
-  const scan = useTally(target, filter, props.start)
-  async function* steps({ start }: Tally): AsyncGenerator<number> {
+  const scan = useScan([target, filter], async function* () {
+    const start = props.start ?? (await get('/api/queue-cursor', { ...target, state: filter.state })).cursor
+    for (let [cursor, span] = [start, spanOf([])]; ;) {
+      const step = await get('/api/queue-span', { ...target, ...filter, cursor })
+      yield { start, ...(span = joinSpans(span, step)) }
+      if (step.next === null) return
+      cursor = step.next
+    }
+  })
+  async function* steps({ start }: { start: string }): AsyncGenerator<number> {
     for (let cursor = start; ;) {
       const { count, next } = await post('/api/change-matching', { ...target, ...filter, change, cursor })
       yield count
@@ -74,10 +84,10 @@ export function ChangeRunningDialog({ queue, change, filter }: ChangeProps & { f
   const target = streamRef(queue)
   const scan = useScan(filter, async function* () {
     const pages: JobKey[][] = []
-    for (let [cursor, count] = ['0', 0]; ;) {
+    for (let [cursor, span] = ['0', spanOf([])]; ;) {
       const { items, next } = await get('/api/queue-jobs', { ...target, ...filter, cursor })
       if (items.length > 0) pages.push(items.map(keyOf))
-      yield { pages, count: (count += items.length) }
+      yield { pages, ...(span = joinSpans(span, spanOfJobs(items))) }
       if (next === null) return
       cursor = next
     }
@@ -104,10 +114,9 @@ export function ChangeJobsDialog(
     yield count
     if (count > 0) props.onChanged?.()
   }
-  const scan = { found: { count: jobs.length }, isComplete: true }
+  const scan = { found: spanOfJobs(jobs), isComplete: true }
   return (
     <BulkDialog {...WORDS[change]} target={target} noun={`${state} job`} scan={scan} steps={steps}>
-      <pre>{jobs.map(({ job }) => job).join(', ')}</pre>
       <p>{effectOf(change, state)}</p>
     </BulkDialog>
   )
@@ -120,8 +129,8 @@ export function CancelJobDialog({ job }: { job: JobDetail }): ReactNode {
   }
   return (
     <Confirm title="Cancel the job" target={streamRef(job)} verb="Cancel job" dismiss="Keep it" run={run} destructive>
-      <pre>{job.job}</pre>
       <p>A job that has not started never runs, and a running one is aborted. Its record stays.</p>
+      <Preview of={spanOf([job.job])} what="1 job" />
     </Confirm>
   )
 }

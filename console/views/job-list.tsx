@@ -166,7 +166,9 @@ function SnapshotJobs(props: ListProps): ReactNode {
   const { queue, filter } = props
   const query = useQuery(filter, () => get('/api/queue-cursor', { ...streamRef(queue), state: filter.state }), ONCE)
   return (
-    <Loaded query={query}>{snapshot => <CountedJobs key={snapshot.nowMs} {...props} snapshot={snapshot} />}</Loaded>
+    <Loaded query={{ ...query, oldSinceMs: undefined }}>
+      {snapshot => <CountedJobs key={snapshot.nowMs} {...props} snapshot={snapshot} />}
+    </Loaded>
   )
 }
 

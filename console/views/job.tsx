@@ -11,13 +11,13 @@ import { ActionButton } from '../components/dialog.js'
 import { useSubmit } from '../components/form.js'
 import { Card, Heading, Name, NameLink, Stat } from '../components/layout.js'
 import { FieldList } from '../components/payload.js'
-import { Badge, Empty, Loaded, Notice } from '../components/status.js'
+import { Badge, Empty, Loaded, Notice, ReadOnlyBadge } from '../components/status.js'
 import type { Tone } from '../components/status.js'
 import { PagedTable } from '../components/table.js'
 import type { Column } from '../components/table.js'
 import { get } from '../lib/client.js'
 import { capitalize, count, dueIn, duration, localTime } from '../lib/format.js'
-import { ONCE, refreshAll, useGet, usePage } from '../lib/query.js'
+import { refreshAll, useGet, usePage } from '../lib/query.js'
 import { groupHref, href, jobHref, navigate, queueHref, useRoute } from '../lib/route.js'
 import { CancelJobDialog, ChangeJobsDialog, changesOf, labelOf } from './job-actions.js'
 import { NO_ERROR } from './job-filter.js'
@@ -64,7 +64,7 @@ export function JobSearchBox(): ReactNode {
 /** A single match opens at once. */
 export function JobSearchView({ job, clustered }: { job: string; clustered: boolean }): ReactNode {
   const { cursor } = useRoute().params
-  const query = usePage(job, paging => get('/api/jobs', { job, ...paging }), ONCE)
+  const query = usePage(job, paging => get('/api/jobs', { job, ...paging }))
   const { items = [], next } = query.data ?? {}
   const only = cursor === undefined && next === null && items.length === 1 ? items[0] : undefined
   useEffect(() => only && navigate(jobHref(only, only.job), 'replaceState'), [only])
@@ -178,6 +178,7 @@ function Actions({ job }: { job: JobDetail }): ReactNode {
   }
   return (
     <>
+      <ReadOnlyBadge allowed={job.allowed} />
       {state === 'dead' && letter !== null && <a href={groupHref(job, { ...search, cursor })}>Show dead letter</a>}
       {!isFinalState(state) && (
         <ActionButton action="cancel" on={job} label="Cancel" dialog={<CancelJobDialog job={job} />} />

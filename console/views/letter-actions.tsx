@@ -10,12 +10,14 @@ import type {
   Paging,
   PrefixQueueDetail,
 } from '../../src/http/api.js'
+import { spanOf } from '../../src/http/spans.js'
 import { BulkDialog } from '../components/bulk-dialog.js'
 import { Confirm } from '../components/dialog.js'
 import { useFieldSearch } from '../components/field-search.js'
 import { Field } from '../components/form.js'
 import type { FormValues } from '../components/form.js'
 import { Name } from '../components/layout.js'
+import { Preview, PreviewDialog } from '../components/preview.js'
 import { ApiError, get, groupRef, post, prefixGroupRef } from '../lib/client.js'
 import { entryCount, parseCount, plural } from '../lib/format.js'
 import { useScan } from '../lib/scan.js'
@@ -157,17 +159,20 @@ export function PurgeLetterDialog(props: LetterProps & { mayPurgeTenant: boolean
     if (tenant === null || values.withTenant === undefined) return `Purged ${letters}.`
     return `Purged ${letters} and ${entryCount(await purgeTenant({ ...target, tenant }, true))}.`
   }
+  const preview = ({ withTenant }: FormValues) =>
+    withTenant ? get('/api/tenant-purge-preview', { ...target, tenant: tenant!, retries: true }) : null
   return (
-    <Confirm title="Purge the dead letter" target={target} verb="Purge" run={run} destructive>
+    <PreviewDialog title="Purge the dead letter" {...{ target, preview, run }} verb="Purge" destructive mayBeEmpty>
       <p>
         The letter of the entry <code>{letter.originalId}</code> is deleted, and can no longer be redriven.
       </p>
+      <Preview of={spanOf([letter.id])} what="1 dead letter" />
       {tenant !== null && mayPurgeTenant && (
         <label>
           <input type="checkbox" name="withTenant" /> Also purge the undelivered entries and retries of the tenant{' '}
           <Name value={tenant} />
         </label>
       )}
-    </Confirm>
+    </PreviewDialog>
   )
 }

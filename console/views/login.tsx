@@ -3,10 +3,10 @@
 import type { ReactNode } from 'react'
 import { Field, useSubmit } from '../components/form.js'
 import { Heading } from '../components/layout.js'
-import { ErrorNotice } from '../components/status.js'
+import { ErrorNotice, Notice } from '../components/status.js'
 import { post } from '../lib/client.js'
 
-export function LoginView({ onCancel }: { onCancel?: () => void }): ReactNode {
+export function LoginView({ reason, onCancel }: { reason?: string; onCancel?: () => void }): ReactNode {
   const { busy, error, onSubmit } = useSubmit(async ({ user, password }) => {
     await post('/api/login', { user, password })
     // Nothing that was loaded for another user may stay.
@@ -20,6 +20,7 @@ export function LoginView({ onCancel }: { onCancel?: () => void }): ReactNode {
       </div>
       <form className="card padded stack" onSubmit={onSubmit}>
         <Heading title="Log in" />
+        {reason && <Notice tone="warning">{reason}</Notice>}
         <Field
           label="User"
           name="user"

@@ -7,10 +7,11 @@ import { Card, Heading, Name } from '../components/layout.js'
 import { Empty, Loaded, Notice } from '../components/status.js'
 import { Table } from '../components/table.js'
 import type { Column } from '../components/table.js'
-import { count } from '../lib/format.js'
+import { count, localTime } from '../lib/format.js'
 import { useGet } from '../lib/query.js'
-import { streamHref } from '../lib/route.js'
+import { href, streamHref } from '../lib/route.js'
 
+const TROUBLED_MAX = 5
 const NONE = <span className="muted">none</span>
 const UNKNOWN = <span className="muted">unknown</span>
 
@@ -20,7 +21,7 @@ const COLUMNS: readonly Column<MailboxShard>[] = [
   { label: 'Status', kind: 'compact', cell: row => <SeverityBadge severity={row.severity} /> },
   {
     label: 'Shard',
-    kind: 'name',
+    kind: 'text',
     cell: row => (
       <>
         {row.prefix !== '' && <Name value={row.prefix} />} {row.shard}
@@ -28,8 +29,19 @@ const COLUMNS: readonly Column<MailboxShard>[] = [
       </>
     ),
   },
-  { label: 'Owner', kind: 'name', cell: row => (row.owner === '' ? NONE : <Name value={row.owner} />) },
-  { label: 'Reason', kind: 'wide', cell: row => <Reasons reasons={row.reasons} /> },
+  { label: 'Owner', kind: 'text', cell: row => (row.owner === '' ? NONE : <Name value={row.owner} />) },
+  {
+    label: 'Reason',
+    kind: 'wide',
+    cell: row => (
+      <>
+        <Reasons reasons={row.reasons} />
+        {row.severity !== 'ok' && row.waitingSinceAtMs !== null && (
+          <small>Waiting since {localTime(row.waitingSinceAtMs)}</small>
+        )}
+      </>
+    ),
+  },
   { label: 'Epoch', kind: 'number', cell: row => row.epoch },
   {
     label: 'Watermark',
@@ -44,11 +56,24 @@ const COLUMNS: readonly Column<MailboxShard>[] = [
   { label: 'Regressions', kind: 'number', cell: row => count(row.regressions) },
 ]
 
+/** For the overview. Shows nothing while all shards are healthy, or if the user may see none. */
+export function TroubledMailboxes(): ReactNode {
+  const { shards = [] } = useGet('/api/mailboxes', { count: TROUBLED_MAX }).data ?? {}
+  const troubled = shards.filter(({ severity }) => severity !== 'ok')
+  return (
+    troubled.length > 0 && (
+      <Card title="Mailbox shards in trouble" tools={<a href={href('mailboxes')}>Show all</a>}>
+        <Table rows={troubled} columns={COLUMNS} rowKey={logHref} empty={null} />
+      </Card>
+    )
+  )
+}
+
 export function MailboxesView({ clustered }: { clustered: boolean }): ReactNode {
   const query = useGet('/api/mailboxes', { count: 1000 })
   const empty = (
     <Empty title="No mailbox shards to show">
-      A shard appears after its first owner has opened it. Your user needs to read the shard’s keys.
+      A shard appears once it has a record or an owner. Your user needs to read the shard’s keys.
     </Empty>
   )
   return (

@@ -1,4 +1,4 @@
-// The overview: the server's live plots, and the job queues and consumer groups ranked by trouble.
+// The overview: the server's live plots, and the mailbox shards, job queues and consumer groups in trouble.
 
 import type { ReactNode } from 'react'
 import type { Overview } from '../../src/http/api.js'
@@ -8,11 +8,12 @@ import { GroupTable, SEVERITIES } from '../components/group-table.js'
 import { ShardChoice } from '../components/host-shards.js'
 import { Card, Heading } from '../components/layout.js'
 import { PrefixTable } from '../components/prefix-table.js'
-import { Badge, Loaded, Notice, WriteRefusal } from '../components/status.js'
+import { Badge, Loaded, Notice, Verdict, WriteRefusal } from '../components/status.js'
 import { ApiError, get } from '../lib/client.js'
 import { bytes, capitalize, compact, duration, latency, plural } from '../lib/format.js'
 import { useGet, useQuery } from '../lib/query.js'
-import { href, useRoute } from '../lib/route.js'
+import { href, setParams, useRoute } from '../lib/route.js'
+import { TroubledMailboxes } from './mailboxes.js'
 import { QueueTable } from './queues.js'
 
 const SAMPLES_MAX = 600
@@ -76,16 +77,11 @@ async function loadOverview(shard: number | undefined, previous?: Overview): Pro
   return { ...latest, samples: kept.concat(latest.samples) }
 }
 
-function Charts({ samples, health, memoryBudgetBytes, diskQuotaBytes, diskAvailableBytes }: Overview): ReactNode {
+function Charts({ samples, memoryBudgetBytes, diskQuotaBytes, diskAvailableBytes }: Overview): ReactNode {
   const diskNote =
     diskQuotaBytes === null ? `used, ${bytes(diskAvailableBytes)} free` : `of ${bytes(diskQuotaBytes)} quota`
   return (
     <>
-      {health.state !== 'ready' && (
-        <Notice tone="critical" title={capitalize(health.state.replace('-', ' '))}>
-          {capitalize(health.message)}
-        </Notice>
-      )}
       <div className="charts">
         <Chart spec={RATES} samples={samples} note="per second" />
         <Chart spec={LATENCY} samples={samples} note="99th percentile" />
@@ -120,11 +116,14 @@ function PrefixGroups(): ReactNode {
 }
 
 function Ranking({ hidesIfEmpty }: { hidesIfEmpty: boolean }): ReactNode {
-  const query = useGet('/api/groups', { count: 100, queues: false })
+  const { params } = useRoute()
+  const by = params.by === 'lag' || params.by === 'age' ? params.by : undefined
+  // Job queues have their own table, but no group may be missing from those that are furthest behind.
+  const query = useGet('/api/groups', { count: 100, queues: by ? undefined : false, by })
   const totals = Object.entries(SEVERITIES).map(([severity, { tone, label }]) => {
     const { groups = [], truncated } = query.data ?? {}
     const total = groups.filter(group => group.severity === severity).length
-    const isCut = truncated && groups.at(-1)?.severity === severity
+    const isCut = truncated && (by !== undefined || groups.at(-1)?.severity === severity)
     return (
       total > 0 && (
         <Badge key={severity} tone={tone}>
@@ -134,9 +133,28 @@ function Ranking({ hidesIfEmpty }: { hidesIfEmpty: boolean }): ReactNode {
       )
     )
   })
-  if (hidesIfEmpty && query.data?.groups.length === 0 && !query.data.scanning) return null
+  const order = (
+    <select
+      aria-label="Rank by"
+      value={by ?? ''}
+      onChange={event => setParams({ by: event.target.value || undefined })}
+    >
+      <option value="">Worst first</option>
+      <option value="lag">Most unread first</option>
+      <option value="age">Oldest first</option>
+    </select>
+  )
+  if (hidesIfEmpty && by === undefined && query.data?.groups.length === 0 && !query.data.scanning) return null
   return (
-    <Card title="Consumer groups" tools={totals}>
+    <Card
+      title="Consumer groups"
+      tools={
+        <>
+          {totals}
+          {order}
+        </>
+      }
+    >
       <Loaded query={query}>
         {({ groups, scanning, truncated }) => (
           <>
@@ -145,7 +163,9 @@ function Ranking({ hidesIfEmpty }: { hidesIfEmpty: boolean }): ReactNode {
             )}
             <GroupTable groups={groups} />
             {truncated && (
-              <footer className="muted">These groups need attention most. Find the others under Streams.</footer>
+              <footer className="muted">
+                These groups {by ? 'are furthest behind' : 'need attention most'}. Find the others under Streams.
+              </footer>
             )}
           </>
         )}
@@ -170,8 +190,8 @@ export function OverviewView({ hostShards }: { hostShards?: number }): ReactNode
             {capitalize(data.role)} · up {duration(data.uptimeMs)} · {plural(data.clients, 'client')}
           </span>
         )}
-        {data?.health.state === 'ready' && !data.writeRefusal && !error && (
-          <Badge tone="ok">{shard === undefined ? 'Server' : 'Shard'} ready</Badge>
+        {data?.health.state === 'ready' && !data.writeRefusal && (
+          <Verdict tone="ok">{shard === undefined ? 'Server' : 'Shard'} ready</Verdict>
         )}
       </Heading>
       <WriteRefusal reply={data?.writeRefusal} />
@@ -187,6 +207,7 @@ export function OverviewView({ hostShards }: { hostShards?: number }): ReactNode
       ) : (
         <Loaded query={query}>{overview => <Charts {...overview} />}</Loaded>
       )}
+      <TroubledMailboxes />
       {queues.length > 0 && (
         <Card title="Job queues" tools={truncated && <a href={href('queues')}>Show all</a>}>
           <QueueTable queues={queues} />

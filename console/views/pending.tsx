@@ -1,4 +1,4 @@
-// A group's pending entries, with filters and a selection to acknowledge or release.
+// A group's pending entries, with filters and a selection to acknowledge, release or hand over.
 
 import { useState } from 'react'
 import type { ReactNode } from 'react'
@@ -11,9 +11,10 @@ import { PagedTable } from '../components/table.js'
 import type { Column } from '../components/table.js'
 import { get, groupRef } from '../lib/client.js'
 import { count, dueIn, duration, localTime } from '../lib/format.js'
-import { ONCE, usePage } from '../lib/query.js'
+import { usePage } from '../lib/query.js'
 import { groupHref, jobHref, useRoute } from '../lib/route.js'
-import { AckDialog, AckTrimmedDialog, ReleaseDialog } from './group-actions.js'
+import { AckDialog, AckTrimmedDialog, HandOverDialog, ReleaseDialog } from './group-actions.js'
+import type { Selection } from './group-actions.js'
 
 function Contents({ group, row }: { group: GroupDetail; row: PendingEntry }): ReactNode {
   return (
@@ -69,12 +70,47 @@ const TRIMMED_ADVICE = (
   </Notice>
 )
 
+function SelectionButtons(selection: Selection): ReactNode {
+  const { group, rows } = selection
+  const owned = rows.filter(({ consumer }) => consumer !== null)
+  const stored = rows.filter(({ trimmed }) => !trimmed)
+  return (
+    <>
+      {!group.queue && (
+        <ActionButton
+          on={group}
+          action="hand-over"
+          label="Hand over"
+          dialog={<HandOverDialog {...selection} rows={stored} />}
+          unavailable={
+            (group.consumerList.length === 0 && 'No consumer is known') ||
+            (stored.length === 0 && 'Select entries that have a payload')
+          }
+        />
+      )}
+      <ActionButton
+        on={group}
+        action="release"
+        label="Release"
+        dialog={<ReleaseDialog {...selection} rows={owned} />}
+        unavailable={owned.length === 0 && 'Select entries that have a consumer'}
+      />
+      <ActionButton
+        on={group}
+        action="ack"
+        label="Acknowledge"
+        dialog={<AckDialog {...selection} />}
+        unavailable={rows.length === 0 && 'Select entries first'}
+      />
+    </>
+  )
+}
+
 export function Pending({ group, trimmedOnly }: { group: GroupDetail; trimmedOnly?: boolean }): ReactNode {
   const { consumer } = useRoute().params
   const [checked, setChecked] = useState<readonly string[]>([])
   const filter = { ...groupRef(group), consumer, trimmedOnly }
-  // The search for trimmed entries may walk the whole pending list, so it is not polled.
-  const query = usePage(filter, paging => get('/api/pending', { ...filter, ...paging }), trimmedOnly ? ONCE : undefined)
+  const query = usePage(filter, paging => get('/api/pending', { ...filter, ...paging }))
   const visible = query.data?.items.map(row => row.id) ?? []
   const ids = visible.filter(id => checked.includes(id))
   const toggle = (id: string): void => setChecked(ids.includes(id) ? ids.filter(other => other !== id) : [...ids, id])
@@ -90,15 +126,13 @@ export function Pending({ group, trimmedOnly }: { group: GroupDetail; trimmedOnl
     ...stateColumns(group),
   ]
   const hasTrimmed = trimmedOnly && visible.length > 0
-  const selection = { group, ids, onDone: () => setChecked([]) }
-  const button = { on: group, unavailable: ids.length === 0 && 'Select entries first' }
+  const rows = query.data?.items.filter(row => ids.includes(row.id)) ?? []
   const tools = (
     <>
       <button disabled={visible.length === 0} onClick={() => setChecked(ids.length > 0 ? [] : visible)}>
         {ids.length > 0 ? `Deselect ${ids.length}` : 'Select page'}
       </button>
-      <ActionButton {...button} action="release" label="Release" dialog={<ReleaseDialog {...selection} />} />
-      <ActionButton {...button} action="ack" label="Acknowledge" dialog={<AckDialog {...selection} />} />
+      <SelectionButtons group={group} rows={rows} onDone={() => setChecked([])} />
       {hasTrimmed && (
         <ActionButton
           on={group}

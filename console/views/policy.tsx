@@ -2,13 +2,14 @@
 
 import type { ReactNode } from 'react'
 import { GROUP_OPTIONS, STREAM_OPTIONS } from 'millrace-client/shared/policy-options'
-import type { Counters, GroupDetail, StreamDetail } from '../../src/http/api.js'
-import { ActionButton, Confirm } from '../components/dialog.js'
+import type { Affected, Counters, GroupDetail, StreamDetail, StreamPolicy } from '../../src/http/api.js'
+import { ActionButton } from '../components/dialog.js'
 import { Field } from '../components/form.js'
 import type { FormValues } from '../components/form.js'
 import { Card } from '../components/layout.js'
+import { PreviewDialog } from '../components/preview.js'
 import { Empty } from '../components/status.js'
-import { groupRef, post, streamRef } from '../lib/client.js'
+import { get, groupRef, post, streamRef } from '../lib/client.js'
 import { capitalize, count, localTime } from '../lib/format.js'
 import { policyChanges, policyRows } from '../lib/policy-options.js'
 import type { PolicyRow } from '../lib/policy-options.js'
@@ -19,6 +20,8 @@ interface PolicyProps {
   readonly rows: readonly PolicyRow[] | null
   readonly warning: string
   readonly save: (policy: object) => Promise<unknown>
+  /** The entries that these changes delete, if they concern any. */
+  readonly preview?: (changes: object) => Promise<Affected> | null
 }
 
 function counterText(name: string, value: Counters[string]): string {
@@ -65,7 +68,7 @@ export function OptionList({ rows }: { rows: readonly PolicyRow[] }): ReactNode 
   )
 }
 
-function Policy({ title, target, rows, warning, save }: PolicyProps): ReactNode {
+function Policy({ title, target, rows, warning, save, preview }: PolicyProps): ReactNode {
   if (rows === null)
     return (
       <Empty title="The policy is hidden">
@@ -79,14 +82,24 @@ function Policy({ title, target, rows, warning, save }: PolicyProps): ReactNode 
     return 'Saved the policy.'
   }
   const dialog = (
-    <Confirm title={`Edit the ${title.toLowerCase()}`} target={target} verb="Save" run={run}>
+    <PreviewDialog
+      title={`Edit the ${title.toLowerCase()}`}
+      target={target}
+      verb="Save"
+      preview={values => {
+        const changes = policyChanges(rows, values)
+        return preview?.(changes) ?? null
+      }}
+      run={run}
+      mayBeEmpty
+    >
       <p>{warning} Empty a field to clear its option.</p>
       <div className="form-grid">
         {rows.map(({ name, label, hint, choices, text }) => (
           <Field key={name} {...{ name, label, hint, choices }} defaultValue={text} placeholder="Not set" />
         ))}
       </div>
-    </Confirm>
+    </PreviewDialog>
   )
   return (
     <>
@@ -98,6 +111,23 @@ function Policy({ title, target, rows, warning, save }: PolicyProps): ReactNode 
   )
 }
 
+/** Where IDs are not times, an age counts from now, and so deletes nothing at once. */
+function previewLimits(stream: StreamDetail, changes: Partial<StreamPolicy>): Promise<Affected> | null {
+  const { maxLen, maxBytes, maxAgeMs, drop } = { ...stream.policy!, ...changes }
+  const minId = maxAgeMs !== null && stream.hasTimeIds ? String(Math.max(stream.nowMs - maxAgeMs, 0)) : undefined
+  const ackedOnly = drop !== 'any'
+  // By default, a length of 0 removes nothing from a stream without a group.
+  const isVoid = maxLen === 0 && ackedOnly && stream.groups === 0
+  const limits = {
+    maxLen: isVoid ? undefined : (maxLen ?? undefined),
+    maxBytes: maxBytes === null ? undefined : Number(maxBytes),
+    minId,
+  }
+  const isChanged = ['maxLen', 'maxBytes', 'maxAgeMs', 'drop'].some(name => name in changes)
+  if (!isChanged || Object.values(limits).every(limit => limit === undefined)) return null
+  return get('/api/trim-preview', { ...streamRef(stream), ...limits, ackedOnly })
+}
+
 export function StreamPolicyCard({ stream }: { stream: StreamDetail }): ReactNode {
   return (
     <Policy
@@ -106,6 +136,7 @@ export function StreamPolicyCard({ stream }: { stream: StreamDetail }): ReactNod
       rows={stream.policy && policyRows(STREAM_OPTIONS, stream.policy)}
       warning="Entries beyond a new limit are deleted at once."
       save={policy => post('/api/stream-policy', { ...streamRef(stream), policy })}
+      preview={changes => previewLimits(stream, changes)}
     />
   )
 }

@@ -10,7 +10,7 @@ import { SeverityBadge } from '../components/group-table.js'
 import { HistoryChart } from '../components/history-chart.js'
 import { Card, Heading, Name, Tabs } from '../components/layout.js'
 import type { Tab } from '../components/layout.js'
-import { Badge, Empty, Loaded } from '../components/status.js'
+import { Badge, Empty, Loaded, ReadOnlyBadge } from '../components/status.js'
 import { Table } from '../components/table.js'
 import type { Column } from '../components/table.js'
 import { streamRef } from '../lib/client.js'
@@ -22,7 +22,6 @@ import { useJobTerms } from './job-filter.js'
 import { JobList } from './job-list.js'
 import { Schedules } from './scheduled.js'
 
-const HISTORY_POLL_MS = 10_000
 /** A link without a tab opens the first of these that has jobs. */
 const BY_INTEREST = ['dead', 'waiting', 'running', 'done', 'scheduled'] as const
 
@@ -54,7 +53,7 @@ function Details({ queue }: { queue: QueueDetail }): ReactNode {
     if (params.tab === undefined) setParams({ tab }, 'replaceState')
   })
   const terms = useJobTerms()
-  const history = useGet('/api/queue-history', streamRef(queue), HISTORY_POLL_MS)
+  const history = useGet('/api/queue-history', streamRef(queue))
   const tabs: Tab[] = JOB_STATES.map(state => ({
     id: state,
     label: capitalize(state),
@@ -103,7 +102,7 @@ export function QueueView({ target }: { target: StreamRef }): ReactNode {
       >
         {data && (
           <>
-            {data.allowed.length === 0 && <Badge tone="neutral">Read-only</Badge>}
+            <ReadOnlyBadge allowed={data.allowed} />
             <a href={groupHref(data)}>Tenants and policy</a>
             <ActionButton
               action="policy"

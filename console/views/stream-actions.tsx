@@ -2,12 +2,13 @@
 
 import { useState } from 'react'
 import type { ReactNode } from 'react'
-import type { NewField, StreamRef } from '../../src/http/api.js'
+import type { Affected, NewField, StreamDetail, StreamRef, TrimRequest } from '../../src/http/api.js'
 import { Confirm } from '../components/dialog.js'
 import { Field } from '../components/form.js'
 import type { FormValues } from '../components/form.js'
-import { post } from '../lib/client.js'
-import { entryCount, parseCount, parsePosition } from '../lib/format.js'
+import { PreviewDialog } from '../components/preview.js'
+import { get, post, streamRef } from '../lib/client.js'
+import { entryCount, parseCount, parsePosition, positionHint } from '../lib/format.js'
 
 export function AddDialog({ target }: { target: StreamRef }): ReactNode {
   const [length, setLength] = useState(1)
@@ -51,35 +52,37 @@ export function AddDialog({ target }: { target: StreamRef }): ReactNode {
   )
 }
 
-export function TrimDialog({ target, length }: { target: StreamRef; length: number }): ReactNode {
-  const [mode, setMode] = useState('length')
-  const run = async (values: FormValues): Promise<string> => {
-    const limit = mode === 'length' ? { maxLen: parseCount(values.limit) } : { minId: parsePosition(values.limit) }
-    const { count } = await post('/api/trim', { ...target, ...limit, ackedOnly: 'ackedOnly' in values })
+export function TrimDialog({ stream }: { stream: StreamDetail }): ReactNode {
+  const { length, hasTimeIds } = stream
+  const [isByLength, setByLength] = useState(true)
+  const requestOf = (values: FormValues): TrimRequest => ({
+    ...streamRef(stream),
+    ...(values.by === 'length'
+      ? { maxLen: parseCount(values.length) }
+      : { minId: parsePosition(values.position, hasTimeIds) }),
+    ackedOnly: 'ackedOnly' in values,
+  })
+  const run = async (values: FormValues, affected: Affected | null): Promise<string> => {
+    const { count } = await post('/api/trim', { ...requestOf(values), lastId: affected!.lastId! })
     return `Deleted ${entryCount(count)}.`
   }
+  const preview = (values: FormValues): Promise<Affected> | undefined =>
+    values[values.by] ? get('/api/trim-preview', requestOf(values)) : undefined
   return (
-    <Confirm title="Trim the stream" target={target} verb="Trim" run={run} destructive>
+    <PreviewDialog title="Trim the stream" target={stream} verb="Trim" preview={preview} run={run} destructive>
       <p>The stream has {entryCount(length)}. Trimming deletes the oldest ones and cannot be undone.</p>
-      <select aria-label="Trim by" value={mode} onChange={event => setMode(event.target.value)}>
+      <select name="by" aria-label="Trim by" onChange={event => setByLength(event.target.value === 'length')}>
         <option value="length">By length</option>
-        <option value="position">By ID or time</option>
+        <option value="position">{hasTimeIds ? 'By ID or time' : 'By ID'}</option>
       </select>
-      {mode === 'length' ? (
-        <Field
-          key={mode}
-          label="Entries to keep"
-          hint="Spared entries count toward this number, so newer ones may be deleted in their place."
-          name="limit"
-          inputMode="numeric"
-          required
-        />
+      {isByLength ? (
+        <Field key="length" label="Newest entries to keep" name="length" inputMode="numeric" />
       ) : (
-        <Field key={mode} label="Delete entries before" name="limit" placeholder="ID or YYYY-MM-DD HH:MM" required />
+        <Field key="position" label="Delete entries before" name="position" placeholder={positionHint(hasTimeIds)} />
       )}
       <label>
         <input type="checkbox" name="ackedOnly" defaultChecked /> Delete only entries that every group has acknowledged
       </label>
-    </Confirm>
+    </PreviewDialog>
   )
 }

@@ -6,7 +6,7 @@ import { Breadcrumb } from '../components/breadcrumb.js'
 import { ActionButton } from '../components/dialog.js'
 import { GroupTable } from '../components/group-table.js'
 import { Card, Heading, Stat, Tabs } from '../components/layout.js'
-import { Badge, Loaded } from '../components/status.js'
+import { Badge, Loaded, ReadOnlyBadge } from '../components/status.js'
 import { streamRef } from '../lib/client.js'
 import { bytes, count, plural } from '../lib/format.js'
 import { useGet } from '../lib/query.js'
@@ -26,7 +26,7 @@ function Details({ stream }: { stream: StreamDetail }): ReactNode {
     </Card>
   )
   const tabs = [
-    { id: 'entries', label: 'Entries', content: <Entries target={target} /> },
+    { id: 'entries', label: 'Entries', content: <Entries target={target} hasTimeIds={stream.hasTimeIds} /> },
     { id: 'groups', label: 'Groups', total: stream.groups, content: groups },
     {
       id: 'scheduled',
@@ -41,7 +41,8 @@ function Details({ stream }: { stream: StreamDetail }): ReactNode {
       <dl className="stats">
         <Stat label="Entries" value={count(stream.length)} note={`${count(stream.entriesAdded)} ever added`} />
         <Stat label="Pending" value={count(stream.pending)} note={`in ${plural(stream.groups, 'group')}`} />
-        <Stat label="Payload size" value={bytes(stream.payloadBytes)} note="stored entries" />
+        <Stat label="Payload size" value={bytes(stream.payloadBytes)} note="uncompressed" />
+        <Stat label="On disk" value={bytes(stream.diskBytes)} note="estimated" />
         <Stat label="Delivery state" value={bytes(stream.deliveryBytes)} note="pending lists" />
       </dl>
       <Tabs tabs={tabs} selected={useRoute().params.tab} link={tab => streamHref(stream, { tab })} />
@@ -63,13 +64,8 @@ export function StreamView({ target }: { target: StreamRef }): ReactNode {
       <Heading title={target.stream} parents={<Breadcrumb db={target.db} />} badge={badge}>
         {data && (
           <>
-            {data.allowed.length === 0 && <Badge tone="neutral">Read-only</Badge>}
-            <ActionButton
-              action="trim"
-              on={data}
-              label="Trim"
-              dialog={<TrimDialog target={target} length={data.length} />}
-            />
+            <ReadOnlyBadge allowed={data.allowed} />
+            <ActionButton action="trim" on={data} label="Trim" dialog={<TrimDialog stream={data} />} />
             <ActionButton action="add" on={data} label="Add entry" dialog={<AddDialog target={target} />} primary />
           </>
         )}

@@ -1,18 +1,16 @@
-// The searchable list of a database's streams.
+// A database's streams, found by name or ranked by size.
 
-import { useEffect, useState } from 'react'
 import type { ReactNode } from 'react'
 import type { StreamSummary } from '../../src/http/api.js'
-import { Card, Heading, NameLink } from '../components/layout.js'
-import { Empty } from '../components/status.js'
+import { Card, Heading, NameLink, Tabs } from '../components/layout.js'
+import { Empty, Notice } from '../components/status.js'
 import { PagedTable } from '../components/table.js'
 import type { Column } from '../components/table.js'
 import { get } from '../lib/client.js'
 import { bytes, count, timeOfId } from '../lib/format.js'
-import { ONCE, refreshAll, usePage } from '../lib/query.js'
-import { setParams, streamHref, useRoute } from '../lib/route.js'
-
-const TYPING_PAUSE_MS = 200
+import { useDebounced, usePage } from '../lib/query.js'
+import { href, setParams, streamHref, useRoute } from '../lib/route.js'
+import { Sizes } from './sizes.js'
 
 const COLUMNS: readonly Column<StreamSummary>[] = [
   { label: 'Stream', kind: 'wide', cell: row => <NameLink href={streamHref(row)} value={row.stream} /> },
@@ -33,20 +31,9 @@ const COLUMNS: readonly Column<StreamSummary>[] = [
   { label: 'Last entry', kind: 'number', cell: row => timeOfId(row.lastId) || row.lastId },
 ]
 
-function useDebounced<T>(value: T): T {
-  const [settled, setSettled] = useState(value)
-  useEffect(() => {
-    const timer = setTimeout(() => setSettled(value), TYPING_PAUSE_MS)
-    return () => clearTimeout(timer)
-  }, [value])
-  return settled
-}
-
-export function StreamsView({ db, databases }: { db: number; databases: number }): ReactNode {
-  const { search: typed } = useRoute().params
-  const search = useDebounced(typed)
-  // A search may walk every key name, so it is not polled.
-  const query = usePage([db, search], paging => get('/api/streams', { db, search, ...paging }), ONCE)
+function ByName({ db }: { db: number }): ReactNode {
+  const search = useDebounced(useRoute().params.search)
+  const query = usePage([db, search], paging => get('/api/streams', { db, search, ...paging }))
   const empty = search ? (
     <Empty title="No stream matches">
       Search is case-sensitive. Try a part of the name, or a pattern such as <code>jobs:*</code>.
@@ -58,6 +45,27 @@ export function StreamsView({ db, databases }: { db: number; databases: number }
     </Empty>
   )
   return (
+    <Card title={`Database ${db}`}>
+      <PagedTable query={query} columns={COLUMNS} rowKey={row => row.stream} empty={empty} />
+    </Card>
+  )
+}
+
+export function StreamsView({
+  db,
+  databases,
+  clustered,
+}: {
+  db: number
+  databases: number
+  clustered: boolean
+}): ReactNode {
+  const { search: typed, tab } = useRoute().params
+  const tabs = [
+    { id: 'name', label: 'By name', content: <ByName db={db} /> },
+    { id: 'size', label: 'By size', content: <Sizes db={db} /> },
+  ]
+  return (
     <>
       <Heading title="Streams">
         <div className="row" role="search">
@@ -66,7 +74,7 @@ export function StreamsView({ db, databases }: { db: number; databases: number }
             aria-label="Search streams"
             placeholder="Search by name or pattern"
             value={typed ?? ''}
-            onChange={event => setParams({ search: event.target.value || undefined }, 'replaceState')}
+            onChange={event => setParams({ search: event.target.value || undefined, tab: undefined }, 'replaceState')}
           />
           {databases > 1 && (
             <select aria-label="Database" value={db} onChange={event => setParams({ db: event.target.value })}>
@@ -79,9 +87,8 @@ export function StreamsView({ db, databases }: { db: number; databases: number }
           )}
         </div>
       </Heading>
-      <Card title={`Database ${db}`} tools={<button onClick={refreshAll}>Refresh</button>}>
-        <PagedTable query={query} columns={COLUMNS} rowKey={row => row.stream} empty={empty} />
-      </Card>
+      {clustered && <Notice tone="neutral">These are the streams of this node’s shard.</Notice>}
+      <Tabs tabs={tabs} selected={tab} link={id => href('streams', { db, tab: id })} />
     </>
   )
 }

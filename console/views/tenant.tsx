@@ -7,17 +7,15 @@ import { ActionButton, Confirm } from '../components/dialog.js'
 import { Field, useSubmit } from '../components/form.js'
 import type { FormValues } from '../components/form.js'
 import { Card, Name } from '../components/layout.js'
+import { PreviewDialog } from '../components/preview.js'
 import { Badge, Loaded } from '../components/status.js'
 import { Table } from '../components/table.js'
 import type { Column } from '../components/table.js'
-import { groupRef, post } from '../lib/client.js'
+import { get, groupRef, post } from '../lib/client.js'
 import { count, duration, entryCount, exactDuration, parseDuration } from '../lib/format.js'
 import { policyRows } from '../lib/policy-options.js'
 import { useGet } from '../lib/query.js'
 import { setParams, useRoute } from '../lib/route.js'
-
-/** Exact figures can take a walk over the backlog. */
-const POLL_MS = 10_000
 
 function PauseDialog({ target }: { target: TenantRef }): ReactNode {
   const run = async (values: FormValues): Promise<string> => {
@@ -62,8 +60,9 @@ export async function purgeTenant(target: TenantRef, retries: boolean): Promise<
 function PurgeDialog({ target }: { target: TenantRef }): ReactNode {
   const run = async ({ retries }: FormValues): Promise<string> =>
     `Purged ${entryCount(await purgeTenant(target, retries !== undefined))}.`
+  const preview = (values: FormValues) => get('/api/tenant-purge-preview', { ...target, retries: 'retries' in values })
   return (
-    <Confirm title="Purge the tenant" target={target} verb="Purge" run={run} destructive>
+    <PreviewDialog title="Purge the tenant" target={target} verb="Purge" preview={preview} run={run} destructive>
       <p>
         Every entry of <Name value={target.tenant} /> that this group has not delivered yet counts as done, and no
         worker will get it. Entries in flight stay, and so do later entries.
@@ -71,7 +70,7 @@ function PurgeDialog({ target }: { target: TenantRef }): ReactNode {
       <label>
         <input type="checkbox" name="retries" /> Also purge the entries that wait for a retry
       </label>
-    </Confirm>
+    </PreviewDialog>
   )
 }
 
@@ -83,7 +82,7 @@ function ownLimits({ limits }: TenantDetail): string {
 
 function Found({ group, tenant }: { group: GroupDetail; tenant: string }): ReactNode {
   const target = { ...groupRef(group), tenant }
-  const query = useGet('/api/tenant', target, POLL_MS)
+  const query = useGet('/api/tenant', target)
   const columns: Column<TenantDetail>[] = [
     { label: 'Tenant', kind: 'wide', cell: () => <Name value={tenant} /> },
     {

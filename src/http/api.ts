@@ -48,6 +48,8 @@ export interface SessionInfo {
   readonly user: Name | null
   /** False for the default user of a server without a password. */
   readonly loggedIn: boolean
+  /** Why the login of the request's cookie has ended. */
+  readonly loginEnded?: string
   readonly version: string
   readonly databases: number
   readonly clusterEnabled: boolean
@@ -127,7 +129,8 @@ export interface GroupRef extends StreamRef {
   readonly group: Name
 }
 
-export type Severity = 'ok' | 'warning' | 'stuck'
+/** 'unknown': the server has not seen enough since its start to tell 'ok' from worse. */
+export type Severity = 'ok' | 'unknown' | 'warning' | 'stuck'
 
 export interface GroupHealth extends GroupRef {
   readonly severity: Severity
@@ -171,9 +174,12 @@ export interface QueueDetail extends GroupRef, QueueHealth {
   readonly allowed: readonly Action[]
 }
 
+/** How far behind a group is: by its unread entries, or by the age of its oldest unread entry or open delivery. */
+export type Distance = 'lag' | 'age'
+
 export interface GroupRanking {
   readonly nowMs: number
-  /** Worst first. */
+  /** Worst first, or furthest behind first. */
   readonly groups: readonly GroupHealth[]
   /** There may be healthier groups than those listed. */
   readonly truncated: boolean
@@ -189,6 +195,26 @@ export interface StreamSummary extends StreamRef {
   /** Null when the stream has too many groups to add up. */
   readonly pending: number | null
   readonly deliveryBytes: number | null
+}
+
+export interface SizedStream extends StreamSummary {
+  /** An estimate, after compression. */
+  readonly diskBytes: number
+}
+
+export interface StreamsTotal {
+  readonly streams: number
+  readonly diskBytes: number
+}
+
+export interface StreamSizes extends StreamsTotal {
+  /** When the scan began. That of a large database is repeated only now and then. */
+  readonly measuredAtMs: number
+  /** The share of the keys that the first scan has covered so far; null once it has ended. Each request advances it. */
+  readonly progress: number | null
+  /** Both are the largest, largest first. A prefix ends at the next `:`, `/` or `.`. */
+  readonly prefixes: readonly (StreamsTotal & { readonly prefix: Name })[]
+  readonly largest: readonly SizedStream[]
 }
 
 /** Pass `next` as `cursor` to continue. A search may return a short or empty page before its end. */
@@ -207,6 +233,7 @@ export type Action =
   | 'add'
   | 'ack'
   | 'release'
+  | 'hand-over'
   | 'redrive'
   | 'rewind'
   | 'trim'
@@ -229,10 +256,12 @@ export type GroupPolicy = Readonly<GroupOptions>
 /** The counters of XCFGGET under their own names, such as 'in-flight' and 'scheduled'. */
 export type Counters = Readonly<Record<string, number | string | null>>
 
-export interface StreamDetail extends StreamSummary {
+export interface StreamDetail extends SizedStream {
   readonly nowMs: number
   readonly firstId: EntryId | null
   readonly entriesAdded: number
+  /** Its IDs are Unix ms, so that a time can name a place in it. */
+  readonly hasTimeIds: boolean
   /** Worst first; may be fewer than `groups`. */
   readonly groupHealth: readonly GroupHealth[]
   /** Null if the user may not run XCFGGET. */
@@ -253,6 +282,8 @@ export interface ConsumerInfo {
 export interface GroupDetail extends GroupHealth {
   readonly nowMs: number
   readonly lastDeliveredId: EntryId
+  /** As in StreamDetail. */
+  readonly hasTimeIds: boolean
   readonly deliveryBytes: number
   /** The entries that the group is done with, apart from those that it gave up. Only its growth has a meaning. */
   readonly completed: number
@@ -315,6 +346,7 @@ export interface MailboxShard {
   /** In front of the shard's keys. */
   readonly prefix: Name
   readonly shard: number
+  /** 0 until the first owner opens the shard. */
   readonly epoch: number
   /** Empty while the epoch waits for an owner. */
   readonly owner: Name
@@ -324,6 +356,8 @@ export interface MailboxShard {
   readonly lag: number | null
   /** For how long the watermark has been seen to stand still while records wait. */
   readonly stalledMs: number
+  /** Since when. Until the server has seen the owner work, it is the time of the first record that waits. */
+  readonly waitingSinceAtMs: number | null
   readonly isStalled: boolean
   /** The steps backwards that this server has seen, and those that clients have reported. */
   readonly regressions: number
@@ -531,6 +565,32 @@ export interface NewField {
   readonly encoding?: Payload['encoding']
 }
 
+/** What an action would take. The IDs are null if that is nothing. */
+export interface Affected {
+  readonly count: number
+  readonly firstId: string | null
+  readonly lastId: string | null
+  readonly note?: string
+}
+
+/** Needs a limit. Of several, the one that deletes most applies. A mailbox's log keeps its uncopied records. */
+export interface TrimRequest extends StreamRef {
+  readonly maxLen?: number
+  readonly maxBytes?: number
+  /** An ID, or Unix ms if the stream's IDs are times. */
+  readonly minId?: string
+  /** No later entry goes. Pass that of the preview. */
+  readonly lastId?: EntryId
+  /** Spares what a group has not finished, in addition to the entries within the limit. */
+  readonly ackedOnly?: boolean
+}
+
+/** The group next reads from `from`, an ID or Unix ms. Refused for a move forward, and for a job queue. */
+export type RewindRequest = GroupRef & { readonly from: string }
+
+/** An action skips the entry if it has been delivered or claimed since. */
+export type SeenDelivery = Pick<PendingEntry, 'id' | 'consumer' | 'deliveries'>
+
 interface Route<Input, Output> {
   readonly input: Input
   readonly output: Output
@@ -544,7 +604,7 @@ export interface GetRoutes {
   '/api/overview': Route<{ sinceMs?: number; shard?: number }, Overview>
   '/api/cluster': Route<Empty, ClusterView>
   /** Covers all databases. `queues` keeps only the groups of job queues, or only the others. */
-  '/api/groups': Route<{ count?: number; queues?: boolean }, GroupRanking>
+  '/api/groups': Route<{ count?: number; queues?: boolean; by?: Distance }, GroupRanking>
   /** Covers all databases. Needs XINFO GROUPS, and leaves out the shards whose keys the user may not read. */
   '/api/mailboxes': Route<{ count?: number }, MailboxList>
   /** Covers all databases. Needs XPREFIXGET, and leaves out the prefixes of which the user may not read every key. */
@@ -553,6 +613,8 @@ export interface GetRoutes {
   '/api/prefix': Route<PrefixRef & { group?: Name }, PrefixDetail>
   /** `search` is a substring, or a glob if it has `*`, `?` or `[`. An exact match comes first. */
   '/api/streams': Route<{ db: number; search?: Name } & Paging, Page<StreamSummary>>
+  /** Covers the streams that begin with `prefix`, and that the user may see. */
+  '/api/sizes': Route<{ db: number; prefix?: Name }, StreamSizes>
   '/api/stream': Route<StreamRef, StreamDetail>
   /** Lists cut values at 4 KiB. */
   '/api/entries': Route<EntryQuery, Page<Entry>>
@@ -567,6 +629,11 @@ export interface GetRoutes {
   '/api/queue-cursor': Route<StreamRef & { state: JobState }, { cursor: string; nowMs: number }>
   '/api/queue-jobs': Route<StreamRef & JobFilter & Paging, Page<ListedJob>>
   '/api/queue-tally': Route<StreamRef & JobFilter & { cursor?: string }, TallyStep>
+  /** Counts as the tally does, and finds the first and the last job's ID in place of the causes. */
+  '/api/queue-span': Route<StreamRef & JobFilter & { cursor?: string }, Step & Affected>
+  '/api/trim-preview': Route<TrimRequest, Affected>
+  '/api/rewind-preview': Route<RewindRequest, Affected>
+  '/api/tenant-purge-preview': Route<TenantRef & { retries?: boolean }, Affected>
   '/api/scheduled': Route<StreamRef & Paging, Page<ScheduledEntry>>
   /** The named ones in the order of their names, from the name `from` on. */
   '/api/schedules': Route<StreamRef & Paging & { from?: Name }, Page<ScheduledEntry>>
@@ -591,7 +658,9 @@ export interface PostRoutes {
   '/api/add': Route<StreamRef & { id?: string; fields: readonly NewField[] }, { id: EntryId }>
   '/api/ack': Route<GroupRef & { ids: readonly EntryId[] }, { count: number }>
   /** XNACK SILENT: the entries lose their owner, and the attempt is refunded. */
-  '/api/release': Route<GroupRef & { ids: readonly EntryId[] }, { count: number }>
+  '/api/release': Route<GroupRef & { entries: readonly SeenDelivery[] }, { count: number }>
+  /** XCLAIM for a consumer that exists. Skips entries without a payload. Refused for a job queue. */
+  '/api/hand-over': Route<GroupRef & { to: Name; entries: readonly SeenDelivery[] }, { count: number }>
   /** One XREDRIVE, which moves up to 16 MiB. `letters` are the letters' own IDs. */
   '/api/redrive': Route<GroupRef & { count?: number; tenant?: Name; letters?: readonly EntryId[] }, { count: number }>
   '/api/delete-letters': Route<GroupRef & { letters: readonly EntryId[] }, { count: number }>
@@ -606,10 +675,8 @@ export interface PostRoutes {
   '/api/prefix-redrive': Route<PrefixGroupRef & { count?: number; tenant?: Name }, { count: number }>
   /** A `pauseMs` of null ends the pause. In a cluster, the pause applies to all shards. */
   '/api/prefix-pause': Route<PrefixGroupRef & { pauseMs: number | null }, Empty>
-  /** The group next reads the entries added at or after `toMs`. A move forward is refused. */
-  '/api/rewind': Route<GroupRef & { toMs: number }, { lastDeliveredId: EntryId }>
-  /** Takes either `maxLen` or `minId` (an ID or Unix ms). `ackedOnly` spares what a group has not finished. */
-  '/api/trim': Route<StreamRef & { maxLen?: number; minId?: string; ackedOnly?: boolean }, { count: number }>
+  '/api/rewind': Route<RewindRequest, { lastDeliveredId: EntryId }>
+  '/api/trim': Route<TrimRequest, { count: number }>
   /** Options that are left out stay as they are, and null clears one. */
   '/api/stream-policy': Route<StreamRef & { policy: Partial<StreamPolicy> }, Empty>
   '/api/group-policy': Route<GroupRef & { policy: Partial<GroupPolicy> }, Empty>

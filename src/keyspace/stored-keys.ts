@@ -2,6 +2,7 @@
 // and value are stored.
 
 import { CorruptionError, unlessCorrupt } from '../base/errors.js'
+import { weightOf } from '../storage/packed/block-format.js'
 import type { KeyListReader } from '../storage/packed/block-format.js'
 import { readGroup, readSummary } from '../storage/packed/block-table.js'
 import type { RowSource } from '../storage/packed/block-table.js'
@@ -21,6 +22,8 @@ export interface StoredKey extends Omit<DirectoryRow, 'typeCode'> {
   readonly database: number
   /** Undefined if this release does not know it. */
   readonly type: TypeName | undefined
+  /** The space of a value that is all in its packed record. */
+  readonly packedBytes?: number | undefined
   /** Unload it after use. @throws CorruptionError */
   load(): KeyValue
 }
@@ -134,6 +137,17 @@ export class StoredKeys {
     const { name, expireAtMs, fieldsExpireAtMs } = keys
     const type = typeByCode(keys.typeCode)?.name
     const load = packedValueOf(this.#rows, block, keys)
-    return { database, name, type, objectId: PACKED, expireAtMs, fieldsExpireAtMs, quarantined: false, load }
+    const packedBytes = keys.hasChunks ? undefined : weightOf(keys.storedBytes, name.length)
+    return {
+      database,
+      name,
+      type,
+      objectId: PACKED,
+      expireAtMs,
+      fieldsExpireAtMs,
+      quarantined: false,
+      packedBytes,
+      load,
+    }
   }
 }

@@ -6,6 +6,8 @@ import { unlessCorrupt, UsageError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
 import { StoredKeys } from '../../keyspace/stored-keys.js'
 import type { StoredKey } from '../../keyspace/stored-keys.js'
+import { diskBytesOf, largestFirst, SizeTally } from '../../keyspace/stream-sizes.js'
+import type { Size } from '../../keyspace/stream-sizes.js'
 import { placesIn } from '../../storage/data-directory.js'
 import { unallocatedBytes } from '../../storage/disk/holes.js'
 import { fileBytes } from '../../storage/disk/volume.js'
@@ -27,15 +29,21 @@ export interface StreamStats {
   readonly pending: number
   /** Bytes of its pages before compression. */
   readonly bytes: number
+  /** An estimate, after compression. */
+  readonly diskBytes: number
 }
+
+type Measured = Pick<StreamStats, 'database' | 'key' | 'diskBytes'> & Pick<StoredKey, 'load'>
 
 export interface DirectoryStats {
   readonly folder: string
   readonly inUse: boolean
   /** Per database number, keys by type. */
   readonly keys: Readonly<Record<string, Readonly<Record<string, number>>>>
-  /** The largest ones, those with the most bytes first. */
+  /** The largest ones, those with the most bytes on the disk first. */
   readonly streams: readonly StreamStats[]
+  /** For each database: the sum of all its streams that were asked for, and then the largest sums by key prefix. */
+  readonly prefixes: readonly (Size & { readonly database: number; readonly prefix: string })[]
   readonly tables: Readonly<Record<string, { readonly rows: number; readonly bytes: number }>>
   readonly fileBytes: number
   /** Of the file: free pages, which the next checkpoints use. */
@@ -51,24 +59,35 @@ const TOP = 10
 export const statsTool: ToolRun = async (argv, output) => {
   const command = toolCommand('stats', 'What a data folder holds and takes, as of its last checkpoint.', output)
     .argument('<folder>', 'the data folder; a server may be using it')
-    .option('--top <n>', 'how many of the largest streams are named', String(TOP))
+    .option('--top <n>', 'how many of the largest streams and prefixes are named', String(TOP))
+    .option('--prefix <text>', 'only the streams whose keys begin with it', '')
     .option('--json', 'the report as JSON')
   if (!parsed(command, argv)) return 0
-  const { json, top } = command.opts<{ json?: boolean; top: string }>()
+  const { json, top, prefix } = command.opts<{ json?: boolean; top: string; prefix: string }>()
   if (!/^\d{1,6}$/.test(top)) throw new UsageError(`--top takes a number of streams, not '${top}'.`)
-  const stats = await statsOf(command.args[0], Number(top))
+  const stats = await statsOf(command.args[0], Number(top), Buffer.from(prefix).toString('latin1'))
   if (json === true) output.out(`${JSON.stringify(stats)}\n`)
   else print(stats, output)
   return 0
 }
 
-export async function statsOf(folder: string, top: number): Promise<DirectoryStats> {
+/** @param under latin1 */
+export async function statsOf(folder: string, top: number, under = ''): Promise<DirectoryStats> {
   const places = placesIn(folder)
   const segments = listSegments(places.journal)
   const journalBytes = segments.reduce((sum, { path }) => sum + fileBytes(path), 0)
   const rest = { folder, inUse: places.inUse, journalBytes, journalSegments: segments.length }
   if (!existsSync(join(places.store, DATA_FILE))) {
-    return { ...rest, keys: {}, streams: [], tables: {}, fileBytes: 0, reclaimableBytes: 0, returnedBytes: 0 }
+    return {
+      ...rest,
+      keys: {},
+      streams: [],
+      prefixes: [],
+      tables: {},
+      fileBytes: 0,
+      reclaimableBytes: 0,
+      returnedBytes: 0,
+    }
   }
   const environment = new Environment(places.store, 'read')
   try {
@@ -76,51 +95,66 @@ export async function statsOf(folder: string, top: number): Promise<DirectorySta
     const named = Object.fromEntries(tables.map((table, i) => [TABLE_NAMES[i], table]))
     const returnedBytes = Math.min(unallocatedBytes(statSync(join(places.store, DATA_FILE))), freeBytes)
     const space = { fileBytes: storeBytes, reclaimableBytes: freeBytes, returnedBytes }
-    return { ...rest, ...countKeys(environment, top), tables: named, ...space }
+    return { ...rest, ...countKeys(environment, top, under), tables: named, ...space }
   } finally {
     await environment.close()
   }
 }
 
-function countKeys(environment: Environment, top: number): Pick<DirectoryStats, 'keys' | 'streams'> {
+function countKeys(
+  environment: Environment,
+  top: number,
+  under: string,
+): Pick<DirectoryStats, 'keys' | 'streams' | 'prefixes'> {
   const rows = new ReadRows(environment)
   const keys: Record<string, Record<string, number>> = {}
-  let streams: StreamStats[] = []
-  for (const key of new StoredKeys(rows).readable(environment)) {
-    const { database, type = 'unknown' } = key
+  const tallies = new Map<number, SizeTally<Measured>>()
+  for (const stored of new StoredKeys(rows).readable(environment)) {
+    const { database, name: key, type = 'unknown', packedBytes, load } = stored
     const counts = (keys[database] ??= {})
     counts[type] = (counts[type] ?? 0) + 1
-    if (type !== 'stream') continue
-    const stats = streamStats(key)
-    if (stats !== undefined) streams.push(stats)
-    if (streams.length >= 2 * top + 1000) streams = largest(streams, top)
+    if (type !== 'stream' || !key.startsWith(under)) continue
+    const diskBytes = packedBytes ?? unlessCorrupt(() => diskBytesOf(load() as StreamValue), undefined)
+    if (!tallies.has(database)) tallies.set(database, new SizeTally(top, under))
+    if (diskBytes !== undefined) tallies.get(database)!.add({ database, key, diskBytes, load })
     rows.cache.advance()
   }
-  return { keys, streams: largest(streams, top) }
-}
-
-function largest(streams: StreamStats[], top: number): StreamStats[] {
-  return streams.sort((a, b) => b.bytes - a.bytes).slice(0, top)
+  const largest = [...tallies.values()]
+    .flatMap(tally => tally.largest())
+    .sort(largestFirst)
+    .slice(0, top)
+  const prefixes = [...tallies].flatMap(([database, tally]) =>
+    [{ prefix: under, ...tally.total }, ...tally.prefixes(top)].map(sum => ({ database, ...sum })),
+  )
+  return { keys, streams: largest.flatMap(stream => streamStats(stream) ?? []), prefixes }
 }
 
 /** Undefined when its head or groups are corrupt. */
-function streamStats({ database, name: key, load }: StoredKey): StreamStats | undefined {
+function streamStats({ load, ...measured }: Measured): StreamStats | undefined {
   return unlessCorrupt(() => {
     const stream = load() as StreamValue
     let pending = 0
     for (const group of stream.groups()) pending += group.pendingCount
-    return { database, key, entries: stream.length, groups: stream.groupCount, pending, bytes: stream.memoryUsage() }
+    return { ...measured, entries: stream.length, groups: stream.groupCount, pending, bytes: stream.memoryUsage() }
   }, undefined)
 }
+
+const onDisk = (bytes: number): string => `about ${bytes} bytes on disk`
 
 function print(stats: DirectoryStats, output: ToolOutput): void {
   for (const [database, counts] of Object.entries(stats.keys)) {
     const words = Object.entries(counts).map(([type, count]) => `${count} ${type}`)
     output.out(`database ${database}: ${words.join(', ')}\n`)
   }
-  for (const { database, key, entries, groups, pending, bytes } of stats.streams) {
+  for (const { database, key, entries, groups, pending, bytes, diskBytes } of stats.streams) {
     const where = `stream ${quoted(key)} of database ${database}`
-    output.out(`${where}: ${entries} entries, ${groups} groups, ${pending} pending, ${bytes} bytes\n`)
+    output.out(
+      `${where}: ${entries} entries, ${groups} groups, ${pending} pending, ${bytes} bytes, ${onDisk(diskBytes)}\n`,
+    )
+  }
+  for (const { database, prefix, streams, diskBytes } of stats.prefixes) {
+    const what = prefix === '' ? 'all' : `prefix ${quoted(prefix)}`
+    output.out(`${what} of database ${database}: ${streams} streams, ${onDisk(diskBytes)}\n`)
   }
   for (const [name, { rows, bytes }] of Object.entries(stats.tables)) {
     output.out(`table ${name}: ${rows} rows, ${bytes} bytes\n`)

@@ -1,12 +1,10 @@
-// The routes that change data. Each runs one ordinary command.
+// Which actions a user may take, and the routes that change data with one ordinary command.
 
 import { GROUP_OPTIONS, STREAM_OPTIONS, TENANT_OPTIONS } from 'millrace-client/shared/policy-options'
-import { compareIds, formatId, ID_MIN, idOf, previousId } from '../../base/stream-id.js'
 import type { Action, Name, NewField, PrefixAction } from '../api.js'
-import { openGroup } from '../health/observation.js'
+import { isMailboxLog } from '../health/mailbox-shards.js'
 import { HttpError } from '../http-error.js'
 import { fromName } from '../names.js'
-import { notFound, readStream } from './context.js'
 import type { Handlers, RequestContext } from './context.js'
 import type { Command, HttpClient } from './http-client.js'
 import { changeArguments } from './policies.js'
@@ -21,6 +19,7 @@ export function allowedActions(ctx: RequestContext, key: string, group = ''): Ac
     add: ['XADD', key, '*', '', ''],
     ack: ['XACK', key, group, 0],
     release: ['XNACK', key, group, 'SILENT', 'IDS', 1, 0],
+    'hand-over': ['XCLAIM', key, group, '', 0, 0],
     redrive: ['XREDRIVE', key, group],
     rewind: ['XGROUP', 'SETID', key, group, 0],
     trim: ['XTRIM', key, 'MAXLEN', 0],
@@ -53,7 +52,7 @@ function selectionOf(input: { count?: number; tenant?: Name; letters?: readonly 
 }
 
 async function counting(client: HttpClient, db: number, command: Command): Promise<{ count: number }> {
-  return { count: Number((await client.run(db, command))[0]) }
+  return { count: await client.count(db, command) }
 }
 
 function valueOf({ value, encoding = 'utf8' }: NewField): Buffer {
@@ -67,13 +66,12 @@ function valueOf({ value, encoding = 'utf8' }: NewField): Buffer {
 
 export const actionHandlers = {
   async '/api/add'({ client }, { db, stream, id = '*', fields }) {
+    if (isMailboxLog(fromName(stream))) throw new HttpError('refused', 'Only the library may add to a mailbox’s log.')
     const words = fields.flatMap(field => [fromName(field.name), valueOf(field)])
     return { id: String((await client.run(db, ['XADD', fromName(stream), id, ...words]))[0]) }
   },
   '/api/ack': ({ client }, { db, stream, group, ids }) =>
     counting(client, db, ['XACK', fromName(stream), fromName(group), ...ids]),
-  '/api/release': ({ client }, { db, stream, group, ids }) =>
-    counting(client, db, ['XNACK', fromName(stream), fromName(group), 'SILENT', 'IDS', ids.length, ...ids]),
   '/api/redrive': ({ client }, { db, stream, group, ...selection }) =>
     counting(client, db, ['XREDRIVE', fromName(stream), fromName(group), ...selectionOf(selection)]),
   '/api/delete-letters': ({ client }, { db, stream, group, letters }) =>
@@ -87,26 +85,14 @@ export const actionHandlers = {
     await client.run(db, ['XPREFIXSET', ...names, ...changeArguments(GROUP_OPTIONS, { pauseMs })])
     return {}
   },
-  async '/api/rewind'(ctx, { db, stream, group, toMs }) {
-    const [key, name, target] = [fromName(stream), fromName(group), previousId(idOf(toMs)) ?? ID_MIN]
-    const command: Command = ['XGROUP', 'SETID', key, name, formatId(target)]
-    ctx.client.require(db, command)
-    const position = await readStream(ctx, db, key, function* (opened) {
-      return ((yield* openGroup(opened, name)) ?? notFound('group')).lastDeliveredId
-    })
-    if (compareIds(target, position) > 0) {
-      throw new HttpError('refused', "That time is after the group's position, so unread entries could be skipped.")
-    }
-    await ctx.client.run(db, command)
-    return { lastDeliveredId: formatId(target) }
-  },
-  '/api/trim'({ client }, { db, stream, maxLen, minId, ackedOnly }) {
-    if ((maxLen === undefined) === (minId === undefined))
-      throw new HttpError('bad-request', 'Give either maxLen or minId.')
-    const limit = minId === undefined ? ['MAXLEN', maxLen!] : ['MINID', minId]
-    return counting(client, db, ['XTRIM', fromName(stream), ...limit, ...(ackedOnly ? ['ACKED'] : [])])
-  },
   async '/api/stream-policy'({ client }, { db, stream, policy }) {
+    const hasLimit = [policy.maxLen, policy.maxBytes, policy.maxAgeMs].some(limit => typeof limit === 'number')
+    if (hasLimit && isMailboxLog(fromName(stream))) {
+      throw new HttpError(
+        'refused',
+        'A limit on a mailbox’s log would delete records before its owner has copied them.',
+      )
+    }
     await client.run(db, ['XCFGSET', fromName(stream), ...changeArguments(STREAM_OPTIONS, policy)])
     return {}
   },

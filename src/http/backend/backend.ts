@@ -4,6 +4,7 @@ import type { Log } from '../../base/log.js'
 import { MILLRACE_VERSION } from '../../base/version.js'
 import type { Health, SessionInfo } from '../api.js'
 import { HealthMonitor } from '../health/health-monitor.js'
+import { SizeScans } from '../health/size-scans.js'
 import { StreamReader } from '../health/stream-reader.js'
 import { HttpError } from '../http-error.js'
 import { sharedClockMs } from '../messages.js'
@@ -12,6 +13,7 @@ import { toName, utf8Bytes } from '../names.js'
 import { actionHandlers } from './actions.js'
 import type { Handlers, RequestContext } from './context.js'
 import { entryHandlers } from './entry-routes.js'
+import { groupHandlers } from './group-routes.js'
 import { HttpClient } from './http-client.js'
 import type { ClientHost } from './http-client.js'
 import { jobHandlers } from './job-routes.js'
@@ -23,6 +25,7 @@ import { queueHandlers } from './queue-routes.js'
 import { Sampler } from './sampler.js'
 import { healthOf, serverHandlers } from './server-routes.js'
 import { streamHandlers } from './stream-routes.js'
+import { trimHandlers } from './trim-routes.js'
 
 const HANDLERS: Handlers = {
   ...serverHandlers,
@@ -34,6 +37,8 @@ const HANDLERS: Handlers = {
   ...jobHandlers,
   ...queueHandlers,
   ...actionHandlers,
+  ...groupHandlers,
+  ...trimHandlers,
 }
 
 export class Backend {
@@ -47,7 +52,13 @@ export class Backend {
     const reader = new StreamReader(host.executor)
     this.#host = host
     this.#logins = new Logins(server)
-    this.#shared = { server, reader, monitor: new HealthMonitor(reader, log), sampler: new Sampler(server) }
+    this.#shared = {
+      server,
+      reader,
+      monitor: new HealthMonitor(reader, log),
+      sampler: new Sampler(server),
+      sizes: new SizeScans(reader),
+    }
     this.#shared.monitor.start()
   }
 
@@ -77,14 +88,16 @@ export class Backend {
     if (route === '/api/logout') this.#logins.logOut(peer)
     if (route === '/api/logout' || route === '/api/session') return this.#sessionInfo(peer)
     const user = this.#logins.identify(peer)
-    if (user === undefined) throw new HttpError('unauthorized', 'Authentication is required.')
+    if (user === undefined) throw new HttpError('unauthorized', this.#logins.refusalOf(peer))
     return HANDLERS[route]({ ...this.#shared, client: new HttpClient(this.#host, call, user) }, call.input as never)
   }
 
   #sessionInfo(peer: Peer): SessionInfo {
     const { server } = this.#shared
     const user = this.#logins.identify(peer)
-    if (user === undefined && peer.token !== undefined) return this.#sessionInfo({ ...peer, token: undefined })
+    if (user === undefined && peer.token !== undefined) {
+      return { ...this.#sessionInfo({ ...peer, token: undefined }), loginEnded: this.#logins.refusalOf(peer) }
+    }
     return {
       user: user === undefined ? null : toName(user.name),
       loggedIn: peer.token !== undefined || peer.basic !== undefined,

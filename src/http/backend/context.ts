@@ -3,6 +3,7 @@
 import type { Server } from '../../commands/table/server.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import type { HealthMonitor } from '../health/health-monitor.js'
+import type { SizeScans } from '../health/size-scans.js'
 import type { StreamReader, Task } from '../health/stream-reader.js'
 import { HttpError } from '../http-error.js'
 import type { Calls, Input, Output } from '../messages.js'
@@ -17,6 +18,7 @@ export interface RequestContext {
   readonly reader: StreamReader
   readonly monitor: HealthMonitor
   readonly sampler: Sampler
+  readonly sizes: SizeScans
 }
 
 export type Handlers = {

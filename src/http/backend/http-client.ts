@@ -73,6 +73,11 @@ export class HttpClient {
     return Array.isArray(reply) ? reply : [reply]
   }
 
+  /** As run(), for a reply that is a number. */
+  async count(db: number, command: Command): Promise<number> {
+    return Number((await this.run(db, command))[0])
+  }
+
   /** As run(), for a reply with texts that are not names. */
   async runRaw(db: number, command: Command, bytesMax: number = RAW_REPLY_BYTES_MAX): Promise<RawReply> {
     this.#check(db, command)

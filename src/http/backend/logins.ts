@@ -12,7 +12,11 @@ interface Login {
   readonly user: AclUser
   /** As the ACL keeps it. The session ends when the user loses this password. */
   readonly passwordHash: string
+  isRevoked?: boolean
 }
+
+export const LOGIN_REVOKED = 'Your login has ended, because its password was removed, or its user disabled or deleted.'
+const LOGIN_LOST = 'Your login has ended, because the server has restarted or the login was too old.'
 
 export function addressOf({ ip, port }: Peer): string {
   return `${ip.includes(':') ? `[${ip}]` : ip}:${port}`
@@ -43,9 +47,14 @@ export class Logins {
     if (login === undefined) return undefined
     const { user, passwordHash } = login
     const isAccepted = user.enabled && (user.nopass || user.passwords.includes(passwordHash))
-    if (isAccepted && users.get(user.name) === user) return user
-    this.logOut(peer)
-    return undefined
+    login.isRevoked ||= !isAccepted || users.get(user.name) !== user
+    return login.isRevoked ? undefined : user
+  }
+
+  /** Why identify() has found no user. */
+  refusalOf({ token }: Peer): string {
+    if (token === undefined) return 'Authentication is required.'
+    return this.#sessions.get(token)?.isRevoked === true ? LOGIN_REVOKED : LOGIN_LOST
   }
 
   /** Takes latin1 strings, and returns the session's token. @throws HttpError */

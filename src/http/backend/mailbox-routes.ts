@@ -11,13 +11,15 @@ import { LIST_GROUPS } from './rankings.js'
 
 const OWNER_BYTES_MAX = 200
 
-function describe(found: ShardObservation, stuckMs: number): MailboxShard {
+function describe(found: ShardObservation, stuckMs: number, nowMs: number): MailboxShard {
   const standsStill = found.stalledMs > stuckMs
+  const mayStandStill = !standsStill && nowMs - (found.waitingSinceAtMs ?? nowMs) > stuckMs
   const troubles: [applies: boolean, severity: Severity, reason: string][] = [
     [found.watermark === null, 'stuck', 'its watermarks cannot be read'],
     [standsStill, 'stuck', 'records wait, and the watermark stands still'],
     [found.regressions > 0, 'warning', 'its sequence has gone backwards'],
-    [found.owner === '', 'warning', 'the epoch waits for an owner'],
+    [found.owner === '', 'warning', found.epoch === 0 ? 'no owner has opened it here' : 'the epoch waits for an owner'],
+    [mayStandStill, 'unknown', 'old records wait, and the owner has not been seen to work yet'],
   ]
   const present = troubles.filter(([applies]) => applies)
   return {
@@ -38,7 +40,7 @@ function* visibleShards(ctx: RequestContext): Task<MailboxShard[]> {
     const maySee =
       (found.db === 0 || client.may(['SELECT', found.db])) &&
       Object.values(shardKeys(found)).every(key => client.may(['XINFO', 'GROUPS', key]))
-    if (maySee) shards.push(describe(found, stuckMsOf(ctx)))
+    if (maySee) shards.push(describe(found, stuckMsOf(ctx), ctx.reader.nowMs()))
     yield
   }
   return shards

@@ -6,7 +6,7 @@ import { globMatch } from '../../base/glob.js'
 import { queuesOf } from '../../commands/queue/queues-of.js'
 import type { ReadyQueue } from '../../types/queue/prefix/ready-queue.js'
 import type { GroupHealth, PrefixQueue, PrefixRef } from '../api.js'
-import { worstFirst } from '../health/diagnosis.js'
+import { SEVERITIES, worstFirst } from '../health/diagnosis.js'
 import type { Diagnosis } from '../health/diagnosis.js'
 import type { GroupTracker } from '../health/group-tracker.js'
 import { describeQueue, worstQueueFirst } from '../health/queue-diagnosis.js'
@@ -24,6 +24,7 @@ import { describeWorst, NAME_CHARACTERS_MAX } from './rankings.js'
 export const GET_PREFIX: Command = ['XPREFIXGET', '']
 /** Of each queue in a scrape. */
 const WORST_SERIES = 5
+const [UNKNOWN, WARNING, STUCK] = (['unknown', 'warning', 'stuck'] as const).map(name => SEVERITIES.indexOf(name))
 
 interface Listed {
   readonly health: PrefixQueue
@@ -45,8 +46,8 @@ function healthOf(ctx: RequestContext, tracker: GroupTracker, db: number, queue:
     pending,
     readyStreams: unlessCorrupt(() => queue.readyCount(nowMs), 0),
     waitingStreams: unlessCorrupt(() => queue.waitingCount(nowMs), 0),
-    warningStreams: trouble?.streams[1] ?? 0,
-    stuckStreams: trouble?.streams[2] ?? 0,
+    warningStreams: trouble?.streams[WARNING] ?? 0,
+    stuckStreams: trouble?.streams[STUCK] ?? 0,
     deadLetters: tracker.letters[db].lettersOf(queue),
     oldestMs: lag + pending > 0 ? (trouble?.oldestMs ?? 0) : null,
     oldestReadyMs: unlessCorrupt(() => queue.oldestReadyMs(nowMs), undefined) ?? null,
@@ -55,7 +56,8 @@ function healthOf(ctx: RequestContext, tracker: GroupTracker, db: number, queue:
   }
   const { groups = [] } = queuesOf(tracker.keyspace.database(db)).prefixes?.definition(queue.prefix) ?? {}
   const ackWaitMs = groups.find(({ name }) => name === queue.group)?.settings.ackWait ?? 0
-  return describeQueue(figures, stuckMsOf(ctx), ackWaitMs, !ctx.server.replication.isReplica)
+  const isRated = lag + pending === 0 || (tracker.complete && !trouble?.streams[UNKNOWN])
+  return describeQueue(figures, stuckMsOf(ctx), ackWaitMs, !ctx.server.replication.isReplica, isRated)
 }
 
 /** The first `count` queues that the user may see, worst first, and as many prefixes without a group. */
@@ -123,7 +125,7 @@ export function* prefixSeries(
   for (const { health, queue } of queues) {
     if (worst.length === count) break
     const { db, prefix, group } = health
-    const troubled = suspectsOf(ctx, tracker, queue).filter(({ level }) => level > 0)
+    const troubled = suspectsOf(ctx, tracker, queue).filter(({ level }) => level >= WARNING)
     for (const { key, entries, waitedMs } of troubled.slice(0, Math.min(WORST_SERIES, count - worst.length))) {
       const stream = toName(key)
       characters += prefix.length + group.length + stream.length

@@ -10,6 +10,7 @@ import { bytesToName, fromName, toName, utf8Bytes } from '../names.js'
 import { HttpError } from '../http-error.js'
 import { stepwise } from '../health/stream-reader.js'
 import type { Cause, JobFilter, ListedJob, QueueHistory } from '../queue-api.js'
+import { joinSpans, NOTHING, spanOf } from '../spans.js'
 import { allowedActions } from './actions.js'
 import { notFound, PAGE_ITEMS, readStream, stuckMsOf } from './context.js'
 import type { Handlers, RequestContext } from './context.js'
@@ -19,6 +20,7 @@ import { consumersOf } from './stream-routes.js'
 
 /** One request goes on with a scan for this long. */
 const STEPS_MS = 200
+const JOBS_PER_STEP = 1000
 /** A worker without jobs reads every second. */
 const SILENCE_MS_MAX = 10_000
 const COMMANDS = { retry: 'XJOBRETRY', promote: 'XJOBPROMOTE', remove: 'XJOBREMOVE' } as const
@@ -110,6 +112,13 @@ export const queueHandlers = {
     return { items, next: await runSteps(ctx, 'XJOBSCAN', input, take, options) }
   },
 
+  async '/api/queue-span'(ctx, input) {
+    let span = NOTHING
+    const take = (jobs: RawReply[]): unknown => (span = joinSpans(span, spanOf(jobs.map(job => listedJobOf(job).job))))
+    const next = await runSteps(ctx, 'XJOBSCAN', input, take, () => ['COUNT', JOBS_PER_STEP])
+    return { ...span, next }
+  },
+
   async '/api/queue-tally'(ctx, input) {
     const parts: Cause[] = []
     const take = (rows: [cause: Buffer, count: number, example: Buffer][]): void => {
@@ -135,7 +144,7 @@ export const queueHandlers = {
       return [COMMANDS[change], key, 'IDS', 1, fromName(job), ...filter] as const
     })
     let count = 0
-    for (const command of commands) count += Number((await client.run(db, command))[0])
+    for (const command of commands) count += await client.count(db, command)
     return { count }
   },
 

@@ -1,9 +1,9 @@
-// The groups that are worst off among those that a user may see.
+// The groups that are worst off, or furthest behind, among those that a user may see.
 
 import { globMatch } from '../../base/glob.js'
 import { requestOf } from '../../resp/request.js'
-import type { GroupHealth } from '../api.js'
-import { describeGroup, displayOrder } from '../health/diagnosis.js'
+import type { Distance, GroupHealth } from '../api.js'
+import { describeGroup, displayOrder, furthestBehind } from '../health/diagnosis.js'
 import type { Diagnosis } from '../health/diagnosis.js'
 import type { GroupTracker } from '../health/group-tracker.js'
 import type { Observation } from '../health/observation.js'
@@ -34,13 +34,15 @@ interface Selection {
   readonly patterns?: readonly string[]
   /** Only the groups of job queues, or only the others. */
   readonly queues?: boolean
+  /** In place of the order by trouble. */
+  readonly by?: Distance
 }
 
 export async function rankGroups(
   ctx: RequestContext,
   tracker: GroupTracker,
   count: number,
-  { patterns, queues }: Selection,
+  { patterns, queues, by }: Selection,
 ): Promise<GroupSeries> {
   const { client, reader } = ctx
   const isVisible = ({ db, key, jobs }: Observation): boolean =>
@@ -48,8 +50,8 @@ export async function rankGroups(
     (patterns?.some(pattern => globMatch(pattern, key)) ?? true) &&
     (db === 0 || client.may(['SELECT', db])) &&
     client.may(['XINFO', 'GROUPS', key])
-  const { first, others } = await reader.run(tracker.list(count, isVisible))
-  const groups = await reader.run(describeWorst(ctx, first))
+  const { first, others } = await reader.run(tracker.list(count, isVisible, by))
+  const groups = await reader.run(describeWorst(ctx, first, by && furthestBehind(by)))
   const request = requestOf(LIST_GROUPS)
   const seesAll =
     patterns === undefined && client.user.readsEveryKeyWith(reader.executor.table.lookup(request)!, request)

@@ -89,9 +89,9 @@ export const serverHandlers = {
     return clusterView(server)
   },
 
-  async '/api/groups'(ctx, { count = PAGE_ITEMS, queues }) {
+  async '/api/groups'(ctx, { count = PAGE_ITEMS, ...selection }) {
     if (!ctx.client.may(LIST_GROUPS, true)) ctx.client.require(0, LIST_GROUPS)
-    const { groups, omitted, scanning } = await rankGroups(ctx, await ctx.monitor.refresh(), count, { queues })
+    const { groups, omitted, scanning } = await rankGroups(ctx, await ctx.monitor.refresh(), count, selection)
     return { nowMs: ctx.reader.nowMs(), groups, truncated: omitted > 0, scanning }
   },
 

@@ -1,14 +1,16 @@
-// The routes that search streams and describe one stream or group.
+// The routes that search and measure streams, and describe one stream or group.
 
 import { GROUP_OPTIONS, STREAM_OPTIONS, TENANT_OPTIONS } from 'millrace-client/shared/policy-options'
 import { globMatch } from '../../base/glob.js'
 import { formatId, ID_MAX, ID_MIN } from '../../base/stream-id.js'
 import type { GroupConsumer, StreamGroup } from '../../types/stream/stream-api.js'
-import type { ConsumerInfo, GroupHealth, Page, StreamSummary, TenantDetail } from '../api.js'
+import type { ConsumerInfo, GroupHealth, Page, SizedStream, StreamSizes, StreamSummary, TenantDetail } from '../api.js'
 import type { Diagnosis } from '../health/diagnosis.js'
 import { describeGroup, worstFirst } from '../health/diagnosis.js'
 import { VISITS_MAX } from '../health/observation.js'
 import type { OpenStream } from '../health/observation.js'
+import { diskBytesAt } from '../health/size-scans.js'
+import type { SizeScan } from '../health/size-scans.js'
 import { stepwise } from '../health/stream-reader.js'
 import type { Task } from '../health/stream-reader.js'
 import { sharedClockMs } from '../messages.js'
@@ -18,6 +20,7 @@ import { allowedActions } from './actions.js'
 import { notFound, PAGE_ITEMS, readStream, stuckMsOf } from './context.js'
 import type { Handlers, RequestContext } from './context.js'
 import { readOptions, readPolicy, tenantOf } from './policies.js'
+import { hasTimeIds } from './positions.js'
 import { describeWorst } from './rankings.js'
 
 /** A search looks at this many keys, and at more while it has time. */
@@ -25,6 +28,8 @@ const SEARCH_KEYS_MIN = 5000
 const SEARCH_MS = 100
 /** Of groups or consumers. */
 const LISTED_MAX = 200
+/** More than a page shows, so that a host can add up those of its shards. */
+const PREFIXES_MAX = 500
 
 function* summarize({ db, key, stream }: OpenStream, groupsMax: number): Task<StreamSummary> {
   const groups = stream.groupCount <= groupsMax ? yield* stepwise(stream, () => stream.groups()) : undefined
@@ -113,7 +118,31 @@ export function consumersOf(group: StreamGroup, nowMs: number): ConsumerInfo[] {
   }))
 }
 
+function* describeSizes({ reader }: RequestContext, db: number, { tally, ...scan }: SizeScan): Task<StreamSizes> {
+  const largest: SizedStream[] = []
+  for (const { key, diskBytes } of tally.largest()) {
+    const summary = yield* reader.inspect(db, key, stream => summarize({ db, key, stream }, LISTED_MAX))
+    if (summary !== undefined) largest.push({ ...summary, diskBytes })
+    yield
+  }
+  return {
+    ...tally.total,
+    measuredAtMs: scan.startedAtMs,
+    progress: scan.cursor === undefined ? null : Math.min(scan.keysSeen / (scan.generation.directory.size || 1), 1),
+    prefixes: tally.prefixes(PREFIXES_MAX).map(sum => ({ ...sum, prefix: toName(sum.prefix) })),
+    largest,
+  }
+}
+
 export const streamHandlers = {
+  async '/api/sizes'(ctx, { db, prefix = '' }) {
+    const { client, reader, sizes } = ctx
+    client.require(db, ['SCAN', 0])
+    const isVisible = (key: string): boolean => client.may(['XINFO', 'STREAM', key])
+    const scan = await sizes.advance({ db, under: fromName(prefix), access: client.user.line(), isVisible })
+    return reader.run(describeSizes(ctx, db, scan))
+  },
+
   '/api/streams'(ctx, input) {
     ctx.client.require(input.db, ['SCAN', 0])
     return ctx.reader.run(search(ctx, input, fromName(input.search ?? '')))
@@ -128,8 +157,10 @@ export const streamHandlers = {
       return {
         groupHealth: client.may(['XINFO', 'GROUPS', key]) ? yield* groupsOf(ctx, at) : [],
         ...(yield* summarize(at, VISITS_MAX)),
+        diskBytes: yield* diskBytesAt(reader, db, key, stream),
         firstId: stream.length === 0 ? null : formatId(stream.firstId),
         entriesAdded: Number(stream.entriesAdded),
+        hasTimeIds: hasTimeIds(stream),
       }
     })
     const policy = await readPolicy(client, STREAM_OPTIONS, db, key)
@@ -147,6 +178,7 @@ export const streamHandlers = {
         ...describeGroup(observation, stuckMsOf(ctx)),
         nowMs: observation.atMs,
         lastDeliveredId: formatId(group.lastDeliveredId),
+        hasTimeIds: hasTimeIds(stream),
         deliveryBytes: group.memoryUsage(),
         completed: observation.completed,
         trimmedPending: observation.trimmedPending,

@@ -1,7 +1,7 @@
 // Judges a consumer group by its figures, says why, and ranks groups by trouble.
 
 import type { GroupLimit } from 'millrace-client/shared/policy-options'
-import type { GroupHealth, Severity } from '../api.js'
+import type { Distance, GroupHealth, Severity } from '../api.js'
 import { toName } from '../names.js'
 import type { Observation } from './observation.js'
 
@@ -24,7 +24,7 @@ export interface Diagnosis extends Rank {
   readonly observation: Observation
 }
 
-export const SEVERITIES: readonly Severity[] = ['ok', 'warning', 'stuck']
+export const SEVERITIES: readonly Severity[] = ['ok', 'unknown', 'warning', 'stuck']
 const MANY_DELIVERIES = 5
 const MANY_FAILURES = 5
 const UNITS = [
@@ -132,6 +132,17 @@ const RULES: readonly Rule[] = [
     applies: group => group.trimmedPending > 0,
     reason: group => `${counted(group.trimmedPending, 'pending entry was', 'pending entries were')} trimmed`,
   },
+  {
+    severity: 'unknown',
+    applies: (group, stuckMs) =>
+      !isFailing(group, stuckMs) && isFailing({ ...group, failuresInRow: group.failuresInRowMax }, stuckMs),
+    reason: group => `up to ${counted(group.failuresInRowMax, 'attempt')} in a row may have failed`,
+  },
+  {
+    severity: 'unknown',
+    applies: (group, stuckMs) => (group.unreadAfterStartMs ?? Infinity) < stuckMs && !isBehind(group, stuckMs),
+    reason: () => 'entries wait, and no consumer has read since the server started',
+  },
 ]
 
 /**
@@ -158,9 +169,9 @@ function busyMs({ pending, unowned, ackWaitMs }: Observation): number {
 
 /** Ages are not extrapolated, or an old observation of a busy group would make it look stuck. */
 export function diagnose(observation: Observation, stuckMs: number): Diagnosis {
-  const { lag, pending, deadLetters, oldestUnreadMs, oldestPendingMs } = observation
+  const { lag, pending, deadLetters } = observation
   const level = SEVERITIES.indexOf(RULES.find(rule => rule.applies(observation, stuckMs))?.severity ?? 'ok')
-  const score = scoreOf(lag + pending + deadLetters, Math.max(oldestUnreadMs ?? 0, oldestPendingMs ?? 0), stuckMs)
+  const score = scoreOf(lag + pending + deadLetters, distanceOf(observation, 'age'), stuckMs)
   return { observation, level, score }
 }
 
@@ -184,12 +195,24 @@ export function steadyForMs({ level, observation: group }: Diagnosis, stuckMs: n
     ),
     needsReader(group, stuckMs) && !hasPool ? until(unattendedMs(group), Math.max(stuckMs, busyMs(group))) : Infinity,
     waitsForClock(group) ? stuckMs : Infinity,
-    group.failuresInRow > 0 ? until(group.sinceSuccessMs, stuckMs) : Infinity,
+    group.failuresInRowMax > 0 ? until(group.sinceSuccessMs, stuckMs) : Infinity,
   )
 }
 
 export function worstFirst(a: Rank, b: Rank): number {
   return b.level - a.level || b.score - a.score
+}
+
+/** The lag, or the longest wait as of the observation. */
+export function distanceOf(
+  group: Pick<GroupHealth, 'lag' | 'oldestUnreadMs' | 'oldestPendingMs'>,
+  by: Distance,
+): number {
+  return by === 'lag' ? group.lag : Math.max(group.oldestUnreadMs ?? 0, group.oldestPendingMs ?? 0)
+}
+
+export function furthestBehind(by: Distance): (a: Diagnosis, b: Diagnosis) => number {
+  return (a, b) => distanceOf(b.observation, by) - distanceOf(a.observation, by)
 }
 
 /** Healthy groups go by name, so that lists and capped series stay the same from one request to the next. */

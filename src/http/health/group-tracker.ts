@@ -10,7 +10,9 @@ import type { Generation } from '../../keyspace/generation.js'
 import { State } from '../../keyspace/stream-stats-table.js'
 import { StoredWork } from '../../storage/packed/block-format.js'
 import type { ReadyQueue } from '../../types/queue/prefix/ready-queue.js'
-import { displayOrder, worstFirst } from './diagnosis.js'
+import type { Distance } from '../api.js'
+import { sharedClockMs } from '../messages.js'
+import { displayOrder, distanceOf, furthestBehind, worstFirst } from './diagnosis.js'
 import type { Diagnosis } from './diagnosis.js'
 import { HealthIndex } from './health-index.js'
 import { LetterCensus } from './letter-census.js'
@@ -27,6 +29,7 @@ const KEYS_PER_STEP = 64
 const VISITS_PER_STEP = 4
 /** A stream with more takes long to read, and must not hold up the others. */
 const GROUPS_MAX = 200
+const BEHIND_MS_MAX = 1000
 const USED = (1 << State.Changed) | (1 << State.Visited)
 
 /** Returns the work that a stream needs, if any is left. */
@@ -94,11 +97,18 @@ export class GroupTracker {
     return this.#survey?.queues.get(this.pools.numberOf(queue) ?? NO_QUEUE)
   }
 
-  /** The first `count` visible groups in display order, and how many others the index has. */
-  *list(count: number, isVisible: (group: Observation) => boolean): Task<{ first: Diagnosis[]; others: number }> {
+  /** The first `count` visible groups in display order or by distance, and how many others are known. */
+  *list(
+    count: number,
+    isVisible: (group: Observation) => boolean,
+    by?: Distance,
+  ): Task<{ first: Diagnosis[]; others: number }> {
     const first: Diagnosis[] = []
     let [others, visits] = [0, 0]
-    for (const diagnosis of this.#index.all().sort(displayOrder)) {
+    const unindexed =
+      by === undefined || this.unindexed === 0 ? [] : yield* this.#behindOutsideIndex(count, isVisible, by)
+    const all = this.#index.all().concat(unindexed).sort(displayOrder)
+    for (const diagnosis of by === undefined ? all : all.sort(furthestBehind(by))) {
       if (visits++ % KEYS_PER_STEP === 0) yield
       const { db, key, streamId } = diagnosis.observation
       if (!isVisible(diagnosis.observation)) continue
@@ -185,6 +195,26 @@ export class GroupTracker {
       yield* this.visitor.revisit(this.keyspace.database(db), key, GROUPS_MAX)
       yield
     }
+  }
+
+  /** Reads the streams that are furthest behind by the ledger, until no other can be among the first `count`. */
+  *#behindOutsideIndex(count: number, isVisible: (group: Observation) => boolean, by: Distance): Task<Diagnosis[]> {
+    const untilMs = sharedClockMs() + BEHIND_MS_MAX
+    const visited = new Set<string>()
+    let leaders: Diagnosis[] = []
+    for (const { db, key, score } of this.#survey?.behind[by].worstFirst() ?? []) {
+      const isSettled = leaders.length === count && distanceOf(leaders[count - 1].observation, by) >= score
+      if (isSettled || sharedClockMs() > untilMs) break
+      if (visited.has(`${db}:${key}`)) continue
+      visited.add(`${db}:${key}`)
+      const found = yield* this.visitor.diagnose(this.keyspace.database(db), key)
+      leaders = leaders
+        .concat(found.filter(({ observation }) => isVisible(observation)))
+        .sort(furthestBehind(by))
+        .slice(0, count)
+      yield
+    }
+    return leaders.filter(({ observation: { db, key, group } }) => this.indexed(db, key)?.has(group) !== true)
   }
 
   /** Indexes the groups of streams in these states, while there is room. */

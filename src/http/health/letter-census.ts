@@ -3,14 +3,12 @@
 
 import { isDefaultTargetUnder } from 'millrace-client/shared/queue-defaults'
 import { isDeadLetterKey } from '../../base/dead-letter-key.js'
-import { CorruptionError } from '../../base/errors.js'
 import { needsScan, targetsOf } from '../../commands/queue/prefix/prefix-redrive.js'
 import type { Targets } from '../../commands/queue/prefix/prefix-redrive.js'
 import { queuesOf } from '../../commands/queue/queues-of.js'
 import type { Generation } from '../../keyspace/generation.js'
 import type { RecordRef } from '../../keyspace/key-records.js'
 import type { Database } from '../../keyspace/keyspace.js'
-import { State } from '../../keyspace/stream-stats-table.js'
 import type { Catalog } from '../../types/queue/prefix/catalog.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import { LetterTally } from './letter-tally.js'
@@ -163,34 +161,25 @@ export class LetterCensus {
   }
 
   *#count(counts: Counts, key: string): Task<void> {
-    const { generation, tallies, changed } = counts
+    const { tallies, changed } = counts
     const info = this.#reader.find(this.#db.index, key)
     // Only an object id proves that this stream was counted before. A packed stream has no id, but is cheap to recount.
     if (info === undefined || info.isPacked || info.objectId !== tallies.get(key)?.streamId) counts.forget(key)
     if (info === undefined) return void changed.delete(key)
     const tally = tallies.get(key) ?? new LetterTally(info.objectId, counts.writersOf(key)!)
     tallies.set(key, tally)
-    const ref = generation.directory.find(generation.keys.hashOf(key), key)
-    const statsTable = generation.startStatsTable()
-    const state = generation.isDeferred(ref) ? State.None : statsTable.stateOf(ref)
-    function* steps(stream: StreamValue): Task<void> {
-      // Opening the stream has marked it as used. Undo the mark, or the stream would be recounted forever.
-      if (state !== State.None) statsTable.setState(ref, state)
+    function* steps(stream: StreamValue): Task<true> {
       for (let step = 0; step < STEPS_PER_TURN && tallies.get(key) === tally; step++) {
         const hasMore = tally.step(stream)
         changed.delete(key)
-        if (!hasMore) return
+        if (!hasMore) break
         changed.add(key)
         yield
       }
+      return true
     }
-    try {
-      yield* this.#reader.open(this.#db.index, key, 'unload', steps)
-    } catch (error) {
-      if (!(error instanceof CorruptionError)) throw error
-      // The letters that precede the corrupt page stay counted.
-      changed.delete(key)
-    }
+    // The letters that precede a corrupt page stay counted.
+    if ((yield* this.#reader.inspect(this.#db.index, key, steps)) === undefined) changed.delete(key)
     yield
   }
 }

@@ -1,15 +1,15 @@
-// Finds the mailbox shards by the names of their registries (docs/format/mailbox.md), and observes them.
+// Finds the mailbox shards by the names of their registries and logs (docs/format/mailbox.md), and observes them.
 // A stall and a step backwards show only between two observations, so the last one is kept for each shard.
 
-import { CorruptionError, ReplyError } from '../../base/errors.js'
+import { unlessCorrupt } from '../../base/errors.js'
 import { ID_MAX, idOf } from '../../base/stream-id.js'
 import { Watermarks } from '../../commands/mailbox/lane-watermark.js'
 import { NO_OFFSET } from '../../commands/mailbox/mailbox-arguments.js'
 import { textOf } from '../../commands/mailbox/mailbox-state.js'
 import type { RecordRef } from '../../keyspace/key-records.js'
-import type { Database } from '../../keyspace/keyspace.js'
 import type { ListedKey } from '../../storage/packed/block-builder.js'
 import type { HashValue } from '../../types/hash/hash-value.js'
+import { fieldOf } from '../../types/queue/delivery/entry-fields.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import type { MailboxShard } from '../api.js'
 import { SEVERITIES } from './diagnosis.js'
@@ -18,7 +18,7 @@ import type { StreamReader, Task } from './stream-reader.js'
 const SHARDS_MAX = 10_000
 const KEYS_PER_STEP = 256
 const PREFIX_BYTES_MAX = 256
-const REGISTRY = new RegExp(`^([^]{0,${PREFIX_BYTES_MAX}})mbregistry:\\{(0|[1-9]\\d{0,9})\\}$`)
+const SHARD_KEY = /^([^]*)(mbregistry|mblog):\{(0|[1-9]\d{0,9})\}$/
 const CLOSING_BRACE = '}'.charCodeAt(0)
 
 /** Its prefix and owner are latin1. */
@@ -29,6 +29,19 @@ export function shardKeys({ prefix, shard }: Pick<ShardObservation, 'prefix' | '
   return { registry: key('mbregistry'), watermarks: key('wm'), log: key('mblog') }
 }
 
+export const isMailboxLog = (key: string): boolean => SHARD_KEY.exec(key)?.[2] === 'mblog'
+
+/** Of a mailbox's log: the last offset that the owner is known to have copied, or NO_OFFSET. Else undefined. */
+export function copiedOffsetOf(reader: StreamReader, db: number, key: string): number | undefined {
+  if (!isMailboxLog(key)) return undefined
+  const [, prefix, , shard] = SHARD_KEY.exec(key)!
+  return watermarksAt(reader, db, shardKeys({ prefix, shard: Number(shard) }).watermarks)?.lowest ?? NO_OFFSET
+}
+
+function watermarksAt(reader: StreamReader, db: number, key: string): Watermarks | undefined {
+  return reader.peek(db, key, 'hash', (hash: HashValue) => new Watermarks(hash))
+}
+
 /** Shards of one severity are sorted by name, so that the list stays the same from one request to the next. */
 export function worstShardFirst(a: MailboxShard, b: MailboxShard): number {
   const byPrefix = a.prefix === b.prefix ? 0 : a.prefix < b.prefix ? -1 : 1
@@ -37,7 +50,9 @@ export function worstShardFirst(a: MailboxShard, b: MailboxShard): number {
 
 class KnownShard {
   regressions = 0
-  #epoch = 0
+  /** The owner has been seen to keep up, or to advance. */
+  hasWorked = false
+  #epoch: number | undefined
   #watermark = NO_OFFSET
   #waitingSinceMs: number | undefined
 
@@ -49,8 +64,12 @@ class KnownShard {
 
   /** Returns `stalledMs`. A new epoch alone is no progress: an owner may crash and restart at the same record. */
   note(epoch: number, watermark: number, isBehind: boolean, nowMs: number): number {
-    if (epoch < this.#epoch || (epoch === this.#epoch && watermark < this.#watermark)) this.regressions++
-    if (!isBehind || watermark !== this.#watermark) this.#waitingSinceMs = undefined
+    const before = this.#epoch ?? 0
+    if (epoch < before || (epoch === before && watermark < this.#watermark)) this.regressions++
+    if (!isBehind || (this.#epoch !== undefined && watermark !== this.#watermark)) {
+      this.#waitingSinceMs = undefined
+      this.hasWorked = true
+    }
     this.#epoch = epoch
     this.#watermark = watermark
     return isBehind ? nowMs - (this.#waitingSinceMs ??= nowMs) : 0
@@ -80,7 +99,7 @@ export class MailboxShards {
         for (const ref of refs) {
           directory.records.borrowName(ref, name)
           if (name.bytes[name.nameAt + name.nameBytes - 1] !== CLOSING_BRACE) continue
-          if (!this.#add(db, directory.records.name(ref))) isTruncated = true
+          if (!this.#add(db.index, directory.records.name(ref))) isTruncated = true
         }
         yield
       }
@@ -101,28 +120,36 @@ export class MailboxShards {
     return found
   }
 
-  /** False if the key is a registry for which there is no room. */
-  #add(db: Database, key: string): boolean {
-    const found = key.includes('mbregistry:{') ? REGISTRY.exec(key) : null
-    const id = `${db.index} ${key}`
-    if (found === null || this.#known.has(id) || !this.#has(db.index, key, 'hash')) return true
+  /** False if the key belongs to a shard for which there is no room. */
+  #add(db: number, key: string): boolean {
+    const [, prefix, kind, shard] = (key.includes('mb') && SHARD_KEY.exec(key)) || []
+    if (prefix === undefined || prefix.length > PREFIX_BYTES_MAX) return true
+    const id = `${db} ${shard} ${prefix}`
+    if (this.#known.has(id) || !this.#reader.find(db, key, kind === 'mblog' ? 'stream' : 'hash')) return true
     if (this.#known.size === SHARDS_MAX) return false
-    this.#known.set(id, new KnownShard(db.index, found[1], Number(found[2])))
+    this.#known.set(id, new KnownShard(db, prefix, Number(shard)))
     return true
   }
 
   #observe(known: KnownShard): ShardObservation | undefined {
     const { db, prefix, shard } = known
-    const keys = shardKeys(known)
-    if (!this.#has(db, keys.registry, 'hash')) return undefined
-    const fields = this.#read(db, keys.registry, 'hash', (hash: HashValue) =>
+    const [reader, keys] = [this.#reader, shardKeys(known)]
+    const isOpened = reader.find(db, keys.registry, 'hash') !== undefined
+    if (!isOpened && reader.find(db, keys.log) === undefined) return undefined
+    const fields = reader.peek(db, keys.registry, 'hash', (hash: HashValue) =>
       ['epoch', 'owner', 'regressions'].map(field => textOf(hash, field)),
     )
-    const marks = this.#read(db, keys.watermarks, 'hash', (hash: HashValue) => new Watermarks(hash))
-    const lag =
-      marks && this.#read(db, keys.log, 'stream', (log: StreamValue) => log.countRange(idOf(marks.lowest + 1), ID_MAX))
-    const nowMs = Math.floor(this.#reader.executor.server.clock.monotonicUs() / 1000)
-    const stalledMs = marks === undefined ? 0 : known.note(marks.epoch, marks.lowest, (lag ?? 0) > 0, nowMs)
+    const marks = isOpened ? watermarksAt(reader, db, keys.watermarks) : { epoch: 0, lowest: NO_OFFSET }
+    const waiting =
+      marks &&
+      reader.peek(db, keys.log, 'stream', (log: StreamValue) =>
+        // A log that somebody trims has its shard on another server.
+        isOpened || log.entriesAdded === log.length ? recordsAfter(log, marks.lowest) : undefined,
+      )
+    const clockMs = Math.floor(reader.executor.server.clock.monotonicUs() / 1000)
+    const isBehind = (waiting?.lag ?? 0) > 0
+    const stalledMs = marks === undefined ? 0 : known.note(marks.epoch, marks.lowest, isBehind, clockMs)
+    const seenSinceMs = reader.nowMs() - stalledMs
     return {
       db,
       prefix,
@@ -130,29 +157,21 @@ export class MailboxShards {
       epoch: marks?.epoch ?? countOf(fields?.[0]),
       owner: fields?.[1] ?? '',
       watermark: marks?.lowest ?? null,
-      lag: lag ?? null,
+      lag: waiting?.lag ?? null,
       stalledMs,
+      waitingSinceAtMs: !isBehind ? null : known.hasWorked ? seenSinceMs : Math.min(waiting!.committedMs, seenSinceMs),
       regressions: known.regressions + countOf(fields?.[2]),
     }
   }
+}
 
-  #has(db: number, key: string, type: string): boolean {
-    const info = this.#reader.keyspace.database(db).info(key)
-    return info?.type === type && this.#reader.shows(key, info.expireAtMs)
-  }
-
-  /** Undefined if the key is missing, of another type, or damaged. */
-  #read<Value, Result>(db: number, key: string, type: string, use: (value: Value) => Result): Result | undefined {
-    if (!this.#has(db, key, type)) return undefined
-    const info = this.#reader.keyspace.database(db).info(key)!
-    try {
-      return use(info.value as Value)
-    } catch (error) {
-      if (error instanceof CorruptionError || error instanceof ReplyError) return undefined
-      throw error
-    } finally {
-      info.release()
-    }
+/** `committedMs` is that of the first, or Infinity if it has none. */
+function recordsAfter(log: StreamValue, offset: number): { lag: number; committedMs: number } {
+  const start = idOf(offset + 1)
+  const [first] = unlessCorrupt(() => [...log.range(start, ID_MAX, 1)], [])
+  return {
+    lag: log.countRange(start, ID_MAX),
+    committedMs: countOf(first && fieldOf(first, 't')?.toString()) || Infinity,
   }
 }
 

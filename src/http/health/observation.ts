@@ -15,7 +15,7 @@ import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import type { GroupDelivery } from '../../types/queue/delivery/group-delivery.js'
 import type { GroupPolicy } from '../../types/queue/delivery/group-policy.js'
 import { countsOf } from '../../types/queue/jobs/job-counts.js'
-import { failuresAfterLastSuccess } from '../../types/queue/jobs/job-history.js'
+import { failuresSinceLastSuccess } from '../../types/queue/jobs/job-history.js'
 import { entryIdOf } from '../../types/queue/jobs/job-record.js'
 import type { JobRecords } from '../../types/queue/jobs/job-records.js'
 import { timeOf } from '../../types/queue/policy/aging.js'
@@ -46,6 +46,8 @@ interface Activity {
   readonly oldestOpenMs: number | null
   /** At least so many attempts have failed since the last success. It is 0 without job records, or open jobs. */
   readonly failuresInRow: number
+  /** At most so many. The stored history has only minutes, so the two may differ after a restart. */
+  readonly failuresInRowMax: number
 }
 
 /** Names are latin1, and ages are as of `atMs`. */
@@ -65,6 +67,11 @@ export interface Observation extends Activity {
   /** Changes whenever the first unread entry may have, unless its ID gives its age. */
   readonly position: string
   readonly oldestUnreadMs: number | null
+  /**
+   * If the ID does not give that age, and the consumers last read before the server's start: the time from that start
+   * to when the entry was first seen.
+   */
+  readonly unreadAfterStartMs: number | null
   readonly oldestPendingMs: number | null
   readonly idleMs: number | null
   readonly firstPendingDeliveries: number
@@ -118,6 +125,8 @@ export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup
   const first = group.pendingCount === 0 ? undefined : group.pending(group.firstPendingId()!)
   const deliveredMs = oldestStartMs(group, scheduler?.starts)
   const firstSeenMs = idMs <= atMs && waitingSinceMs < (deliveredMs ?? atMs) ? waitingSinceMs : atMs
+  const unreadSinceMs = isTime ? idMs : observedSinceMs(previous, position, firstSeenMs)
+  const { startedAtMs } = reader.executor.server
   const readMs = lastReadMs(reader, at, group, atMs)
   const deadLettered = record?.counter('dead-lettered') ?? 0
   const letters = waitingLetters(delivery)
@@ -134,7 +143,8 @@ export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup
     trimmedPending: countTrimmed(stream, group, delivery),
     consumers: group.consumerCount,
     position,
-    oldestUnreadMs: lag === 0 ? null : age(isTime ? idMs : observedSinceMs(previous, position, firstSeenMs)),
+    oldestUnreadMs: lag === 0 ? null : age(unreadSinceMs),
+    unreadAfterStartMs: position !== '' && (readMs ?? Infinity) < startedAtMs ? unreadSinceMs - startedAtMs : null,
     oldestPendingMs: age(deliveredMs),
     idleMs: age(poolReadMs > 0 ? Math.max(poolReadMs, readMs ?? 0) : readMs),
     firstPendingDeliveries: Number(first?.deliveries ?? 0),
@@ -177,13 +187,15 @@ function activityOf(
   const hasRisen = completed > (previous?.completed ?? Infinity) && lag < stream.length
   const jobs = records && countsOf(stream, records, atMs)
   const isOpen = records !== undefined && records.enteredCount > 0
+  const [failuresInRow, failuresInRowMax] = isOpen ? failuresInRowOf(records, jobs!, previous) : [0, 0]
   return {
     completed,
     sinceSuccessMs: since(records?.succeededMs ?? (hasRisen ? atMs : 0), previous?.sinceSuccessMs),
     sinceProgressMs: since(records?.progressMs ?? 0, previous?.sinceProgressMs),
     jobs,
     oldestOpenMs: isOpen ? oldestOpenMs(records, atMs) : null,
-    failuresInRow: isOpen ? failuresInRow(records, jobs!, previous) : 0,
+    failuresInRow,
+    failuresInRowMax,
   }
 }
 
@@ -197,12 +209,13 @@ function oldestOpenMs(records: JobRecords, nowMs: number): number | null {
   return Math.max(nowMs - Math.max(enteredMs, job.addedMs), 0)
 }
 
-/** The records know it exactly after a success, until the stream is unloaded. */
-function failuresInRow(records: JobRecords, { succeeded, failed }: QueueCounts, previous?: Observation): number {
-  if (records.failedAtSuccess <= failed) return failed - records.failedAtSuccess
-  const carried = previous?.jobs?.succeeded === succeeded ? previous.failuresInRow + failed - previous.jobs.failed : 0
-  const stored = unlessCorrupt(() => failuresAfterLastSuccess(records.policy), 0)
-  return Math.max(carried, stored)
+/** The least and the most. The records know it exactly after a success, until the stream is unloaded. */
+function failuresInRowOf(records: JobRecords, { succeeded, failed }: QueueCounts, previous?: Observation): number[] {
+  if (records.failedAtSuccess <= failed) return [failed - records.failedAtSuccess, failed - records.failedAtSuccess]
+  const [least, most] = unlessCorrupt(() => failuresSinceLastSuccess(records.policy), [0, failed])
+  if (previous?.jobs?.succeeded !== succeeded) return [least, most]
+  const added = failed - previous.jobs.failed
+  return [Math.max(previous.failuresInRow + added, least), Math.min(previous.failuresInRowMax + added, most)]
 }
 
 /** The policy of a packed group that has no state under it. Its scheduler is then not worth building. */
@@ -290,9 +303,5 @@ function countTrimmed(stream: StreamValue, group: StreamGroup, delivery: GroupDe
 }
 
 function lengthOf(reader: StreamReader, db: number, key: string | undefined): number {
-  const info = key === undefined ? undefined : reader.find(db, key)
-  if (info === undefined) return 0
-  const length = unlessCorrupt(() => (info.value as StreamValue).length, 0)
-  info.release()
-  return length
+  return key === undefined ? 0 : (reader.peek(db, key, 'stream', ({ length }: StreamValue) => length) ?? 0)
 }

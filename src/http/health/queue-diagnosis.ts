@@ -8,12 +8,14 @@ export type QueueFigures = Omit<PrefixQueue, 'severity' | 'reasons'>
 /**
  * @param ackWaitMs how long workers may hold entries without reading
  * @param seesReaders false on a replica, whose primary has them
+ * @param isRated the health of all its streams is known
  */
 export function describeQueue(
   queue: QueueFigures,
   stuckMs: number,
   ackWaitMs: number,
   seesReaders: boolean,
+  isRated: boolean,
 ): PrefixQueue {
   const { oldestReadyMs, idleMs, stuckStreams, warningStreams, deadLetters } = queue
   const isBehind = (oldestReadyMs ?? 0) >= stuckMs
@@ -25,6 +27,7 @@ export function describeQueue(
     [isBehind, 'warning', () => `the next stream has waited ${duration(oldestReadyMs!)} for its turn`],
     [deadLetters > 0, 'warning', () => `${counted(deadLetters, 'dead letter is', 'dead letters are')} waiting`],
     [warningStreams > 0, 'warning', () => `${counted(warningStreams, 'stream has', 'streams have')} a warning`],
+    [!isRated, 'unknown', () => 'some streams have not been rated yet'],
   ]
   const found = findings.filter(([applies]) => applies)
   return { ...queue, severity: found[0]?.[1] ?? 'ok', reasons: found.map(([, , reason]) => reason()) }

@@ -1,11 +1,13 @@
-// Gathers the diagnoses of a stream's groups into its lines: one for each of its queues, and one for the worst of its
-// other groups.
+// Gathers the diagnoses of a stream's groups into its lines: one for each of its queues, and up to three for its
+// other groups. Those stand for the worst, the one with the most lag, and the one that has waited longest.
 
 import type { ReadyQueue } from '../../types/queue/prefix/ready-queue.js'
-import { steadyForMs, worstFirst } from './diagnosis.js'
+import { furthestBehind, steadyForMs, worstFirst } from './diagnosis.js'
 import type { Diagnosis } from './diagnosis.js'
 import { addLine, NO_QUEUE } from './lines.js'
 import type { Pools } from './pools.js'
+
+const ORDERS = [worstFirst, furthestBehind('lag'), furthestBehind('age')]
 
 export class StreamLines {
   /** No group so far has an unread or a pending entry. */
@@ -13,7 +15,8 @@ export class StreamLines {
   readonly #pools: Pools
   readonly #stuckMs: number
   readonly #lines: number[] = []
-  #worst: Diagnosis | undefined
+  /** The first in each of ORDERS. */
+  readonly #leaders: Diagnosis[] = []
   #steadyMs = Infinity
 
   constructor(pools: Pools, stuckMs: number) {
@@ -30,12 +33,16 @@ export class StreamLines {
     }
     if (queues.length > 0) return
     this.#steadyMs = Math.min(this.#steadyMs, steadyForMs(diagnosis, stuckMs))
-    if (this.#worst === undefined || worstFirst(diagnosis, this.#worst) < 0) this.#worst = diagnosis
+    for (let i = 0; i < ORDERS.length; i++) {
+      if (ORDERS[i](diagnosis, (this.#leaders[i] ??= diagnosis)) < 0) this.#leaders[i] = diagnosis
+    }
   }
 
   /** @param isRanked without it, only queues have lines */
   end(isRanked: boolean): number[] {
-    if (this.#worst !== undefined && isRanked) addLine(this.#lines, NO_QUEUE, this.#worst, this.#steadyMs)
+    for (const [i, leader] of isRanked ? this.#leaders.entries() : []) {
+      if (this.#leaders.indexOf(leader) === i) addLine(this.#lines, NO_QUEUE, leader, this.#steadyMs)
+    }
     return this.#lines
   }
 }

@@ -2,13 +2,18 @@
 // wherever other work may run. Across a yield it may keep its stream, but must look groups and entries up again.
 
 import { hashSlot } from 'millrace-client/shared/hash-slot'
-import { CorruptionError } from '../../base/errors.js'
+import { CorruptionError, ReplyError } from '../../base/errors.js'
 import { advance, nextSlice, sliceFromNow } from '../../base/task.js'
 import type { Executor } from '../../exec/executor.js'
+import type { Generation } from '../../keyspace/generation.js'
 import { PACKED } from '../../keyspace/key-entry.js'
+import { NO_RECORD } from '../../keyspace/key-records.js'
+import type { RecordRef } from '../../keyspace/key-records.js'
 import type { KeyInfo, Keyspace } from '../../keyspace/keyspace.js'
+import { State } from '../../keyspace/stream-stats-table.js'
 import { PageMiss } from '../../storage/cache/page-misses.js'
 import { ChunkSnapshot } from '../../storage/chunks.js'
+import type { TypeName } from '../../types/key-value.js'
 import { chunkSpans } from '../../types/stream/packed/sealed-entries.js'
 import { PackedStream } from '../../types/stream/stream-api.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
@@ -64,10 +69,23 @@ export class StreamReader {
     throw new HttpError('unavailable', 'The server is loading its data.')
   }
 
-  /** Undefined unless the key is a stream that has not expired. Opens nothing. */
-  find(db: number, key: string): KeyInfo | undefined {
+  /** Undefined unless the key is of this type and has not expired. Opens nothing. */
+  find(db: number, key: string, type: TypeName = 'stream'): KeyInfo | undefined {
     const info = this.keyspace.database(db).info(key)
-    return info?.type === 'stream' && this.shows(key, info.expireAtMs) ? info : undefined
+    return info?.type === type && this.shows(key, info.expireAtMs) ? info : undefined
+  }
+
+  /** Reads a value at once, and leaves it as loaded as it was. Undefined if the key is missing or damaged. */
+  peek<Value, Result>(db: number, key: string, type: TypeName, use: (value: Value) => Result): Result | undefined {
+    const info = this.find(db, key, type)
+    try {
+      return info && use(info.value as Value)
+    } catch (error) {
+      if (error instanceof CorruptionError || error instanceof ReplyError) return undefined
+      throw error
+    } finally {
+      info?.release()
+    }
   }
 
   /** Whether clients see a key that exists. While a slot moves, two shards have its keys. */
@@ -121,6 +139,23 @@ export class StreamReader {
       throw error
     }
   }
+
+  /** As openIfIntact(), but the stream is not marked as used, so the ledger need not read it again. */
+  *inspect<T>(db: number, key: string, use: (stream: StreamValue) => Task<T>): Task<T | undefined> {
+    const { generation } = this.keyspace.database(db)
+    const [ref, statsTable] = [refOf(generation, key), generation.startStatsTable()]
+    const state = ref === NO_RECORD || generation.isDeferred(ref) ? State.None : statsTable.stateOf(ref)
+    return yield* this.openIfIntact(db, key, stream => {
+      if (state !== State.None) statsTable.setState(ref, state)
+      return use(stream)
+    })
+  }
+}
+
+/** NO_RECORD unless the key is a stream. */
+export function refOf(generation: Generation, key: string): RecordRef {
+  const ref = generation.directory.find(generation.keys.hashOf(key), key)
+  return ref !== NO_RECORD && generation.isStream(ref) ? ref : NO_RECORD
 }
 
 function snapshotOf({ rows, record }: PackedStream): ChunkSnapshot {

@@ -25,7 +25,7 @@ import { observe, openGroup } from './observation.js'
 import type { OpenStream } from './observation.js'
 import type { Pools } from './pools.js'
 import { StreamLines } from './stream-lines.js'
-import { stepwise } from './stream-reader.js'
+import { refOf, stepwise } from './stream-reader.js'
 import type { StreamReader, Task } from './stream-reader.js'
 
 const NO_LINES: readonly number[] = []
@@ -36,6 +36,7 @@ export class StreamVisitor {
   readonly #index: HealthIndex
   readonly #pools: Pools
   readonly #letters: readonly LetterCensus[]
+  readonly #listeners = new Set<(diagnosis: Diagnosis) => void>()
 
   /** @param letters by database */
   constructor(
@@ -84,7 +85,7 @@ export class StreamVisitor {
 
   /** As visit(), of a key that may be gone. Of a stream with more than `groupsMax` groups it reads the indexed ones. */
   *revisit(db: Database, key: string, groupsMax: number): Task<void> {
-    const ref = refOf(db, key)
+    const ref = refOf(db.generation, key)
     if (ref === NO_RECORD) return this.#forget(db.index, key)
     const statsTable = db.generation.startStatsTable()
     const state = statsTable.stateOf(ref)
@@ -92,10 +93,25 @@ export class StreamVisitor {
     if (statsTable.groupsOf(ref) <= groupsMax || state === State.None || indexed === undefined) {
       return yield* this.visit(db, ref, groupsMax) ?? []
     }
-    yield* this.#reader.openIfIntact(db.index, key, stream => {
-      statsTable.setState(ref, state)
-      return this.#updateAll({ db: db.index, key, stream }, Array.from(indexed.values()).sort(worstFirst))
-    })
+    yield* this.#reader.inspect(db.index, key, stream =>
+      this.#updateAll({ db: db.index, key, stream }, Array.from(indexed.values()).sort(worstFirst)),
+    )
+  }
+
+  /** Reads a stream as revisit() does, and returns its groups whether or not the index takes them. */
+  *diagnose(db: Database, key: string): Task<Diagnosis[]> {
+    const found = new Map<string, Diagnosis>()
+    const listener = (diagnosis: Diagnosis): void => {
+      const { observation } = diagnosis
+      if (observation.db === db.index && observation.key === key) found.set(observation.group, diagnosis)
+    }
+    this.#listeners.add(listener)
+    try {
+      yield* this.revisit(db, key, Infinity)
+    } finally {
+      this.#listeners.delete(listener)
+    }
+    return [...found.values()]
   }
 
   /** Observes one group, and indexes it if its stream is ranked. @param sinceS that of its line, if that holds */
@@ -116,6 +132,7 @@ export class StreamVisitor {
     const seen = observe(this.#reader, at, group, { previous, waitingSinceMs: sinceS * 1000, poolReadMs })
     const diagnosis = diagnose(seen, this.#stuckMs)
     if (isRanked && Math.max(at.key.length, group.name.length) <= NAME_BYTES_MAX) this.#index.put(diagnosis)
+    for (const listener of this.#listeners) listener(diagnosis)
     return diagnosis
   }
 
@@ -177,7 +194,7 @@ export class StreamVisitor {
     const { generation } = db
     const statsTable = generation.statsTable!
     const isRanked = this.isRanked(key)
-    const find = (): RecordRef => (db.generation === generation ? refOf(db, key) : NO_RECORD)
+    const find = (): RecordRef => (db.generation === generation ? refOf(generation, key) : NO_RECORD)
     try {
       const found = yield* this.#reader.open(db.index, key, 'unload', stream => {
         const isLeft = isRanked && stream.groupCount > groupsMax
@@ -220,10 +237,4 @@ export class StreamVisitor {
     if (isIdle && membershipOf(stream)?.isCounted === true) queuesOf(db).noteSettled(at.key, true)
     return lines
   }
-}
-
-/** NO_RECORD unless the key is a stream. */
-function refOf({ generation }: Database, key: string): RecordRef {
-  const ref = generation.directory.find(generation.keys.hashOf(key), key)
-  return ref !== NO_RECORD && generation.isStream(ref) ? ref : NO_RECORD
 }

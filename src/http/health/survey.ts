@@ -1,10 +1,10 @@
 // One pass over the ledger's lines, which opens no stream: it marks those that time has made due, finds groups that
-// belong in the index, and sums up the trouble in each queue.
+// belong in the index or are furthest behind, and sums up the trouble in each queue.
 
 import type { Database } from '../../keyspace/keyspace.js'
 import { LINE_WORDS, State, STATE_BITS, STATE_MASK } from '../../keyspace/stream-stats-table.js'
 import type { StatsPage } from '../../keyspace/stream-stats-table.js'
-import { scoreOf, worstFirst } from './diagnosis.js'
+import { scoreOf, SEVERITIES, worstFirst } from './diagnosis.js'
 import type { Rank } from './diagnosis.js'
 import type { HealthIndex } from './health-index.js'
 import { isDue, levelOf, NO_QUEUE, queueOf, waitedMsOf, Word } from './lines.js'
@@ -12,6 +12,7 @@ import type { Pools } from './pools.js'
 import type { Task } from './stream-reader.js'
 
 const NEWCOMERS_MAX = 1000
+const BEHIND_MAX = 1000
 /** The index is not refreshed all at once, so its scores are a little behind those computed here. */
 const NEWCOMER_MARGIN = 1.25
 /** Of one queue, and of all together unless that leaves fewer than the minimum for each. */
@@ -61,6 +62,8 @@ export class Survey {
   dormantGroups = 0
   /** Groups outside the index that rank above some in it. */
   readonly newcomers = new Shortlist(NEWCOMERS_MAX)
+  /** Their `score` is at least the distance of the group. */
+  readonly behind = { lag: new Shortlist(BEHIND_MAX), age: new Shortlist(BEHIND_MAX) }
   readonly queues = new Map<number, QueueTrouble>()
   readonly turned: ReadonlyMap<number, number>
   readonly #index: HealthIndex
@@ -124,12 +127,15 @@ export class Survey {
         if (waitedMs > trouble.oldestMs) trouble.oldestMs = waitedMs
       }
       const isWorst = trouble?.worst.wants(level, score) === true
+      const isRanked = marks[i] >>> STATE_BITS > 0
+      const isLagging = isRanked && this.behind.lag.wants(0, entries)
+      const isOld = isRanked && this.behind.age.wants(0, waitedMs)
       const mayEnter =
-        marks[i] >>> STATE_BITS > 0 &&
-        this.#index.admits(level, score / NEWCOMER_MARGIN) &&
-        this.newcomers.wants(level, score)
-      if (!isWorst && !mayEnter) continue
+        isRanked && this.#index.admits(level, score / NEWCOMER_MARGIN) && this.newcomers.wants(level, score)
+      if (!isWorst && !mayEnter && !isLagging && !isOld) continue
       const suspect = { db: db.index, key: directory.records.name(first + i), level, score, entries, waitedMs }
+      if (isLagging) this.behind.lag.add({ ...suspect, level: 0, score: entries })
+      if (isOld) this.behind.age.add({ ...suspect, level: 0, score: waitedMs })
       if (isWorst) trouble!.worst.add(suspect)
       if (mayEnter && this.#index.groupsOf(db.index, suspect.key) === undefined) this.newcomers.add(suspect)
     }
@@ -139,7 +145,7 @@ export class Survey {
   #troubleOf(queue: number): QueueTrouble | undefined {
     if (queue === NO_QUEUE) return undefined
     let trouble = this.queues.get(queue)
-    trouble ??= { streams: [0, 0, 0], oldestMs: 0, worst: new Shortlist(this.#worstMax) }
+    trouble ??= { streams: SEVERITIES.map(() => 0), oldestMs: 0, worst: new Shortlist(this.#worstMax) }
     this.queues.set(queue, trouble)
     return trouble
   }

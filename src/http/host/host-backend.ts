@@ -2,6 +2,7 @@
 
 import type { Clock } from 'millrace-client/shared/clock'
 import type { Health, SessionInfo } from '../api.js'
+import { LOGIN_REVOKED } from '../backend/logins.js'
 import { Sessions } from '../backend/sessions.js'
 import { HttpError } from '../http-error.js'
 import type { HttpBackend } from '../http-service.js'
@@ -64,8 +65,8 @@ export class HostBackend implements HttpBackend {
     } catch (error) {
       if (basic === undefined || (error as HttpError).code !== 'unauthorized') throw error
       this.#sessions.delete(peer.token)
-      if (!isSessionRoute) throw error
-      return this.#sessionInfo(call)
+      if (!isSessionRoute) throw new HttpError('unauthorized', LOGIN_REVOKED)
+      return { ...(await this.#sessionInfo(call)), loginEnded: LOGIN_REVOKED }
     }
   }
 

@@ -1,15 +1,19 @@
 // Combines the answers of a host's shards into the answer that one server with all their streams would give.
 
+import { largestFirst } from '../../keyspace/stream-sizes.js'
 import type {
   ClusterView,
+  Distance,
   GroupHealth,
   GroupRanking,
   MailboxList,
   PrefixDetail,
   PrefixList,
   PrefixQueue,
+  StreamSizes,
+  StreamsTotal,
 } from '../api.js'
-import { SEVERITIES } from '../health/diagnosis.js'
+import { distanceOf, SEVERITIES } from '../health/diagnosis.js'
 import { worstShardFirst } from '../health/mailbox-shards.js'
 import { worstQueueFirst } from '../health/queue-diagnosis.js'
 
@@ -19,12 +23,11 @@ export interface Answer<T> {
 }
 
 const WORST_STREAMS_MAX = 50
-
-const waitedMs = (group: GroupHealth): number => Math.max(group.oldestUnreadMs ?? 0, group.oldestPendingMs ?? 0)
+const LARGEST_MAX = 100
 
 function worstGroupFirst(a: GroupHealth, b: GroupHealth): number {
   const levels = SEVERITIES.indexOf(b.severity) - SEVERITIES.indexOf(a.severity)
-  return levels || waitedMs(b) - waitedMs(a) || b.lag + b.pending - a.lag - a.pending
+  return levels || distanceOf(b, 'age') - distanceOf(a, 'age') || b.lag + b.pending - a.lag - a.pending
 }
 
 /** Healthy groups are sorted by name, so that the list stays the same from one request to the next. */
@@ -33,9 +36,10 @@ function displayOrder(a: GroupHealth, b: GroupHealth): number {
   return byTrouble || ((a.stream === b.stream ? a.group < b.group : a.stream < b.stream) ? -1 : 1)
 }
 
-export function mergeRankings(answers: readonly Answer<GroupRanking>[], count: number): GroupRanking {
+export function mergeRankings(answers: readonly Answer<GroupRanking>[], count: number, by?: Distance): GroupRanking {
   const rankings = answers.map(({ output }) => output)
   const groups = rankings.flatMap(ranking => ranking.groups).sort(displayOrder)
+  if (by !== undefined) groups.sort((a, b) => distanceOf(b, by) - distanceOf(a, by))
   return {
     nowMs: rankings[0].nowMs,
     groups: groups.slice(0, count),
@@ -51,6 +55,29 @@ export function mergeMailboxLists(answers: readonly Answer<MailboxList>[], count
     shards: shards.slice(0, count),
     truncated: shards.length > count || lists.some(({ truncated }) => truncated),
     scanning: lists.some(({ scanning }) => scanning),
+  }
+}
+
+export function mergeSizes(answers: readonly Answer<StreamSizes>[]): StreamSizes {
+  const parts = answers.map(({ output }) => output)
+  const add = (a: StreamsTotal, b: StreamsTotal): StreamsTotal => ({
+    streams: a.streams + b.streams,
+    diskBytes: a.diskBytes + b.diskBytes,
+  })
+  const none = { streams: 0, diskBytes: 0 }
+  const sums = new Map<string, StreamsTotal>()
+  for (const sum of parts.flatMap(({ prefixes }) => prefixes))
+    sums.set(sum.prefix, add(sums.get(sum.prefix) ?? none, sum))
+  const isScanning = parts.some(({ progress }) => progress !== null)
+  return {
+    ...parts.reduce(add, none),
+    measuredAtMs: parts.reduce((ms, { measuredAtMs }) => Math.min(ms, measuredAtMs), Infinity),
+    progress: isScanning ? parts.reduce((sum, { progress }) => sum + (progress ?? 1), 0) / parts.length : null,
+    prefixes: Array.from(sums, ([prefix, sum]) => ({ prefix, ...sum })).sort(largestFirst),
+    largest: parts
+      .flatMap(({ largest }) => largest)
+      .sort(largestFirst)
+      .slice(0, LARGEST_MAX),
   }
 }
 

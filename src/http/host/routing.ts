@@ -6,7 +6,14 @@ import { HttpError } from '../http-error.js'
 import { sharedClockMs } from '../messages.js'
 import type { Call, Calls, HostMetrics, Input, MetricsSnapshot, Output } from '../messages.js'
 import { fromName } from '../names.js'
-import { mergeClusterViews, mergeMailboxLists, mergePrefixDetails, mergePrefixLists, mergeRankings } from './merging.js'
+import {
+  mergeClusterViews,
+  mergeMailboxLists,
+  mergePrefixDetails,
+  mergePrefixLists,
+  mergeRankings,
+  mergeSizes,
+} from './merging.js'
 import type { Answer } from './merging.js'
 import type { Caller, ShardLink } from './shard-link.js'
 
@@ -99,8 +106,8 @@ const HANDLERS: Handlers = {
   '/api/cluster': async (shards, caller, input) =>
     mergeClusterViews(await gather(shards, '/api/cluster', caller, input)),
 
-  '/api/groups': async (shards, caller, { count = PAGE_ITEMS, queues }) =>
-    mergeRankings(await gather(serving(shards), '/api/groups', caller, { count, queues }), count),
+  '/api/groups': async (shards, caller, { count = PAGE_ITEMS, queues, by }) =>
+    mergeRankings(await gather(serving(shards), '/api/groups', caller, { count, queues, by }), count, by),
 
   '/api/mailboxes': async (shards, caller, { count = PAGE_ITEMS }) =>
     mergeMailboxLists(await gather(serving(shards), '/api/mailboxes', caller, { count }), count),
@@ -111,6 +118,8 @@ const HANDLERS: Handlers = {
 
   '/api/prefix': async (shards, caller, input) =>
     mergePrefixDetails(await gather(serving(shards), '/api/prefix', caller, input)),
+
+  '/api/sizes': async (shards, caller, input) => mergeSizes(await gather(serving(shards), '/api/sizes', caller, input)),
 
   '/api/streams'(shards, caller, input) {
     // An exact match comes first.

@@ -11,7 +11,7 @@ import type { Calls, ListenSettings, Peer } from '../messages.js'
 import { BODY_BYTES_MAX, checkOrigins, limitBuffers } from './guards.js'
 import type { MainThread } from './main-thread.js'
 import { renderMetrics } from './prometheus.js'
-import { convertQuery, GET_SCHEMAS, METRICS_SCHEMA, POST_SCHEMAS } from './schemas.js'
+import { convertQuery, GET_SCHEMAS, inputError, METRICS_SCHEMA, POST_SCHEMAS } from './schemas.js'
 import { serveConsole } from './static-files.js'
 
 const STATUS: Record<ApiFailure['code'], number> = {
@@ -39,7 +39,12 @@ const CONTENT_POLICY = {
 
 export async function createApp(main: MainThread, settings: ListenSettings): Promise<FastifyInstance> {
   const customOptions = { coerceTypes: false, removeAdditional: false }
-  const app = fastify({ bodyLimit: BODY_BYTES_MAX, pluginTimeout: 0, ajv: { customOptions } })
+  const app = fastify({
+    bodyLimit: BODY_BYTES_MAX,
+    pluginTimeout: 0,
+    ajv: { customOptions },
+    schemaErrorFormatter: inputError,
+  })
   await app.register(helmet, {
     contentSecurityPolicy: { useDefaults: false, directives: CONTENT_POLICY },
     frameguard: { action: 'deny' },

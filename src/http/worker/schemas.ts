@@ -1,5 +1,6 @@
 // JSON schemas of the routes' inputs. An unknown property is an error.
 
+import type { FastifySchemaValidationError } from 'fastify'
 import { JOB_STATES } from 'millrace-client/shared/job-limits'
 import { GROUP_OPTIONS, optionsIn, STREAM_OPTIONS, TENANT_OPTIONS } from 'millrace-client/shared/policy-options'
 import type { OptionKind, OptionTable } from 'millrace-client/shared/policy-options'
@@ -27,6 +28,7 @@ const flag = { type: 'boolean' }
 const whole = integer(0)
 const name = { ...text, maxLength: 4 * NAME_BYTES_MAX }
 const id = { ...text, pattern: '^\\d{1,20}(-\\d{1,20})?$' }
+const newId = { ...text, pattern: '^[\\d*-]{1,41}$' }
 const stream = { db: whole, stream: name }
 const group = { ...stream, group: name }
 const tenant = { ...group, tenant: name }
@@ -35,6 +37,10 @@ const fieldSearch = { field: name, contains: name, exact: flag }
 const jobs = { ...stream, state: { enum: JOB_STATES } }
 const jobFilter = { tenant: name, name, error: name, cause: name, since: whole, until: whole }
 const change = { enum: ['retry', 'promote', 'remove'] }
+const deliveries = list(object({ id, consumer: { ...name, nullable: true }, deliveries: { type: 'number' } }), 200)
+const trim = object(stream, { maxLen: whole, maxBytes: whole, minId: id, lastId: id, ackedOnly: flag })
+const rewind = object({ ...group, from: id })
+const purge = object(tenant, { retries: flag })
 const paging = { cursor: id, count: integer(1, 200) }
 
 const OPTION_SCHEMAS: Record<OptionKind, Schema> = {
@@ -66,11 +72,12 @@ export const GET_SCHEMAS: Record<keyof GetRoutes, Schema> = {
   '/api/session': object(),
   '/api/overview': object({}, { sinceMs: { type: 'number' }, shard: whole }),
   '/api/cluster': object(),
-  '/api/groups': object({}, { count: integer(1, 1000), queues: flag }),
+  '/api/groups': object({}, { count: integer(1, 1000), queues: flag, by: { enum: ['lag', 'age'] } }),
   '/api/mailboxes': object({}, { count: integer(1, 1000) }),
   '/api/prefixes': object({}, { count: integer(1, 1000) }),
   '/api/prefix': object({ db: whole, prefix: name }, { group: name }),
   '/api/streams': object({ db: whole }, { ...paging, cursor: { ...text, pattern: '^\\d{1,12}$' }, search: name }),
+  '/api/sizes': object({ db: whole }, { prefix: name }),
   '/api/stream': object(stream),
   '/api/entries': object(stream, { ...paging, ...fieldSearch, order: { enum: ['asc', 'desc'] }, from: id }),
   '/api/entry': object({ ...stream, id }),
@@ -81,6 +88,10 @@ export const GET_SCHEMAS: Record<keyof GetRoutes, Schema> = {
   '/api/queue-cursor': object(jobs),
   '/api/queue-jobs': object(jobs, { ...jobFilter, ...paging, cursor: name }),
   '/api/queue-tally': object(jobs, { ...jobFilter, cursor: name }),
+  '/api/queue-span': object(jobs, { ...jobFilter, cursor: name }),
+  '/api/trim-preview': trim,
+  '/api/rewind-preview': rewind,
+  '/api/tenant-purge-preview': purge,
   '/api/scheduled': object(stream, paging),
   '/api/schedules': object(stream, { ...paging, cursor: name, from: name }),
   '/api/group': object(group),
@@ -100,10 +111,11 @@ export const POST_SCHEMAS: Record<keyof PostRoutes, Schema> = {
   '/api/logout': object(),
   '/api/add': object(
     { ...stream, fields: list(object({ name, value: text }, { encoding: { enum: ['utf8', 'base64'] } })) },
-    { id: { ...text, pattern: '^[\\d*-]{1,41}$' } },
+    { id: newId },
   ),
   '/api/ack': object({ ...group, ids: list(id) }),
-  '/api/release': object({ ...group, ids: list(id) }),
+  '/api/release': object({ ...group, entries: deliveries }),
+  '/api/hand-over': object({ ...group, to: name, entries: deliveries }),
   '/api/redrive': object(group, { count: integer(1), tenant: name, letters: list(id) }),
   '/api/delete-letters': object({ ...group, letters: list(id) }),
   '/api/change-matching': object({ ...jobs, change, cursor: name }, jobFilter),
@@ -111,12 +123,20 @@ export const POST_SCHEMAS: Record<keyof PostRoutes, Schema> = {
   '/api/cancel-job': object({ ...stream, job: name }),
   '/api/prefix-redrive': object(prefixGroup, { count: integer(1), tenant: name }),
   '/api/prefix-pause': object({ ...prefixGroup, pauseMs: { ...whole, nullable: true } }),
-  '/api/rewind': object({ ...group, toMs: whole }),
-  '/api/trim': object(stream, { maxLen: whole, minId: id, ackedOnly: flag }),
+  '/api/rewind': rewind,
+  '/api/trim': trim,
   '/api/stream-policy': object({ ...stream, policy: policy(STREAM_OPTIONS) }),
   '/api/group-policy': object({ ...group, policy: policy(GROUP_OPTIONS) }),
   '/api/tenant-limits': object({ ...tenant, limits: policy(TENANT_OPTIONS) }),
-  '/api/tenant-purge': object(tenant, { retries: flag }),
+  '/api/tenant-purge': purge,
+}
+
+/** In a user's words, since links and forms lead to it. */
+export function inputError([{ instancePath, keyword, params, message }]: FastifySchemaValidationError[]): Error {
+  const field = instancePath === '' ? 'The request' : `The value of '${instancePath.slice(1)}'`
+  if (keyword !== 'pattern') return new Error(`${field} ${message}.`)
+  const isId = [id.pattern, newId.pattern].includes(params.pattern as string)
+  return new Error(isId ? 'That is not a valid ID. An ID looks like 1700000000000-0.' : `${field} is not valid.`)
 }
 
 /**

@@ -21,6 +21,8 @@ export async function watchedPage(browser: Browser, origin: string): Promise<{ p
     baseURL: origin,
     viewport: { width: 1100, height: 760 },
     timezoneId: 'Asia/Tokyo',
+    // The tests make their own certificates.
+    ignoreHTTPSErrors: origin.startsWith('https:'),
   })
   const problems: string[] = []
   page.setDefaultTimeout(120_000)

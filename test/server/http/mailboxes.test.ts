@@ -41,6 +41,23 @@ t.test('a shard shows its epoch, owner, watermark and lag, and is stalled while 
   t.equal(await s.shown(), undefined)
 })
 
+t.test('a shard without an owner is shown, and one whose old records wait is never healthy', async t => {
+  const s = setUp('new:')
+  await s.send('a')
+  t.has(await s.shown(), { epoch: 0, owner: '', lag: 1 })
+  await until('it is stalled', async () => (await s.figure('stalled')) === 1)
+  t.same([await s.figure('lag'), await s.figure('owner', ',owner=""')], [1, 0])
+  await s.own()
+  t.has(await s.shown(), { lag: 0, waitingSinceAtMs: null, severity: 'ok' })
+
+  const unseen = setUp('unseen:')
+  await run('CONFIG SET http-stuck-seconds 600')
+  const copies = ['mbregistry', 'wm'].map(kind => ['copy', `new:${kind}:{0}`, `unseen:${kind}:{0}`])
+  await redis.multi([...copies, ['xadd', 'unseen:mblog:{0}', '2-0', 't', '1700000000000']]).exec()
+  t.has(await unseen.shown(), { severity: 'unknown', waitingSinceAtMs: 1_700_000_000_000 })
+  await run('CONFIG SET http-stuck-seconds 1')
+})
+
 t.test('a regression counts when the server, a reader or the owner sees it', async t => {
   const s = setUp('back:')
   await s.send('a')

@@ -47,6 +47,36 @@ t.test('a queue has a warning while its attempts all fail, also after a restart'
   t.same(await (await start(t, dir, clock)).reasons(), ['the last 2 attempts have failed'])
 })
 
+t.test('health that a restart has made uncertain is unknown until it shows', async t => {
+  const [dir, clock] = [tempDir(t), new FakeClock(Date.UTC(2030, 0))]
+  const before = await start(t, dir, clock)
+  await endJobs(before.redis, 'q', [{ id: 'a' }])
+  await before.fail(200)
+  await before.redis
+    .pipeline()
+    .xadd('counted', 1, 'n', 1)
+    .xadd('counted', 2, 'n', 2)
+    .xgroup('CREATE', 'counted', 'g', 0)
+    .exec()
+  await before.redis.xreadgroup('GROUP', 'g', 'ann', 'COUNT', 1, 'NOACK', 'STREAMS', 'counted', '>')
+  await before.redis.xadd('mblog:{0}', '1-0', 't', clock.nowMs())
+  const stoppedAtMs = clock.nowMs()
+  before.redis.disconnect()
+  await before.server.close()
+  clock.advance(5 * MINUTE_MS)
+
+  const { redis, http, queue } = await start(t, dir, clock)
+  const counted = async () => (await http.get('/api/group', { db: 0, stream: 'counted', group: 'g' })).severity
+  await failAll(redis, 'q')
+  t.has(await queue(), { severity: 'unknown', reasons: ['up to 200 attempts in a row may have failed'] })
+  t.equal(await counted(), 'unknown')
+  t.has((await http.get('/api/mailboxes')).shards, [{ lag: 1, waitingSinceAtMs: stoppedAtMs }])
+  await endJobs(redis, 'q', [{ id: 'b' }])
+  t.equal((await queue()).severity, 'ok')
+  clock.advance(MINUTE_MS)
+  t.equal(await counted(), 'stuck')
+})
+
 t.test("the oldest job's age counts from when it was first due", async t => {
   const clock = new FakeClock(Date.UTC(2030, 0))
   const { redis, http, queue } = await start(t, tempDir(t), clock)

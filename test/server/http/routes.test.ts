@@ -62,7 +62,9 @@ t.test('actions change what the next request shows', async t => {
   t.same(await http.post('/api/add', { ...stream, id: '6-0', fields: [{ name: 'é', value: 'ü' }] }), { id: '6-0' })
   t.same(await run('XRANGE jobs 6 6'), [['6-0', ['é', 'ü']]])
   t.same(await http.post('/api/ack', { ...group, ids: ['2-0', '9-0'] }), { count: 1 })
-  t.same(await http.post('/api/release', { ...group, ids: ['3-0'] }), { count: 1 })
+  t.same(await http.post('/api/release', { ...group, entries: [{ id: '3-0', consumer: 'ann', deliveries: 1 }] }), {
+    count: 1,
+  })
   t.same(await http.post('/api/trim', { ...stream, minId: '3', ackedOnly: true }), { count: 1 })
   t.same(await http.post('/api/trim', { ...stream, maxLen: 4 }), { count: 1 })
   t.has((await http.get('/api/pending', group)).items, [
@@ -71,7 +73,7 @@ t.test('actions change what the next request shows', async t => {
   ])
   t.same(idsOf(await http.get('/api/pending', { ...group, trimmedOnly: true })), ['1-0'])
   t.same(idsOf(await http.get('/api/pending', { ...group, consumer: 'bob' })), [])
-  await http.post('/api/rewind', { ...group, toMs: 3 })
+  await http.post('/api/rewind', { ...group, from: '3' })
   t.has(await http.get('/api/group', group), { lag: 4, trimmedPending: 1, consumerList: [{ name: 'ann', pending: 1 }] })
   await http.post('/api/stream-policy', { ...stream, policy: { maxLen: 100, drop: 'any', fsync: 'always' } })
   await http.post('/api/stream-policy', { ...stream, policy: { drop: null } })
@@ -122,8 +124,8 @@ t.test('the ranking and the capped series begin with the worst groups', async t 
 })
 
 t.test('a rewind cannot skip unread entries', async t => {
-  await t.rejects(http.post('/api/rewind', { ...group, toMs: 5 }), /^409.*skipped/)
-  await t.rejects(http.post('/api/rewind', { ...group, group: 'absent', toMs: 1 }), /^404/)
+  await t.rejects(http.post('/api/rewind', { ...group, from: '5' }), /^409.*skipped/)
+  await t.rejects(http.post('/api/rewind', { ...group, group: 'absent', from: '1' }), /^404/)
   t.has(await http.get('/api/group', group), { lastDeliveredId: '3-0' })
 })
 
@@ -218,10 +220,17 @@ t.test('every route needs a login, its command and its key', async t => {
   await run('CONFIG SET requirepass sé:cret', 'XGROUP CREATE own g 0 MKSTREAM', 'ACL SETUSER none on >p ~*')
   await run('ACL SETUSER other on >p ~own +@all', 'ACL SETUSER reader on >p %R~* +@all', 'XPREFIXSET p: GROUP g')
   await run('XCFGSET jobs GROUP g FAIRBY tenant', 'XJOBSET jobs g job', 'XJOBADD jobs 0 job a')
-  const values = { ...group, prefix: 'p:', id: '1-0', ids: ['1-0'], toMs: 1, fields: [{ name: 'a', value: 'b' }] }
+  await run('XGROUP CREATE plain g 5 MKSTREAM')
+  const values = { ...group, prefix: 'p:', id: '1-0', ids: ['1-0'], from: '1', fields: [{ name: 'a', value: 'b' }] }
   const jobValues = { job: 'a', state: 'dead', change: 'retry', cursor: '0', jobs: [{ job: 'a', atMs: 1 }] }
+  const entries = [{ id: '1-0', consumer: null, deliveries: 1 }]
   const extras: Record<string, object> = {
     '/api/trim': { maxLen: 0 },
+    '/api/trim-preview': { maxLen: 0 },
+    '/api/rewind-preview': { stream: 'plain' },
+    '/api/release': { entries },
+    '/api/hand-over': { to: 'ann', entries },
+    '/api/tenant-purge-preview': { tenant: 'a' },
     '/api/delete-letters': { letters: ['1-0'] },
     '/api/prefix-pause': { pauseMs: 1 },
     '/api/tenant': { tenant: 'a' },
@@ -245,7 +254,7 @@ t.test('every route needs a login, its command and its key', async t => {
     else await t.resolves(call(http.basic('reader', 'p')), route)
   }
   t.same((await http.basic('reader', 'p').get('/api/group', group)).allowed, [])
-  for (const path of ['/metrics', '/api/groups', '/api/streams?db=0']) {
+  for (const path of ['/metrics', '/api/groups', '/api/groups?by=lag', '/api/streams?db=0', '/api/sizes?db=0']) {
     t.same([...new Set((await http.basic('other', 'p').text(path)).match(/"(jobs|own)"/g))], ['"own"'], path)
   }
   t.match(await http.send('/metrics'), { status: 401, headers: { 'www-authenticate': /^Basic/ } })
@@ -269,6 +278,7 @@ t.test('a login follows changes of its user', async t => {
     const session = await http.logIn('u', 'p')
     await run(`ACL ${change}`)
     t.equal(await session.status('/api/overview'), status, change)
+    if (status === 401) t.match((await session.get('/api/session')).loginEnded, 'its password was removed', change)
   }
   const session = await http.logIn('', '')
   t.has(await session.get('/api/session'), { user: 'default', loggedIn: true })
@@ -294,6 +304,7 @@ t.test('foreign origins and bad input are refused, and change nothing', async t 
   for (const query of ['db=99&stream=jobs&group=g', 'db=0&stream=x&group=g', 'db=0&stream=jobs&group=x']) {
     t.equal(await http.status(`/api/group?${query}`), 404)
   }
+  await t.rejects(http.get('/api/entry', { ...stream, id: 'abc' }), /^400.*That is not a valid ID/)
   t.equal(await http.status('/../millrace.js'), 404)
   t.equal(await run('XLEN jobs'), 5)
   t.equal(await trim({ host: 'localhost:80', origin: 'http://localhost:80' }), 200)

@@ -110,13 +110,28 @@ t.test('a paused or limited group is named as such, and is not stuck', async t =
   t.equal((await detail()).limitedBy, null, 'a tenant within its limits waits for a worker')
 })
 
+t.test("a purge's preview names the entries that the purge then takes", async t => {
+  await setPolicy({ fairBy: 'tenant' })
+  const ids = []
+  for (const tenant of ['x', 'x', 'y', 'x', 'x', 'y']) ids.push(await run(`XADD other * tenant ${tenant}`))
+  await run('XGROUP CREATE other g 0', 'XCFGSET other GROUP g FAIRBY tenant BACKOFF 9000000 9000000')
+  await run('XREADGROUP GROUP g ann COUNT 1 STREAMS other >', `XNACK other g FAIL IDS 1 ${ids[0]}`)
+  const target = { ...group, stream: 'other', tenant: 'x' }
+  const preview = (retries: boolean) => http.get('/api/tenant-purge-preview', { ...target, retries })
+  t.same(await preview(false), { count: 3, firstId: ids[1], lastId: ids[4] })
+  t.same(await preview(true), { count: 4, firstId: ids[0], lastId: ids[4] })
+  t.same(await http.post('/api/tenant-purge', target), { count: 3 })
+  t.same(await preview(true), { count: 1, firstId: ids[0], lastId: ids[0] })
+  t.same(await preview(false), { count: 0, firstId: null, lastId: null })
+})
+
 t.test('a rewind cannot skip entries that wait for their turn', async t => {
   await setPolicy({ fairBy: 'tenant' })
   await run('XREADGROUP GROUP g ann COUNT 3 STREAMS jobs >')
-  await t.rejects(http.post('/api/rewind', { ...group, toMs: START_MS + 4 }), /^409.*could be skipped/)
+  await t.rejects(http.post('/api/rewind', { ...group, from: String(START_MS + 4) }), /^409.*could be skipped/)
   const { lag, oldestUnreadMs, nowMs } = await detail()
   t.same([lag, nowMs - oldestUnreadMs!], [2, START_MS + 3])
   await redis.xack('jobs', 'g', ...[1, 2, 5].map(idOf))
-  await http.post('/api/rewind', { ...group, toMs: START_MS })
+  await http.post('/api/rewind', { ...group, from: String(START_MS) })
   t.equal((await detail()).lag, 5)
 })

@@ -34,14 +34,14 @@ function beginMinute(policy: PolicyRecord, minute: number): void {
   tree.dropFirst(tree.count - ITEMS_MAX)
 }
 
-/** The failed attempts of the minutes after the one that had the last success. @throws PageMiss */
-export function failuresAfterLastSuccess(policy: PolicyRecord): number {
+/** The failed attempts after the minute that had the last success, and those from its start on. @throws PageMiss */
+export function failuresSinceLastSuccess(policy: PolicyRecord): [least: number, most: number] {
   const [succeeded, failed] = [policy.counter(TOTAL.SUCCEEDED), policy.counter(TOTAL.FAILED)]
-  if (succeeded === 0) return failed
+  if (succeeded === 0) return [failed, failed]
   const tree = policy.tree(JOB_TREE.HISTORY)
   const totalAt = (rank: number, i: number): number => getU48(tree.at(rank)!.value, (i + 1) * NUMBER_BYTES)
   const after = boundary(0, tree.count, rank => totalAt(rank, 0) === succeeded)
-  return after === tree.count ? 0 : failed - totalAt(after, 1)
+  return [after === tree.count ? 0 : failed - totalAt(after, 1), after === 0 ? failed : failed - totalAt(after - 1, 1)]
 }
 
 /** For each minute of the last day with an event, ascending: its start in Unix ms, and the counts of TOTAL. */

@@ -22,6 +22,8 @@ t.test('keys by database and type, streams, tables and bytes are told', SLOW, as
   const { out } = await runTool(statsTool, folder, '--top', '0')
   t.notMatch(out, /^stream/m)
   t.match(out, /^database 3: 1 string$/m)
+  t.match(out, `all of database 0: 1 streams, about ${stats.streams[0].diskBytes} bytes on disk\n`)
+  t.notMatch((await runTool(statsTool, folder, '--prefix', 'other:')).out, 'on disk')
   await t.rejects(runTool(statsTool, folder, '--top', 'many'), { name: 'UsageError' })
 })
 

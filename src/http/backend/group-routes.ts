@@ -1,0 +1,155 @@
+// The routes that change what a group will deliver and to whom, with their previews. Each checks first that the change
+// still means what the user saw.
+
+import { compareIds, formatId, ID_MIN, previousId } from '../../base/stream-id.js'
+import type { StreamId } from '../../base/stream-id.js'
+import { deliveryOf, jobsOfGroup } from '../../types/queue/accessors.js'
+import { fieldOf } from '../../types/queue/delivery/entry-fields.js'
+import { tenantKey } from '../../types/queue/scheduler/route.js'
+import { TenantSurvey } from '../../types/queue/scheduler/tenant-survey.js'
+import { isUnread, reachOf } from '../../types/stream/groups/unread.js'
+import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
+import type { Affected, GroupRef, SeenDelivery } from '../api.js'
+import { openGroup } from '../health/observation.js'
+import type { Task } from '../health/stream-reader.js'
+import { HttpError } from '../http-error.js'
+import { sharedClockMs } from '../messages.js'
+import { fromName } from '../names.js'
+import { NOTHING } from '../spans.js'
+import { notFound, readStream } from './context.js'
+import type { Handlers, RequestContext } from './context.js'
+import { entryUpTo, idFrom } from './paging.js'
+import { entriesIn, positionIn, PREVIEW_MS } from './positions.js'
+
+function readGroup<T>(
+  ctx: RequestContext,
+  input: GroupRef,
+  use: (stream: StreamValue, group: StreamGroup) => T,
+): Promise<T> {
+  return readStream(ctx, input.db, fromName(input.stream), function* (stream) {
+    return use(stream, (yield* openGroup(stream, fromName(input.group))) ?? notFound('group'))
+  })
+}
+
+/** The last delivered ID that makes the group read from `from` on. @throws HttpError */
+function rewoundId(stream: StreamValue, group: StreamGroup, from: string): StreamId {
+  if (jobsOfGroup(stream, group) !== undefined) {
+    throw new HttpError(
+      'refused',
+      'A job queue cannot be rewound, because ended jobs would run again. Retry them instead.',
+    )
+  }
+  const id = previousId(positionIn(stream, from)) ?? ID_MIN
+  if (compareIds(id, group.lastDeliveredId) <= 0) return id
+  throw new HttpError('refused', "That is after the group's position, so unread entries could be skipped.")
+}
+
+/**
+ * A minimum idle time that stops XCLAIM if a worker claims the entry first; undefined if one has done so. It is half
+ * the present idle time, since the clock of commands may be a little behind.
+ */
+function idleMsIfUnchanged(group: StreamGroup, seen: SeenDelivery, nowMs: number): number | undefined {
+  const row = group.pending(idFrom(seen.id))
+  // XCLAIM would drop an entry without a payload.
+  if (row === undefined || !group.hasEntry(row.id) || Number(row.deliveries) !== seen.deliveries) return undefined
+  if (row.owner === undefined) return seen.consumer === null ? Number.MAX_SAFE_INTEGER : undefined
+  return seen.consumer !== null && row.ownerName === fromName(seen.consumer)
+    ? Math.floor(row.idleMs(nowMs) / 2)
+    : undefined
+}
+
+/** The survey counts them and knows the first. The last one is searched from the stream's end. */
+function* purgedEntries(stream: StreamValue, name: string, tenant: string, withRetries: boolean): Task<Affected> {
+  let survey: TenantSurvey | undefined
+  const resume = function* (): Task<StreamGroup> {
+    const group = (yield* openGroup(stream, name)) ?? notFound('group')
+    const delivery = deliveryOf(group)
+    if (delivery?.policy.fairBy === undefined) throw new HttpError('refused', 'The group has no tenants.')
+    if (survey?.delivery !== delivery) survey = new TenantSurvey(group, tenantKey(tenant), 1)
+    return group
+  }
+  const untilMs = sharedClockMs() + PREVIEW_MS
+  for (yield* resume(); survey!.step(); yield* resume()) yield
+  const { undelivered, returning, firstUndeliveredId, returningIds, field } = survey!
+  const firstIds = [firstUndeliveredId, withRetries ? returningIds[0] : undefined].filter(id => id !== undefined)
+  const [first] = firstIds.sort(compareIds)
+  if (first === undefined) return NOTHING
+  const found = { count: undelivered + (withRetries ? returning : 0), firstId: formatId(first) }
+  const value = Buffer.from(tenant, 'latin1')
+  for (let end: StreamId | undefined = stream.lastId; ; yield) {
+    const group = yield* resume()
+    const entry = entryUpTo(stream, end)
+    if (entry === undefined || compareIds(entry.firstId, first) <= 0) return { ...found, lastId: found.firstId }
+    const id: StreamId = entry.firstId
+    const lastId = formatId(id)
+    if (sharedClockMs() > untilMs) return { ...found, lastId, note: 'The last entry may be an earlier one.' }
+    const row = group.pending(id)
+    const waits = row === undefined ? isUnread(group, id) : withRetries && row.owner === undefined
+    if (waits && fieldOf(entry, field!)?.equals(value) === true) return { ...found, lastId }
+    end = previousId(id)
+  }
+}
+
+export const groupHandlers = {
+  '/api/rewind-preview'(ctx, input) {
+    ctx.client.require(input.db, ['XINFO', 'GROUPS', fromName(input.stream)])
+    return readGroup(ctx, input, (stream, group) => {
+      rewoundId(stream, group, input.from)
+      const isInOrder = compareIds(reachOf(group), group.lastDeliveredId) === 0
+      const note = isInOrder ? undefined : 'The group delivers out of order, so some of these are still unread.'
+      return { ...entriesIn(stream, reachOf(group), idFrom(input.from)), note }
+    })
+  },
+
+  async '/api/rewind'(ctx, input) {
+    const command = ['XGROUP', 'SETID', fromName(input.stream), fromName(input.group)] as const
+    ctx.client.require(input.db, [...command, 0])
+    const lastDeliveredId = formatId(
+      await readGroup(ctx, input, (stream, group) => rewoundId(stream, group, input.from)),
+    )
+    await ctx.client.run(input.db, [...command, lastDeliveredId])
+    return { lastDeliveredId }
+  },
+
+  async '/api/release'({ client }, { db, stream, group, entries }) {
+    const command = ['XNACK', fromName(stream), fromName(group), 'SILENT', 'IDS'] as const
+    client.require(db, [...command, 1, 0])
+    const batches = new Map<string, { options: (string | number)[]; ids: string[] }>()
+    for (const { id, consumer, deliveries } of entries) {
+      if (consumer === null) continue
+      const isNumbered = deliveries > 0 && Number.isSafeInteger(deliveries)
+      const options = ['OWNER', fromName(consumer), ...(isNumbered ? ['DELIVERY', deliveries] : [])]
+      const name = JSON.stringify(options)
+      batches.set(name, { options, ids: [...(batches.get(name)?.ids ?? []), id] })
+    }
+    let count = 0
+    for (const { ids, options } of batches.values())
+      count += await client.count(db, [...command, ids.length, ...ids, ...options])
+    return { count }
+  },
+
+  async '/api/hand-over'(ctx, { to, entries, ...input }) {
+    const { client, reader } = ctx
+    const command = ['XCLAIM', fromName(input.stream), fromName(input.group), fromName(to)] as const
+    client.require(input.db, [...command, 0, 0])
+    const idleTimes = await readGroup(ctx, input, (stream, group) => {
+      if (jobsOfGroup(stream, group) !== undefined) {
+        throw new HttpError('refused', 'The workers of a job queue take no jobs from others. Release the jobs instead.')
+      }
+      if (group.consumer(fromName(to)) === undefined) notFound('consumer')
+      return entries.map(seen => idleMsIfUnchanged(group, seen, reader.nowMs()))
+    })
+    let count = 0
+    for (const [i, idleMs] of idleTimes.entries()) {
+      if (idleMs !== undefined)
+        count += (await client.run(input.db, [...command, idleMs, entries[i].id, 'JUSTID'])).length
+    }
+    return { count }
+  },
+
+  '/api/tenant-purge-preview'(ctx, { db, stream, group, tenant, retries = false }) {
+    const [key, name, value] = [stream, group, tenant].map(fromName)
+    ctx.client.require(db, ['XTENANT', 'GET', key, name, value])
+    return readStream(ctx, db, key, opened => purgedEntries(opened, name, value, retries))
+  },
+} satisfies Partial<Handlers>

@@ -1,0 +1,40 @@
+// Places and ranges in a stream, as users name them and as previews show them.
+
+import { compareIds, formatId, ID_MIN, isZeroId } from '../../base/stream-id.js'
+import type { StreamId } from '../../base/stream-id.js'
+import type { StreamValue } from '../../types/stream/stream-api.js'
+import type { Affected } from '../api.js'
+import { HttpError } from '../http-error.js'
+import { isTimeId } from '../id-times.js'
+import { NOTHING } from '../spans.js'
+import { idFrom } from './paging.js'
+
+/** A preview that has to search gives up after this long. */
+export const PREVIEW_MS = 4000
+
+export const lower = (a: StreamId, b: StreamId): StreamId => (compareIds(a, b) < 0 ? a : b)
+export const higher = (a: StreamId, b: StreamId): StreamId => (compareIds(a, b) > 0 ? a : b)
+
+/** True for a stream that never had an entry. */
+export function hasTimeIds({ length, firstId, lastId }: StreamValue): boolean {
+  return (length > 0 ? [firstId, lastId] : [lastId]).every(id => isZeroId(id) || isTimeId(formatId(id)))
+}
+
+/** @param text an ID or Unix ms @throws HttpError for a time in a stream whose IDs are not times */
+export function positionIn(stream: StreamValue, text: string): StreamId {
+  if (!text.includes('-') && isTimeId(text) && !hasTimeIds(stream)) {
+    throw new HttpError(
+      'refused',
+      `The IDs of this stream are not times. Give a full ID, such as ${formatId(stream.lastId)}.`,
+    )
+  }
+  return idFrom(text)
+}
+
+/** The entries from `first` to `last`, both included. */
+export function entriesIn(stream: StreamValue, last: StreamId | undefined, first: StreamId = ID_MIN): Affected {
+  const count = last === undefined || compareIds(first, last) > 0 ? 0 : stream.countRange(first, last)
+  if (count === 0) return NOTHING
+  const idAt = (offset: number): string => formatId(stream.idAtRank(stream.rank(first) + offset))
+  return { count, firstId: idAt(0), lastId: idAt(count - 1) }
+}

@@ -1,0 +1,96 @@
+// The routes that trim a stream, and that tell beforehand what a trim would delete. Every limit becomes the last ID
+// that may go, so entries that a trim spares never cost newer ones their place.
+
+import { compareIds, formatId, ID_MAX, ID_MIN, idOf, nextId, previousId } from '../../base/stream-id.js'
+import type { StreamId } from '../../base/stream-id.js'
+import { eachAmong } from '../../types/stream/id-order.js'
+import { neededAmong, reachOf } from '../../types/stream/groups/unread.js'
+import type { StreamValue } from '../../types/stream/stream-api.js'
+import type { Affected, TrimRequest } from '../api.js'
+import { copiedOffsetOf } from '../health/mailbox-shards.js'
+import { stepwise } from '../health/stream-reader.js'
+import type { Task } from '../health/stream-reader.js'
+import { HttpError } from '../http-error.js'
+import { sharedClockMs } from '../messages.js'
+import { fromName } from '../names.js'
+import { joinSpans, NOTHING, spanOf } from '../spans.js'
+import { readStream } from './context.js'
+import type { Handlers, RequestContext } from './context.js'
+import { idFrom } from './paging.js'
+import { entriesIn, higher, lower, positionIn, PREVIEW_MS } from './positions.js'
+
+const IDS_PER_STEP = 512
+
+/** `last` is ID_MIN, which no entry has, if nothing may go. @throws HttpError */
+function boundOf(ctx: RequestContext, stream: StreamValue, input: TrimRequest): { last: StreamId; note?: string } {
+  const { db, maxLen, maxBytes, minId, lastId } = input
+  const lastOf = (count: number): StreamId => (count > 0 ? stream.idAtRank(count - 1) : ID_MIN)
+  const limits = [
+    maxLen !== undefined && lastOf(stream.length - maxLen),
+    // As under MAXBYTES, only a size of 0 takes the last entry.
+    maxBytes !== undefined &&
+      lastOf(Math.min(stream.countCovering(stream.entryBytes - maxBytes), stream.length - Math.sign(maxBytes))),
+    minId !== undefined && (previousId(positionIn(stream, minId)) ?? ID_MIN),
+  ].filter(id => id !== false)
+  if (limits.length === 0) throw new HttpError('bad-request', 'Give maxLen, maxBytes or minId.')
+  const last = lower(limits.reduce(higher), lastId === undefined ? stream.lastId : idFrom(lastId))
+  const offset = copiedOffsetOf(ctx.reader, db, fromName(input.stream))
+  const copied = offset === undefined ? ID_MAX : idOf(Math.max(offset, 0))
+  if (compareIds(last, copied) <= 0) return { last }
+  return { last: copied, note: 'This is a mailbox’s log. The records that its owner has not copied yet stay.' }
+}
+
+/** The next of the entries in [from, last] that no group needs. It reads only entries that some group may need. */
+function finishedFrom(stream: StreamValue, from: StreamId, last: StreamId): { span: Affected; next?: StreamId } {
+  const groups = stream.groups()
+  const end = groups.map(reachOf).reduce(lower, last)
+  if (compareIds(from, end) > 0) return { span: NOTHING }
+  const suspects = groups.flatMap(group => {
+    const [pending] = group.pendingRange(from, end)
+    return [pending?.id, group.isIndexed ? higher(from, group.lastDeliveredId) : undefined].filter(
+      id => id !== undefined,
+    )
+  })
+  const start = suspects.reduce(lower, end)
+  const ids = stream.idsIn(start, end, IDS_PER_STEP)
+  const needs = ids.length === 0 ? [] : groups.map(group => eachAmong(ids, neededAmong(group, ids)))
+  const free = ids.filter((_, i) => !needs.some(isNeeded => isNeeded[i])).map(formatId)
+  return {
+    span: joinSpans(entriesIn(stream, previousId(start), from), spanOf(free)),
+    next: ids.length < IDS_PER_STEP ? undefined : nextId(ids.at(-1)!),
+  }
+}
+
+function* finishedUpTo(stream: StreamValue, last: StreamId): Task<Affected> {
+  const untilMs = sharedClockMs() + PREVIEW_MS
+  let found = NOTHING
+  for (let from: StreamId | undefined = ID_MIN; from !== undefined; yield) {
+    if (sharedClockMs() > untilMs)
+      return { ...found, note: 'The search stopped early, so a further trim may find more.' }
+    const start: StreamId = from
+    const { span, next } = yield* stepwise(stream, () => finishedFrom(stream, start, last))
+    found = joinSpans(found, span)
+    from = next
+  }
+  return found
+}
+
+export const trimHandlers = {
+  '/api/trim-preview'(ctx, input) {
+    const key = fromName(input.stream)
+    ctx.client.require(input.db, ['XRANGE', key, '-', '+'])
+    return readStream(ctx, input.db, key, function* (stream) {
+      const { last, note } = boundOf(ctx, stream, input)
+      return { note, ...(input.ackedOnly ? yield* finishedUpTo(stream, last) : entriesIn(stream, last)) }
+    })
+  },
+
+  async '/api/trim'(ctx, input) {
+    const [db, key] = [input.db, fromName(input.stream)]
+    ctx.client.require(db, ['XTRIM', key, 'MAXLEN', 0])
+    const { last } = await readStream(ctx, db, key, stream => stepwise(stream, () => boundOf(ctx, stream, input)))
+    const kept = nextId(last)
+    const limit = kept === undefined ? ['MAXLEN', 0] : ['MINID', formatId(kept)]
+    return { count: await ctx.client.count(db, ['XTRIM', key, ...limit, ...(input.ackedOnly ? ['ACKED'] : [])]) }
+  },
+} satisfies Partial<Handlers>

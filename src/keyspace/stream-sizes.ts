@@ -1,0 +1,98 @@
+// Estimates what streams take on the disk, finds the largest, and sums them by key prefix. The console and
+// `millrace stats` both use it, and so agree.
+
+import { unlessCorrupt } from '../base/errors.js'
+import { ID_MAX } from '../base/stream-id.js'
+import { CODE_BYTES, ENCODING_SLACK_BYTES, huffmanEncode } from '../native/huffman.js'
+import { WIRE_BODY_BYTES_MAX } from '../storage/pages/wire-page.js'
+import { LMDB_PAGE_BYTES } from '../storage/row.js'
+import { PackedStream } from '../types/stream/stream-api.js'
+import type { StreamValue } from '../types/stream/stream-api.js'
+
+/** A stream gets one sample for each so many bytes, up to SAMPLES_MAX. */
+const BYTES_PER_SAMPLE = 1 << 20
+const SAMPLES_MAX = 4
+/** Beyond twice this many, the smaller prefixes join the rest. */
+const PREFIXES_KEPT = 5000
+const PREFIX = /[^:/.]{0,256}[:/.]/y
+
+const sample = Buffer.alloc(WIRE_BODY_BYTES_MAX)
+/** Begins with the code that stands for LZ4. */
+const encoded = Buffer.alloc(CODE_BYTES + WIRE_BODY_BYTES_MAX + ENCODING_SLACK_BYTES)
+
+/** The share of its bytes that a page of entries keeps on the disk. */
+function keptShare(stream: StreamValue, rank: number): number {
+  const start = stream.idAtRank(rank)
+  let length = 0
+  for (const { bytes, from, to } of stream.range(
+    start,
+    ID_MAX,
+    stream.countFitting(start, stream.length, sample.length),
+  )) {
+    length += bytes.copy(sample, length, from, to)
+  }
+  const result = huffmanEncode(sample, 0, length, encoded, CODE_BYTES)
+  const stored = result > 0 ? result : length
+  // LMDB gives whole pages to a value that is larger than half of one. Chunks share their blocks.
+  const isRounded = stored > LMDB_PAGE_BYTES / 2 && !(stream instanceof PackedStream)
+  return (isRounded ? Math.ceil(stored / LMDB_PAGE_BYTES) * LMDB_PAGE_BYTES : stored) / length
+}
+
+/** Compresses a few samples of the entries as a checkpoint would. Groups and policies count uncompressed. */
+export function diskBytesOf(stream: StreamValue): number {
+  const { length, entryBytes } = stream
+  const samples = Math.min(Math.ceil(entryBytes / BYTES_PER_SAMPLE), SAMPLES_MAX, length)
+  let share = 0
+  for (let i = 0; i < samples; i++) {
+    share += unlessCorrupt(() => keptShare(stream, Math.floor((i * length) / samples)), 1) / samples
+  }
+  return Math.round(stream.memoryUsage() - entryBytes * (1 - share))
+}
+
+export interface Size {
+  readonly streams: number
+  readonly diskBytes: number
+}
+
+export const largestFirst = (a: { diskBytes: number }, b: { diskBytes: number }): number => b.diskBytes - a.diskBytes
+
+/** Takes any number of streams in bounded memory. Keys are latin1. */
+export class SizeTally<Item extends { readonly key: string; readonly diskBytes: number }> {
+  readonly total = { streams: 0, diskBytes: 0 }
+  #prefixes = new Map<string, { prefix: string; streams: number; diskBytes: number }>()
+  #largest: Item[] = []
+  #smallestKept = -1
+
+  /** @param under what all keys begin with. A prefix goes on from there to the next `:`, `/` or `.`. */
+  constructor(
+    private readonly top: number,
+    private readonly under = '',
+  ) {}
+
+  add(item: Item): void {
+    const { key, diskBytes } = item
+    this.total.streams++
+    this.total.diskBytes += diskBytes
+    if (diskBytes > this.#smallestKept && this.#largest.push(item) > 2 * this.top) {
+      this.#smallestKept = this.largest().at(-1)?.diskBytes ?? Infinity
+    }
+    PREFIX.lastIndex = this.under.length
+    if (!PREFIX.test(key)) return
+    const prefix = key.slice(0, PREFIX.lastIndex)
+    const sum = this.#prefixes.get(prefix) ?? { prefix, streams: 0, diskBytes: 0 }
+    sum.streams++
+    sum.diskBytes += diskBytes
+    if (this.#prefixes.set(prefix, sum).size <= 2 * PREFIXES_KEPT) return
+    this.#prefixes = new Map(this.prefixes(PREFIXES_KEPT).map(kept => [kept.prefix, { ...kept }]))
+  }
+
+  largest(): Item[] {
+    this.#largest = this.#largest.sort(largestFirst).slice(0, this.top)
+    return [...this.#largest]
+  }
+
+  /** The largest first. Among very many, a sum may lack small streams that came early. */
+  prefixes(count: number): (Size & { readonly prefix: string })[] {
+    return [...this.#prefixes.values()].sort(largestFirst).slice(0, count)
+  }
+}
