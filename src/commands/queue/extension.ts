@@ -8,7 +8,7 @@ import type { CommandExtension } from '../stream/extension.js'
 import { PolicyClaim } from './delivery/claim-rules.js'
 import { HeldEntries } from './delivery/deleted-entries.js'
 import { growsByDraining } from './delivery/disk-limits.js'
-import { failExhausted, wakeLimitedReaders } from './delivery/failures.js'
+import { wakeLimitedReaders } from './delivery/failures.js'
 import { startReindexing } from './delivery/group-timer.js'
 import { takeBack } from './delivery/idle-consumers.js'
 import { requireOrdinaryStream } from './delivery/namesakes.js'
@@ -76,6 +76,5 @@ export const queueExtension: CommandExtension = {
   choose,
   canProgress,
   nextPollMs,
-  failSpent: failExhausted,
   growsByDraining,
 }

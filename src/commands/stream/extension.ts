@@ -49,8 +49,6 @@ export interface CommandExtension {
   canProgress(ctx: CommandContext, group: StreamGroup, options: ReadOptions): boolean | undefined
   /** Milliseconds until a blocked reader checks again unasked. @param claimMs that time for CLAIM alone */
   nextPollMs(ctx: CommandContext, group: StreamGroup, options: ReadOptions, claimMs: number): number
-  /** Ends pending entries that GroupExtension.isSpent() names. */
-  failSpent(ctx: CommandContext, target: KeyedGroup, spent: readonly Pending[]): void
   /** Whether finishing the group's entries may take more disk space than it frees. */
   growsByDraining(group: StreamGroup): boolean
 }
@@ -73,7 +71,7 @@ export interface RemovalObserver {
   onTrimmed(): void
 }
 
-/** What an extension changes about one plan of XCLAIM or XAUTOCLAIM. Only after() changes data. */
+/** What an extension changes about one plan of XCLAIM, XAUTOCLAIM or a history read. Only after() changes data. */
 export interface ClaimRules {
   /**
    * Whether an entry that is idle long enough is claimed.
@@ -87,6 +85,10 @@ export interface ClaimRules {
   keepsDeleted(id: StreamId, minIdleMs: number): boolean
   /** The part of a search that is claimed. @param hasEarlier earlier steps have claimed entries for the same reply */
   filter(matches: PelMatches, minIdleMs: number, hasEarlier: boolean): PelMatches
+  /** After filter(): nothing may follow its claims in the same reply. */
+  readonly endsReply: boolean
+  /** How a history read sends the entry: with others, alone in its reply, or not at all, because after() ends it. */
+  rereads(pending: Pending): 'shared' | 'alone' | 'never'
   /** After the claim is journaled. */
   after(): void
 }

@@ -64,13 +64,9 @@ export interface UnreadEntries {
   lag(): number
 }
 
-/** An extension may limit the deliveries of a pending entry, and keep its own copy of the entry. */
+/** An extension may withhold a pending entry from claims, and keep its own copy of the entry. */
 export interface Redelivery {
   mayClaim(pending: Pending, nowMs: number): boolean
-  /** Whether the entry may not be delivered again. */
-  isSpent(pending: Pending): boolean
-  /** Whether the entry's next delivery is its last, which is alone in its reply. */
-  isLastAttempt(id: StreamId, deliveries: Pending['deliveries']): boolean
   readonly hasPayloads: boolean
   payloadOf(id: StreamId): WireSlice | undefined
 }

@@ -1,4 +1,4 @@
-// What a delivery policy changes about one XCLAIM or XAUTOCLAIM.
+// What a delivery policy changes about one XCLAIM, XAUTOCLAIM or history read.
 
 import type { StreamId } from '../../../base/stream-id.js'
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
@@ -12,6 +12,7 @@ import { raiseLowWaterMark } from './low-water-mark.js'
 import { PolicyOutcome } from './policy-outcome.js'
 
 export class PolicyClaim implements ClaimRules {
+  endsReply = false
   readonly #exhausted: Pending[] = []
   readonly #forced: StreamId[] = []
   /** The claims that count against the limits. */
@@ -66,12 +67,19 @@ export class PolicyClaim implements ClaimRules {
     const last = this.justId ? -1 : admitted.findIndex(({ row }) => this.delivery.isLastAttempt(row.id, row.deliveries))
     const end = last < 0 ? admitted.length : Math.max(last, hasEarlier ? 0 : 1)
     this.#charged = this.#charged.slice(0, end)
+    this.endsReply = last >= 0
     return {
       claims: admitted.slice(0, end),
       deletedIds: deletedIds.filter(id => !this.keepsDeleted(id, minIdleMs)),
       next: admitted.at(end)?.row.id ?? next,
       rowsLeft,
     }
+  }
+
+  rereads(row: Pending): 'shared' | 'alone' | 'never' {
+    if (!this.delivery.isSpent(row)) return this.delivery.isLastAttempt(row.id, row.deliveries) ? 'alone' : 'shared'
+    this.#exhausted.push(row)
+    return 'never'
   }
 
   after(): void {

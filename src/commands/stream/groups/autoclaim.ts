@@ -143,6 +143,7 @@ function preloadSearch({ stream, group }: FoundGroup, start: StreamId, count: nu
 /** What was committed, with the entry of each claim. */
 interface Claimed extends PelMatches {
   readonly entries: readonly FoundEntry[]
+  readonly endsReply: boolean
 }
 
 /** Plans and commits what the group's extension leaves of a search. @throws PageMiss, CorruptionError, ReplyError */
@@ -181,7 +182,8 @@ function carryOut(
   plan.impliesConsumer = true
   plan.extension = rules
   commit(ctx, plan)
-  return { claims: done.claims, deletedIds: done.deletedIds, next: done.next, rowsLeft: matches.rowsLeft, entries }
+  const { claims, deletedIds, next } = done
+  return { claims, deletedIds, next, rowsLeft: matches.rowsLeft, entries, endsReply: rules?.endsReply === true }
 }
 
 function runAutoClaim(ctx: CommandContext, options: AutoClaimOptions): void {
@@ -220,14 +222,11 @@ function claimSome(ctx: CommandContext, found: FoundGroup, options: AutoClaimOpt
   const { claimed, deleted } = progress
   const matches = search(found, options, progress, { nowMs: ctx.nowMs, step: stepRows(ctx), pagesMax: STEP_PAGES })
   const done = carryOut(ctx, found, options, matches, { use: 'verify', hasEarlier: claimed.count > 0 })
-  const isLast = done.claims.some(
-    ({ row }) => !options.justId && found.group.extension?.isLastAttempt(row.id, row.deliveries) === true,
-  )
   for (const { row } of done.claims) claimed.push(row.id)
   for (const id of done.deletedIds) deleted.push(id)
   progress.next = done.next
   progress.rowsLeft = done.rowsLeft
-  progress.isCut = isLast || done.next !== matches.next
+  progress.isCut = done.endsReply || done.next !== matches.next
 }
 
 /** The reply's IDs take 16 bytes each. If memory has no room for more, the cursor leaves the rest to the next call. */

@@ -5,10 +5,11 @@ import type { StreamId } from '../../../base/stream-id.js'
 import type { Reply } from '../../../resp/reply.js'
 import { oneMore } from '../../../types/stream/count.js'
 import { listedIds } from '../../../types/stream/id-source.js'
-import type { GroupConsumer, Pending, WireSlice } from '../../../types/stream/stream-api.js'
+import type { Pending, WireSlice } from '../../../types/stream/stream-api.js'
 import type { LongReply } from '../../shared/long-reply.js'
 import type { CommandContext } from '../../table/context.js'
 import { extensionOf } from '../extension.js'
+import type { ClaimRules } from '../extension.js'
 import { areHeld, findEntries, streamedEntries, writeAllFound } from '../read/entries-by-id.js'
 import type { FoundEntry } from '../read/entries-by-id.js'
 import type { StreamReply } from '../read/replies.js'
@@ -23,7 +24,7 @@ const DELETED_BYTES = 32
 export interface HistoryQuery {
   readonly after: StreamId
   readonly count: number
-  /** The most rows to look at, including those that have no attempt left. */
+  /** The most rows to look at, including those that are not sent. */
   readonly rowsMax: number
   /** Whether earlier steps have found entries for the same reply. */
   readonly hasEarlier: boolean
@@ -32,29 +33,34 @@ export interface HistoryQuery {
 
 export interface History {
   readonly rows: Pending[]
-  /** Rows without an attempt left, which are failed instead of delivered. */
-  readonly exhausted: Pending[]
+  /** Rows that the extension ends instead of delivering them. */
+  readonly ended: Pending[]
+  readonly rules: ClaimRules | undefined
   /** The last row that was looked at, if `rowsMax` has ended the search. */
   cutAt: StreamId | undefined
 }
 
-export function findHistory({ group }: KeyedGroup, consumer: GroupConsumer | undefined, query: HistoryQuery): History {
+export function findHistory(ctx: CommandContext, target: KeyedGroup, name: string, query: HistoryQuery): History {
   const { count, rowsMax, hasEarlier, budget } = query
-  const history: History = { rows: [], exhausted: [], cutAt: undefined }
-  const { rows, exhausted } = history
+  const { stream, group } = target
+  const consumer = group.consumer(name)
   const start = nextId(query.after)
-  if (start === undefined || consumer === undefined || consumer.pendingCount === 0) return history
-  const { extension } = group
+  const isEmpty = start === undefined || consumer === undefined || consumer.pendingCount === 0
+  const rules = isEmpty ? undefined : extensionOf(stream)?.claimRules(ctx, target, name, false)
+  const history: History = { rows: [], ended: [], rules, cutAt: undefined }
+  if (isEmpty) return history
+  const { rows, ended } = history
   for (const row of group.pendingRange(start, ID_MAX, consumer)) {
-    if (extension?.isSpent(row) === true) exhausted.push(row)
+    const way = rules?.rereads(row)
+    if (way === 'never') ended.push(row)
     else {
-      const isLast = extension?.isLastAttempt(row.id, row.deliveries) === true
+      const isLast = way === 'alone'
       if (isLast && (hasEarlier || rows.length > 0)) break
       if (budget !== undefined && !budget.takes(group.entry(row.id)?.bytesOf(1) ?? DELETED_BYTES)) break
       rows.push(row)
       if (isLast || rows.length === count) break
     }
-    if (rows.length + exhausted.length < rowsMax) continue
+    if (rows.length + ended.length < rowsMax) continue
     history.cutAt = row.id
     break
   }
@@ -63,10 +69,9 @@ export function findHistory({ group }: KeyedGroup, consumer: GroupConsumer | und
 
 /** Counts a delivery of each entry that still exists. @param entries by the index of their rows */
 function planOf(
-  ctx: CommandContext,
   options: ReadOptions,
   target: KeyedGroup,
-  { rows, exhausted }: History,
+  { rows, ended, rules }: History,
   entries: readonly FoundEntry[],
 ): DeliveryPlan {
   const plan = new DeliveryPlan(target, options)
@@ -74,9 +79,8 @@ function planOf(
   plan.claims = rows
     .filter((_, i) => entries[i] !== undefined)
     .map(({ id, deliveries }) => ({ id, deliveries: oneMore(deliveries) }))
-  plan.writesElsewhere = exhausted.length > 0
-  if (exhausted.length > 0)
-    plan.extension = { before: () => extensionOf(target.stream)?.failSpent(ctx, target, exhausted) }
+  plan.writesElsewhere = ended.length > 0
+  if (ended.length > 0) plan.extension = rules
   return plan
 }
 
@@ -88,7 +92,7 @@ export function planRedelivery(
   history: History,
 ): DeliveryPlan {
   const ids = history.rows.map(({ id }) => id)
-  return planOf(ctx, options, target, history, findEntries(ctx, target, ids, 'verify'))
+  return planOf(options, target, history, findEntries(ctx, target, ids, 'verify'))
 }
 
 /** A history read that ends in this run. @throws PageMiss, CorruptionError */
@@ -98,12 +102,12 @@ export function planHistory(
   target: ReadTarget,
   budget: ReadBudget | undefined,
 ): DeliveryPlan {
-  const { key, group, id: after } = target
+  const { key, id: after } = target
   const query = { after, count: options.count, rowsMax: Infinity, hasEarlier: false, budget }
-  const history = findHistory(target, group.consumer(options.consumer), query)
+  const history = findHistory(ctx, target, options.consumer, query)
   const ids = history.rows.map(({ id }) => id)
   const entries = findEntries(ctx, target, ids, 'send')
-  const plan = planOf(ctx, options, target, history, entries)
+  const plan = planOf(options, target, history, entries)
   plan.reply = areHeld(entries)
     ? new HistoryReply(key, ids, entries)
     : () => new StreamedReply(key, ids.length, streamedEntries(target, listedIds(ids)))

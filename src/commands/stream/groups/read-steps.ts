@@ -238,11 +238,11 @@ function redeliverSome(ctx: CommandContext, options: ReadOptions, target: ReadTa
   if (consumer === undefined) return void (covered.left = 0)
   const { last: after, left: count } = covered
   const query = { after, count, rowsMax: stepRows(ctx), hasEarlier: covered.count > 0, budget: undefined }
-  const history = findHistory(target, consumer, query)
+  const history = findHistory(ctx, target, options.consumer, query)
   commit(ctx, planRedelivery(ctx, options, target, history))
-  const { rows, exhausted, cutAt } = history
-  // On a full disk an entry without attempts may stay with its owner, and the reply must end before it.
-  const kept = exhausted.find(({ id }) => group.pending(id)?.owner === consumer)
+  const { rows, ended, cutAt } = history
+  // On a full disk an entry that should end may stay with its owner, and the reply must end before it.
+  const kept = ended.find(({ id }) => group.pending(id)?.owner === consumer)
   covered.last = kept === undefined ? (cutAt ?? rows.at(-1)?.id ?? after) : previousId(kept.id)!
   covered.count += rows.length
   covered.left = cutAt === undefined || kept !== undefined ? 0 : count - rows.length
