@@ -1,6 +1,6 @@
 // What the main thread spends on a plain request once V8 has compiled its code: instructions outside the kernel, which
-// callgrind counts, bytes on the heap, and the distinct functions that run. Unlike times, these figures hardly depend on
-// the machine or its load.
+// callgrind counts, bytes on the heap, and the distinct functions that run. Unlike times, these figures hardly depend
+// on the machine or its load.
 
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
