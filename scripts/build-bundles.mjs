@@ -8,6 +8,7 @@ import { rollup } from 'rollup'
 const CHILD_PROCESSES = [
   'archive/writer-main.js',
   'integrity/walk-main.js',
+  'replication/copy-main.js',
   'replication/snapshot-main.js',
   'server/import/import-main.js',
 ]

@@ -2,8 +2,8 @@
 // go of them at any moment, whatever state that process is in.
 
 import type { Clock } from 'millrace-client/shared/clock'
-import type { Store } from '../storage/store.js'
 import type { Place } from './jobs.js'
+import type { ArchiveParts } from './parts.js'
 import type { WriterProcess } from './writer-process.js'
 
 export class BaseBackup {
@@ -18,9 +18,9 @@ export class BaseBackup {
   #progressUs = Infinity
   #release: (() => void) | undefined
 
-  constructor(store: Store, writer: WriterProcess, place: Place, clock: Clock) {
+  constructor(dataset: ArchiveParts['dataset'], writer: WriterProcess, place: Place, clock: Clock) {
     this.#clock = clock
-    this.done = this.#run(store, writer, place)
+    this.done = this.#run(dataset, writer, place)
   }
 
   /** How long the copy has held pages without advancing. */
@@ -34,11 +34,14 @@ export class BaseBackup {
     this.#release?.()
   }
 
-  async #run(store: Store, writer: WriterProcess, place: Place): Promise<number> {
+  async #run(dataset: ArchiveParts['dataset'], writer: WriterProcess, place: Place): Promise<number> {
     const { signal } = this.#abort
+    const { store } = dataset
+    await dataset.purgeForCopy(signal)
     const [askedMs, askedSequence] = [this.#clock.nowMs(), store.sink.journal.nextSequence]
     const snapshot = await store.snapshot()
-    const { sequence, fileBytes: bytes, holeBytes } = snapshot
+    const { sequence, file, holeBytes } = snapshot
+    const { bytes } = file
     const base = { ...place, sequence, atMs: sequence === askedSequence ? askedMs : this.#clock.nowMs() }
     const onProgress = (done: number): void => {
       this.fraction = Math.min(done / bytes, 1)
@@ -50,7 +53,7 @@ export class BaseBackup {
     this.bytes = bytes
     this.holeBytes = holeBytes
     onProgress(0)
-    const job = { ...base, bytes, holeBytes, store: snapshot.path, metaPages: snapshot.metaPages.toString('base64') }
+    const job = { ...base, file, holeBytes }
     const { draft } = await writer.run('copy', job, { onProgress, signal }).finally(this.#release)
     await writer.run('publish', { ...base, draft })
     return base.atMs

@@ -67,7 +67,7 @@ export class Bases {
     const { dataset, clock, log } = this.#parts
     // A corrupt base would in time displace the last good one.
     if (dataset.integrity.corruption !== undefined) return this.#failed('the store is corrupt')
-    const backup = (this.running = new BaseBackup(dataset.store, this.#writer, place, clock))
+    const backup = (this.running = new BaseBackup(dataset, this.#writer, place, clock))
     this.#reportedMs = this.#monotonicMs
     backup.done.then(
       atMs => {

@@ -1,5 +1,6 @@
 // What the server asks of the process that writes the archive, and what that answers.
 
+import type { StoreFile } from '../storage/lmdb/read-store-file.js'
 import type { Epoch, History } from '../storage/wal/history.js'
 import type { ShardNote } from './file-format.js'
 import type { BaseName } from './names.js'
@@ -62,13 +63,7 @@ export interface Jobs {
   }
   /** Copies a store whose pages the server holds in place. The copy stays hidden. Progress is the bytes read. */
   readonly copy: {
-    readonly job: Place &
-      BaseName & {
-        readonly store: string
-        readonly bytes: number
-        readonly holeBytes: number
-        readonly metaPages: string
-      }
+    readonly job: Place & BaseName & { readonly file: StoreFile; readonly holeBytes: number }
     readonly result: { readonly draft: string }
   }
   /** The server has held the pages throughout, so the copy is good. */

@@ -17,6 +17,7 @@ export interface ArchiveParts {
     readonly store: Store
     readonly integrity: Pick<Integrity, 'corruption'>
     readonly loading: object | undefined
+    purgeForCopy(signal: AbortSignal): Promise<void>
   }
   readonly replication: Pick<Replication, 'isReplica' | 'promotedAtMs' | 'info'>
   readonly clusterNode:

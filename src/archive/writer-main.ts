@@ -19,9 +19,9 @@ const wanted = new Set<number>()
 let cleaning: Promise<void> | undefined
 
 async function* baseChunks(job: Jobs['copy']['job'], onProgress: OnProgress): AsyncGenerator<Buffer, void, undefined> {
-  yield encodeHeader({ name: baseName(job), bytes: job.bytes })
+  yield encodeHeader({ name: baseName(job), bytes: job.file.bytes })
   let readBytes = 0
-  for await (const block of readStoreFile(job.store, job.bytes, Buffer.from(job.metaPages, 'base64'), BLOCK_BYTES)) {
+  for await (const block of readStoreFile(job.file, BLOCK_BYTES, () => onProgress(0))) {
     onProgress((readBytes += block.length))
     yield block
     yield blockChecksum(block)
@@ -33,7 +33,8 @@ async function perform(message: JobMessage & { kind: keyof Jobs }, onProgress: O
   if (message.kind === 'ship') return shipper.ship(message.job, onProgress)
   if (message.kind === 'copy') {
     const chunks = baseChunks(message.job, onProgress)
-    return { draft: await writeDraft(message.job, message.job.bytes, chunks, () => undefined, message.job.holeBytes) }
+    const { file, holeBytes } = message.job
+    return { draft: await writeDraft(message.job, file.bytes, chunks, () => undefined, holeBytes) }
   }
   if (message.kind === 'prune') await pruner.prune(message.job, onProgress)
   else await shipper.publish(message.job, message.job.draft, baseName(message.job))

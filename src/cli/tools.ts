@@ -70,6 +70,14 @@ export const TOOLS: ReadonlyMap<string, Tool> = new Map<string, Tool>([
     },
   ],
   [
+    'vacuum',
+    {
+      takes: '[url] [--cluster]',
+      summary: 'Erases removed keys and values from the files of a running server, or of every node of a cluster.',
+      load: async () => (await import('./admin/vacuum.js')).vacuumTool,
+    },
+  ],
+  [
     'stats',
     {
       takes: '<folder> [--top <n>] [--json]',

@@ -90,6 +90,8 @@ export class Keyspace {
   /** The function libraries, which belong to no database. */
   readonly libraries: Libraries
   readonly extension: KeyspaceExtension | undefined
+  /** They are told of each value that RENAME, MOVE or COPY has given to a key. */
+  readonly arrivalListeners = new Set<(entry: KeyEntry) => void>()
   readonly drained = new DrainedStreams()
   readonly directoryMemory: DirectoryMemory
   /** Undefined where nothing is packed. */
@@ -194,6 +196,12 @@ export class Keyspace {
   *allDatabases(): Generator<Database, void, undefined> {
     yield* this.databases
     yield* this.#hidden.values()
+  }
+
+  /** Undefined for a dead generation. */
+  databaseOf(generation: number): Database | undefined {
+    for (const db of this.allDatabases()) if (db.generationNumber === generation) return db
+    return undefined
   }
 
   #replayedDatabase(index: number): Database {
@@ -305,6 +313,11 @@ export class Keyspace {
   /** The keys of dead generations that are still to be freed. */
   get lazyFreePending(): number {
     return this.#lazyFree.pending
+  }
+
+  /** Returns a test of whether those that wait now are freed. */
+  watchLazyFree(): () => boolean {
+    return this.#lazyFree.watch()
   }
 
   /** Frees about `max` of them. True while there are more. */

@@ -25,6 +25,12 @@ export class LazyFree {
     this.#pending += generation.directory.size
   }
 
+  /** See Keyspace.watchLazyFree(). */
+  watch(): () => boolean {
+    const last = this.#generations.at(-1)
+    return () => last === undefined || this.#generations.lastIndexOf(last) < 0
+  }
+
   /** Frees about `max` keys, or as many objects of their values. True while there are more. */
   some(max: number, reads?: BackgroundReads): boolean {
     for (let left = max; left > 0 && this.#generations.length > 0;) {

@@ -1,5 +1,6 @@
 // Tells the extension of streams what happens to their keys.
 
+import type { Steps } from '../storage/cache/retry.js'
 import type { StreamValue } from '../types/stream/stream-value.js'
 import type { Database } from './database.js'
 import type { KeyEntry } from './key-entry.js'
@@ -9,6 +10,8 @@ export interface KeyspaceExtension {
   /** Reads its own records, before the key directory is loaded. */
   load(): void
   onSwapped(a: number, b: number): void
+  /** Has the next checkpoint remove the names of deleted keys from its own records. */
+  purge(): Steps
 }
 
 /** Each entry holds a stream. */

@@ -4,13 +4,11 @@
 
 import type { Clock } from 'millrace-client/shared/clock'
 import { unlessCorrupt } from '../base/errors.js'
-import type { RowRef } from '../storage/cache/page-misses.js'
-import { Retry } from '../storage/cache/retry.js'
+import { attempted } from '../storage/cache/retry.js'
+import type { Steps } from '../storage/cache/retry.js'
 import type { Database, Keyspace } from './keyspace.js'
 
 const KEYS_PER_STEP = 64
-
-type Steps<T> = Generator<readonly RowRef[] | undefined, T, undefined>
 
 /** Each step runs between commands, and may give rows to fetch. False if some values were in use, and passed over. */
 export function* packSmallValues(keyspace: Keyspace): Steps<boolean> {
@@ -47,14 +45,9 @@ export function* packDrainedStreams(keyspace: Keyspace, clock: Clock): Steps<voi
 }
 
 /** False if the value is in use. */
-function* packKey(keyspace: Keyspace, db: Database, name: string): Steps<boolean> {
-  const retry = new Retry(Infinity)
-  for (let isDone = true; ;) {
-    yield
+function packKey(keyspace: Keyspace, db: Database, name: string): Steps<boolean> {
+  return attempted(keyspace.rows.attempt, () => {
     keyspace.releaseCursors()
-    const miss = retry.run(keyspace.rows.attempt, () => void (isDone = unlessCorrupt(() => db.pack(name), true)))
-    if (miss === undefined) return isDone
-    retry.missed(miss.rows)
-    if (miss.rows.length > 0) yield miss.rows
-  }
+    return unlessCorrupt(() => db.pack(name), true)
+  })
 }

@@ -1,6 +1,7 @@
 // Sends a Millrace replica a checkpoint if it needs one, then the journal and published messages.
 
 import { assert } from '../base/assert.js'
+import { childOutput } from '../runtime/child-process.js'
 import { isZeros } from '../storage/disk/sparse-copy.js'
 import type { StoreSnapshot } from '../storage/lmdb/store-snapshot.js'
 import { encodeFrame, FRAME, FrameType, sealFrame } from './frames.js'
@@ -19,6 +20,7 @@ export class JournalSender extends Sender {
   /** The last confirmation round that the replica has answered. */
   answeredRound = 0
   readonly #isPartial: boolean
+  readonly #closing = new AbortController()
   #cursor: JournalCursor
   /** Frames that must follow all records below their `sequence`. */
   readonly #queue: { readonly sequence: number; readonly frame: Buffer }[] = []
@@ -77,29 +79,43 @@ export class JournalSender extends Sender {
 
   override close(error?: Error): void {
     this.#cursor.close()
+    this.#closing.abort(new Error('the link is closed'))
     super.close(error)
   }
 
   protected async transfer(): Promise<void> {
-    const snapshot = this.#isPartial ? undefined : await this.takeSnapshot()
-    this.state = 'send_bulk'
-    if (snapshot === undefined) this.send('+CONTINUE\r\n')
+    if (this.#isPartial) this.#begin('+CONTINUE')
     else {
+      await this.parts.dataset.purgeForCopy(this.#closing.signal)
+      const snapshot = await this.takeSnapshot()
       this.#cursor = this.#cursorAt(snapshot.sequence)
       await this.#sendFile(snapshot)
     }
     this.streaming = true
   }
 
-  async #sendFile(snapshot: StoreSnapshot): Promise<void> {
-    const { fileBytes, holeBytes } = snapshot
+  #begin(reply: string): void {
+    this.state = 'send_bulk'
+    this.send(`${reply}\r\n`)
+  }
+
+  async #sendFile({ file, holeBytes }: StoreSnapshot): Promise<void> {
     const sendsHoles = holeBytes > 0
-    this.send(`+CHECKPOINT ${fileBytes}${sendsHoles ? ` ${holeBytes}` : ''}\r\n`)
     const body = this.buffer.subarray(FRAME.BODY)
-    for await (const length of snapshot.readInto(body)) {
-      const isHole = sendsHoles && length === body.length && isZeros(body)
-      this.sendBuffer(sealFrame(this.buffer, isHole ? FrameType.Hole : FrameType.File, isHole ? 0 : length))
-      await this.writable()
+    const options = { log: this.parts.log, signal: this.#closing.signal }
+    let [length, left] = [0, file.bytes]
+    for await (const chunk of childOutput(new URL('./copy-main.js', import.meta.url), file, options)) {
+      // Until the child has followed the trees, line feeds keep the link alive.
+      if (left === file.bytes) this.#begin(`+CHECKPOINT ${file.bytes}${sendsHoles ? ` ${holeBytes}` : ''}`)
+      for (let at = 0; at < chunk.length;) {
+        const copied = chunk.copy(body, length, at)
+        ;[at, length, left] = [at + copied, length + copied, left - copied]
+        if (length < body.length && left > 0) continue
+        const isHole = sendsHoles && length === body.length && isZeros(body)
+        this.sendBuffer(sealFrame(this.buffer, isHole ? FrameType.Hole : FrameType.File, isHole ? 0 : length))
+        length = 0
+        await this.writable()
+      }
     }
   }
 

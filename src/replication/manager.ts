@@ -96,6 +96,11 @@ export class ReplicationManager implements Replication, DatasetObserver {
     }
   }
 
+  /** See Replicas.discardBacklog(). */
+  discardBacklog(sequence: number): () => string | undefined {
+    return this.#replicas.discardBacklog(sequence)
+  }
+
   stop(): Promise<void> {
     this.#running = false
     clearInterval(this.#timer)

@@ -39,6 +39,7 @@ export interface ReplicationParts {
     readonly syncWatch: SyncWatch
     observer: DatasetObserver | undefined
     replace(): Promise<void>
+    purgeForCopy(signal: AbortSignal): Promise<void>
   }
 }
 

@@ -153,6 +153,26 @@ export class Replicas {
     }
   }
 
+  /**
+   * For VACUUM. Returns a function that deletes the journal records below `sequence`, and the command stream until
+   * now, once each connected replica has them. Until then it names the one that lacks them.
+   */
+  discardBacklog(sequence: number): () => string | undefined {
+    const { stream } = this
+    stream?.flush()
+    const needed: Offsets = { journal: sequence - 1, commands: stream?.spool.cut() ?? -Infinity }
+    return () => {
+      const late = this.senders.find(one => (one.acknowledges ? one.acknowledgedOffset : one.sentOffset) < needed[one.kind])
+      if (late !== undefined) {
+        this.requestAcknowledgements()
+        return `the replica ${late.host}:${late.port}`
+      }
+      this.#parts.dataset.store.backlog.discardBelow(sequence)
+      stream?.spool.discardBefore(needed.commands)
+      return undefined
+    }
+  }
+
   /** Disconnects all. Redis replicas will need a full sync. */
   close(): void {
     for (const sender of this.senders) sender.close()

@@ -15,6 +15,8 @@ const FILE_SHARE = 1 / 8
 export class Spool {
   end: number
   readonly #dir: string
+  /** No file holds bytes on both sides of this offset. */
+  #cutAt = -1
   readonly #files: { readonly fd: number; readonly start: number }[] = []
 
   constructor(dataDirectory: string, offset = 0) {
@@ -29,7 +31,8 @@ export class Spool {
   /** @throws the system's error */
   append(bytes: Buffer): void {
     let file = this.#files.at(-1)
-    if (file === undefined || this.end - file.start >= Math.max(FILE_BYTES_MIN, (this.end - this.start) * FILE_SHARE)) {
+    const bytesMax = Math.max(FILE_BYTES_MIN, (this.end - this.start) * FILE_SHARE)
+    if (file === undefined || file.start < this.#cutAt || this.end - file.start >= bytesMax) {
       const path = join(this.#dir, `spool-${randomUUID()}`)
       this.#files.push((file = { fd: openSync(path, 'wx+', FILE_MODE), start: this.end }))
       unlinkSync(path)
@@ -54,8 +57,15 @@ export class Spool {
     }
   }
 
+  /** Returns the present end, before which discardBefore() can then discard every byte. */
+  cut(): number {
+    return (this.#cutAt = this.end)
+  }
+
   discardBefore(offset: number): void {
-    while (this.#files[1]?.start <= offset) close(this.#files.shift()!.fd, () => undefined)
+    const files = this.#files
+    const lastEnd = this.end === this.#cutAt ? this.end : Infinity
+    while (files.length > 0 && (files[1]?.start ?? lastEnd) <= offset) close(files.shift()!.fd, () => undefined)
   }
 
   close(): void {

@@ -33,7 +33,7 @@ export class AutonomousChanges {
       clock: server.clock,
       executor,
       counters: server.stats.delivery,
-      mayRun: () => this.#mayWrite && !server.replication.isReplica,
+      mayRun: () => this.mayWrite && !server.replication.isReplica,
       congested: () => dataset.store.congested,
       suspendedMs: () => addon.suspendedMs(),
       enforceBudget: () => void memory.budget.enforce(),
@@ -44,7 +44,7 @@ export class AutonomousChanges {
 
   get mayEvict(): boolean {
     const { config, replication } = this.#parts.server
-    return this.#mayWrite && !(replication.isReplica && config.values.replicaIgnoreMaxmemory)
+    return this.mayWrite && !(replication.isReplica && config.values.replicaIgnoreMaxmemory)
   }
 
   start(): void {
@@ -58,7 +58,7 @@ export class AutonomousChanges {
   }
 
   /** False while the server is loading or paused, or cannot write its journal. */
-  get #mayWrite(): boolean {
+  get mayWrite(): boolean {
     const { server, executor, dataset } = this.#parts
     if (server.clusterNode?.writable === false) return false
     const { held, loading, pause } = executor
@@ -78,7 +78,7 @@ export class AutonomousChanges {
         stats.cycleExpiredFields += stats.expiredFields - expiredFields
       },
       congested: () => dataset.store.congested || executor.held || executor.loading,
-      mayExpire: () => server.activeExpire && this.#mayWrite && !server.replication.holdsExpiry,
+      mayExpire: () => server.activeExpire && this.mayWrite && !server.replication.holdsExpiry,
       took: ms => {
         took('expire-cycle', ms)
         stats.expireCycleMs += ms

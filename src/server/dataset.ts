@@ -4,9 +4,11 @@
 import type { Clock } from 'millrace-client/shared/clock'
 import type { Archiver } from '../archive/archiver.js'
 import { withQueues } from '../commands/queue/queues-of.js'
+import { stopIfInvariantBroken } from '../base/assert.js'
 import type { Config } from '../config/config.js'
 import { ReplyError } from '../base/errors.js'
 import type { Log } from '../base/log.js'
+import { printable } from '../base/printable.js'
 import { LOADING } from '../exec/admission.js'
 import { ChangeFeed } from '../replication/change-feed.js'
 import { ApplyState } from '../replication/apply-state.js'
@@ -14,6 +16,8 @@ import type { DatasetObserver } from '../replication/parts.js'
 import { commitSwap } from '../storage/store-swap.js'
 import type { Executor } from '../exec/executor.js'
 import { Integrity } from '../integrity/integrity.js'
+import { Purge } from '../integrity/purge.js'
+import type { PurgeHost } from '../integrity/purge.js'
 import { Scrub } from '../integrity/scrub.js'
 import { withinKeyRoom } from '../recovery/key-room.js'
 import { Loading } from '../recovery/loading.js'
@@ -197,6 +201,26 @@ export class Dataset {
     else {
       this.store.commit(done, clients)
       this.observer?.committed()
+    }
+  }
+
+  /** Of the present store, whose closing ends a purge. */
+  purgeHost(signal?: AbortSignal): PurgeHost {
+    const { store, keyspace } = this
+    const background = (work: () => void): void => this.#parts.executor().runner.background(work)
+    const checkpoint = (): Promise<void> => (store.closed ? Promise.resolve() : store.checkpoints.request())
+    return { clock: this.#parts.clock, store, keyspace, signal, background, checkpoint }
+  }
+
+  /** Call before the snapshot for a copy. Any copy is better than none, so a failure is only logged. */
+  async purgeForCopy(signal: AbortSignal): Promise<void> {
+    const host = this.purgeHost(signal)
+    try {
+      await new Purge(host, false).run()
+    } catch (error) {
+      stopIfInvariantBroken(error)
+      if (signal.aborted || host.store.closed) throw error
+      this.#parts.log.warning(`A copy of the store may hold removed data: ${printable((error as Error).message)}`)
     }
   }
 

@@ -47,6 +47,7 @@ import { publicAddress } from './endpoints.js'
 import { Network } from './network.js'
 import { Shutdown } from './shutdown.js'
 import { TlsControl } from './tls-control.js'
+import { Vacuum } from './vacuum.js'
 
 export interface ServerOptions extends StoreOverrides {
   readonly config: Config
@@ -87,6 +88,7 @@ export class MillraceServer implements Server {
   readonly cluster: ClusterFrontend | undefined
   readonly slotMoves: Resharding | undefined
   readonly archiver: Archiver | undefined
+  readonly vacuum: Vacuum
   readonly startedAtMs: number
   activeExpire = true
 
@@ -195,6 +197,7 @@ export class MillraceServer implements Server {
       took: this.#took,
     })
     this.timers = this.#autonomous.timers
+    this.vacuum = new Vacuum({ ...parts, dataset: this.#dataset, replication: this.replication, autonomous: this.#autonomous })
     this.#network = new Network(this, this.#executor, this.#sessions, options.httpLink)
     this.#followConfig()
     this.#shutdown = this.#newShutdown(options)
@@ -231,7 +234,7 @@ export class MillraceServer implements Server {
   infoFields(measureClients = true): ReadonlyMap<string, string | number> {
     const { integrity, scrub } = this.#dataset
     const fields = new Map<string, string | number>(Object.entries(this.replication.stats))
-    for (const part of [this.scripts, this.memory, this.#corruptionLog, integrity, scrub, this.archiver]) {
+    for (const part of [this.scripts, this.memory, this.#corruptionLog, integrity, scrub, this.vacuum, this.archiver]) {
       const own = part?.infoFields(measureClients)
       for (const name in own) fields.set(name, own[name])
     }

@@ -156,6 +156,10 @@ function isFormatted(path: string): boolean {
   return true
 }
 
+export function hasCurrentFormat(path: string): boolean {
+  return readFileSync(join(path, FORMAT_NAME)).equals(FORMAT_LINE)
+}
+
 /** Marks a directory as being of the current version. The line changes in place, which needs no free space. */
 export function upgradeFormat(path: string): void {
   const file = join(path, FORMAT_NAME)

@@ -45,7 +45,7 @@ import type { RowRef } from './cache/page-misses.js'
 import { recoveryBytes, recoveryOf } from './wal/recovery.js'
 import type { ApplyInPlace, ReplayPoint } from './wal/recovery.js'
 import { DeletionKind } from './lmdb/pending-deletions.js'
-import { Table } from './row.js'
+import { idKey, Table } from './row.js'
 import type { Row, StoreObject } from './row.js'
 import { ReadViews } from './lmdb/read-view.js'
 import type { BorrowedRow, Rows, RowsView } from './rows.js'
@@ -527,6 +527,36 @@ export class Store implements Rows {
     await this.checkpoints.request()
     if (this.closed) throw new Error('the store is closed')
     return new StoreSnapshot(this.#environment, this.#dir.store, this.disk.figures().storeReturnedBytes)
+  }
+
+  /**
+   * Commits without a snapshot, which also deletes some rows of dropped objects. False if no commit was made.
+   * @param separators see WipeProgress
+   */
+  recommit(separators: readonly Uint8Array[] = []): Promise<boolean> {
+    const rows = separators.map(key => ({ table: Table.Directory, key: Buffer.from(key), value: Buffer.alloc(0) }))
+    return this.#coordinator.recommit(rows)
+  }
+
+  /** As checkpoint(), for a tool that leaves the journal unreplayed. False if it has failed. */
+  async checkpointInPlace(): Promise<boolean> {
+    const { sequence, history = [] } = this.#coordinator.position
+    const hasChanges = this.#dirty.count + this.#ids.queuedCount > 0 || this.packed.hasChanges
+    return !hasChanges || this.#coordinator.checkpointAt({ sequence, history, bytes: 0 })
+  }
+
+  /** Of the changes since the last snapshot point. */
+  get dirtyBytes(): number {
+    return this.#dirty.bytes + this.packed.dirtyBytes + this.packed.deltas.dirtyBytes
+  }
+
+  /** Returns a test of whether the store has lost the rows of all dropped objects among those that exist now. */
+  watchDeletions(): () => boolean {
+    const end = idKey(this.#ids.next)
+    return () => {
+      const [first] = this.#environment.keys(Table.PendingDeletions)
+      return first === undefined || first.compare(end) >= 0
+    }
   }
 
   /** No checkpoint starts until the returned function is called, once. */

@@ -9,6 +9,7 @@
 import { assert } from '../base/assert.js'
 import { CorruptionError, unlessCorrupt } from '../base/errors.js'
 import type { Inspection } from '../storage/btree/inspection.js'
+import type { Steps } from '../storage/cache/retry.js'
 import type { PackedRecord } from '../storage/packed/packed-record.js'
 import { idKey, Row, StoreObject, Table } from '../storage/row.js'
 import type { Evictable, Rows } from '../storage/rows.js'
@@ -46,6 +47,8 @@ export interface Trees {
   release(): void
   /** As KeyValue.check(), of the trees; true when they are whole. */
   check(inspection: Inspection): boolean
+  /** As KeyValue.purge(). Absent where each change rewrites its page. */
+  purge?(): Steps
 }
 
 /** Where the trees of a collection are made. */
@@ -298,6 +301,10 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
       this.record === undefined ? this.contents : this.#decodeRow(this.record.slice(), this.#what)
     if (count === 0) inspection.found(`${this.#what} is empty`)
     trees?.check(inspection)
+  }
+
+  purge(): Steps | undefined {
+    return this.contents.trees?.purge?.()
   }
 
   memoryUsage(): number {

@@ -1,6 +1,7 @@
 // What every value of a key has in common.
 
 import type { Inspection } from '../storage/btree/inspection.js'
+import type { Steps } from '../storage/cache/retry.js'
 import { PackedBound } from '../storage/packed/packed-bound.js'
 import type { PackedRecord } from '../storage/packed/packed-record.js'
 import type { Rows } from '../storage/rows.js'
@@ -43,6 +44,12 @@ export interface KeyValue {
   preloadDrop?(): void
   /** Reads what a change of these fields or members needs, while the command can still be retried or refused. */
   readMembers?(members: readonly string[]): void
+  /**
+   * Has the next checkpoint rewrite whatever part of its stored form still holds removed data. A packed value does it
+   * at once. Any other gives steps, during which it must stay pinned and not be dropped.
+   * @param withNames also field names and job IDs of removed entries, at the cost of more reads
+   */
+  purge?(withNames: boolean): Steps | undefined
   /** A deep copy under a new object id, for COPY. */
   copy(): KeyValue
   /** Bytes of the value, in memory and on disk together, for MEMORY USAGE; an estimate from descriptors. */

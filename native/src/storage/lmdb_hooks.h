@@ -76,9 +76,31 @@ static void millrace_mark_roots(MDB_txn* txn) {
   txn->mt_dbs[MAIN_DBI].md_pad = mark << 16;
 }
 
-// Call after the last change to the page.
+// LMDB reuses its buffers, so the unused part of a new large value's pages may hold rows that were deleted.
+static void millrace_clear_tail(const MDB_env* env, MDB_page* page, size_t used) {
+  memset((char*)METADATA(page) + used, 0, (size_t)page->mp_pages * env->me_psize - PAGEHDRSZ - used);
+}
+
+// If `key` is the first of the cursor's leaf, the separator before that leaf becomes a prefix of `key`. The cursor's
+// pages must be writable. The separator never grows, so no page splits.
+static void millrace_renew_separator(MDB_cursor* cursor, const MDB_val* key) {
+  const unsigned short leaf = cursor->mc_top;
+  while (cursor->mc_top > 0 && cursor->mc_ki[cursor->mc_top] == 0) cursor->mc_top--;
+  if (cursor->mc_top < leaf && cursor->mc_ki[cursor->mc_top] > 0) {
+    MDB_node* const node = NODEPTR(cursor->mc_pg[cursor->mc_top], cursor->mc_ki[cursor->mc_top]);
+    const uint8_t *const old = NODEKEY(node), *const first = key->mv_data;
+    size_t common = 0;
+    while (common < NODEKSZ(node) && common < key->mv_size && old[common] == first[common]) common++;
+    MDB_val separator = {common + 1, key->mv_data};
+    if (common < NODEKSZ(node) && common < key->mv_size) mdb_update_key(cursor, &separator);
+  }
+  cursor->mc_top = leaf;
+}
+
+// Call after the last change to the page. Also clears the gap before its nodes, where deleted rows would stay.
 static void millrace_seal_page(const MDB_env* env, MDB_page* page, bool seals) {
   const uint8_t* const bytes = (const uint8_t*)page;
+  if (!IS_OVERFLOW(page)) memset((char*)page + PAGEBASE + page->mp_lower, 0, SIZELEFT(page));
   if (!seals || (IS_OVERFLOW(page) && !(page->mp_flags & kFreeListPage))) {
     page->mp_flags &= ~kSealedPage;
     return;

@@ -11,7 +11,7 @@ import type { PointFlags } from './archive-point.js'
 import { restorePoint } from './archive-restore.js'
 import { isUsable, isWhole, STATUS_CORRUPT } from './check.js'
 import { checkDirectory } from './directory-check.js'
-import { copyDirectory, buildDirectory } from './directory-copy.js'
+import { backUpDirectory, buildDirectory, copyDirectory } from './directory-copy.js'
 import type { CopyReport } from './directory-copy.js'
 import { backUpHost, restoreHost } from './host-copy.js'
 import { parsed, toolCommand } from './tool-arguments.js'
@@ -31,7 +31,7 @@ export const backupTool: ToolRun = async (argv, output) => {
   const [folder, target] = command.args
   const { check, json } = command.opts<Options>()
   const isHost = isHostDirectory(folder)
-  const reports = isHost ? await backUpHost(folder, target, output) : [await copyDirectory(folder, target, output)]
+  const reports = isHost ? await backUpHost(folder, target, output) : [await backUpDirectory(folder, target, output)]
   const copies: (CopyReport & { whole?: boolean })[] = []
   for (const [i, path] of dataDirectoriesIn(target).entries()) {
     const whole = check === true ? isWhole(await checkDirectory(path, output)) : undefined

@@ -1,5 +1,6 @@
-// `millrace compact`: rewrites the store of a stopped server without its free pages, in the current format. The copy is
-// synced and compared with the original before one rename puts it in place, so a crash leaves the old file or the new.
+// `millrace compact`: rewrites the store of a stopped server without free pages and removed data, in the current format.
+// The copy is synced and compared with the original before one rename puts it in place, so a crash leaves the old file
+// or the new.
 
 import { existsSync, fsyncSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -7,18 +8,14 @@ import { copyPermissions, makeDirectory, renameDurably, withFile } from '../../b
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
 import { crc32c } from '../../native/crc32c.js'
-import { COMPACTION_NAME, DataDirectory, placesIn, upgradeFormat } from '../../storage/data-directory.js'
+import { COMPACTION_NAME, DataDirectory, placesIn } from '../../storage/data-directory.js'
 import { ReserveFile } from '../../storage/disk/reserve-file.js'
-import { volumeOf } from '../../storage/disk/volume.js'
+import { fileBytes, volumeOf } from '../../storage/disk/volume.js'
 import { Environment } from '../../storage/lmdb/environment.js'
-import { reclaimSome } from '../../storage/lmdb/pending-deletions.js'
 import { DATA_FILE, READERS_FILE } from '../../storage/lmdb/store-files.js'
-import { Table } from '../../storage/row.js'
-import { storeFailureText } from '../../storage/system-error.js'
+import { filterDraft, purgeRows } from './copy-purge.js'
 import { rewriteStore } from './store-rewrite.js'
 import { parsed, toolCommand } from './tool-arguments.js'
-
-const ROWS_PER_TRANSACTION = 5000
 
 export const compactTool: ToolRun = async (argv, output) => {
   const command = toolCommand('compact', 'Returns the free space inside the store to the file system.', output)
@@ -27,10 +24,12 @@ export const compactTool: ToolRun = async (argv, output) => {
   if (!parsed(command, argv)) return 0
   const [path] = command.args
   if (placesIn(path).inUse) throw new UsageError(`The data folder ${path} is in use: stop the server to compact it.`)
+  const file = join(path, 'store', DATA_FILE)
+  const bytesBefore = fileBytes(file)
+  if (existsSync(file)) await purgeRows(path, output)
   const folder = new DataDirectory(path)
   try {
-    const bytesBefore = folder.fileBytes
-    if (existsSync(join(folder.store, DATA_FILE))) await compact(folder, output)
+    if (existsSync(file)) await compact(folder, output)
     const bytesAfter = folder.fileBytes
     if (command.opts().json === true) output.out(`${JSON.stringify({ folder: path, bytesBefore, bytesAfter })}\n`)
     else output.out(`${path}: the store had ${bytesBefore} bytes and now has ${bytesAfter}\n`)
@@ -40,13 +39,13 @@ export const compactTool: ToolRun = async (argv, output) => {
   return 0
 }
 
-async function compact({ path, store }: DataDirectory, output: ToolOutput): Promise<void> {
+async function compact({ store }: DataDirectory, output: ToolOutput): Promise<void> {
   const draft = join(store, COMPACTION_NAME)
   const reserve = new ReserveFile(store)
   const reserved = reserve.bytes
   reserve.resize(0)
   try {
-    const needed = await deleteDroppedRows(path, store)
+    const needed = await usedBytesOf(store)
     const { freeBytes } = volumeOf(store)
     if (needed > freeBytes) {
       throw new UsageError(
@@ -58,6 +57,7 @@ async function compact({ path, store }: DataDirectory, output: ToolOutput): Prom
     const digest = await digestOf(store)
     await rewriteStore(store, draft, output)
     if ((await digestOf(draft)) !== digest) throw new CorruptionError('The compacted copy differs and was discarded.')
+    await filterDraft(draft)
     install(draft, store)
   } catch (error) {
     rmSync(draft, { recursive: true, force: true })
@@ -66,20 +66,11 @@ async function compact({ path, store }: DataDirectory, output: ToolOutput): Prom
   }
 }
 
-/** Finishes the deletions that a server does in the background. Returns the bytes still in use. */
-async function deleteDroppedRows(path: string, store: string): Promise<number> {
-  const environment = new Environment(store)
+async function usedBytesOf(store: string): Promise<number> {
+  const environment = new Environment(store, 'read')
   try {
-    // Earlier releases can read neither the pages that are written here nor the copy.
-    upgradeFormat(path)
-    while (environment.countOf(Table.PendingDeletions) > 0) {
-      environment.root.transactionSync(() => reclaimSome(environment, ROWS_PER_TRANSACTION))
-      environment.refresh()
-    }
-    const { fileBytes, freeBytes } = environment.space()
-    return fileBytes - freeBytes
-  } catch (error) {
-    throw new UsageError(`The store ${store} cannot be compacted: ${storeFailureText(error, store)}.`)
+    const space = environment.space()
+    return space.fileBytes - space.freeBytes
   } finally {
     await environment.close()
   }

@@ -35,11 +35,13 @@ import { UncachedEnvironment } from '../../storage/lmdb/uncached-environment.js'
 import { chooseCopyOnWrite } from '../../storage/disk/copy-on-write.js'
 import { allocatedBytes } from '../../storage/disk/holes.js'
 import { dropFile } from '../../storage/disk/uncached-file.js'
+import { fileBytes } from '../../storage/disk/volume.js'
 import { listSegments } from '../../storage/wal/journal-segment.js'
 import { lostCheckpoint, readTrimMark } from '../../storage/wal/trim-mark.js'
 import { LOCK_NAME } from '../../storage/lock.js'
 import { EMPTY_POSITION } from '../../storage/lmdb/store-position.js'
 import { storeFailureText } from '../../storage/system-error.js'
+import { purgeBackup } from './copy-purge.js'
 import { checkJournal, latestPosition } from './journal-check.js'
 import { Progress } from './progress.js'
 
@@ -64,6 +66,16 @@ export interface CopyReport {
 export async function copyDirectory(from: string, to: string, output: ToolOutput): Promise<CopyReport> {
   const places = placesIn(from)
   return buildDirectory(to, draft => copyInto(draft, places, output))
+}
+
+/** As copyDirectory(), without the data that was removed before the last checkpoint. */
+export async function backUpDirectory(from: string, to: string, output: ToolOutput): Promise<CopyReport> {
+  const places = placesIn(from)
+  return buildDirectory(to, async draft => {
+    const report = await copyInto(draft, places, output)
+    await purgeBackup(draft, output)
+    return { ...report, storeBytes: fileBytes(join(draft, 'store', DATA_FILE)) }
+  })
 }
 
 /**
@@ -132,7 +144,7 @@ async function copyInto(draft: string, places: DirectoryPaths, output: ToolOutpu
         for (const { path } of listSegments(copy.journal)) await dropFile(path)
         copyOthers(places.path, draft)
         copyEvidence(evidence, draft, 'backup')
-        const storeBytes = statSync(join(copy.store, DATA_FILE), { throwIfNoEntry: false })?.size ?? 0
+        const storeBytes = fileBytes(join(copy.store, DATA_FILE))
         return { storeBytes, journalBytes, records, ...(slots !== undefined && { slots }) }
       }
       if (hasMoved && tries === TRIES_MAX) throw new UsageError('Slots keep moving; try again after the rebalance.')

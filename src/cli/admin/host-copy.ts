@@ -10,7 +10,7 @@ import { Identity } from '../../cluster/failover/identity.js'
 import { SLOT_COUNT } from '../../cluster/records.js'
 import { formatSpans, slotsIn, spansOf } from '../../cluster/reshard/plan.js'
 import { readHostRecord, shardsOf, writeHostRecord } from '../cluster/host/directory.js'
-import { buildDirectory, copyDirectory, copyOthers } from './directory-copy.js'
+import { backUpDirectory, buildDirectory, copyDirectory, copyOthers } from './directory-copy.js'
 import type { CopyReport } from './directory-copy.js'
 
 const MOVING = 'Slots are moving between the shards, and no backup was made. Try again after the rebalance.'
@@ -22,8 +22,10 @@ const MOVING = 'Slots are moving between the shards, and no backup was made. Try
 export async function backUpHost(from: string, to: string, output: ToolOutput): Promise<CopyReport[]> {
   const before = settledSlots(from)
   const gaps = gapsOf(from, before)
-  const reports = await copyHost(from, to, output, () => {
+  const reports = await copyHost(from, to, async (shard, target) => {
+    const report = await backUpDirectory(shard, target, output)
     if (!isDeepStrictEqual(settledSlots(from), before)) throw new UsageError(MOVING)
+    return report
   })
   for (const gap of gaps) output.err(`Warning: ${gap}\n`)
   return reports
@@ -44,18 +46,15 @@ function gapsOf(dir: string, slots: readonly number[][]): string[] {
 
 /** @throws UsageError */
 export function restoreHost(from: string, to: string, output: ToolOutput): Promise<CopyReport[]> {
-  return copyHost(from, to, output, () => undefined)
+  return copyHost(from, to, (shard, target) => copyDirectory(shard, target, output))
 }
 
-async function copyHost(from: string, to: string, output: ToolOutput, afterShard: () => void): Promise<CopyReport[]> {
+async function copyHost(from: string, to: string, copyShard: (from: string, to: string) => Promise<CopyReport>): Promise<CopyReport[]> {
   const [record, names] = [readHostRecord(from), shardsOf(from)]
   if (names.length === 0) throw new UsageError(`The host in ${from} has not started its shards yet.`)
   return buildDirectory(to, async draft => {
     const reports: CopyReport[] = []
-    for (const name of names) {
-      reports.push(await copyDirectory(join(from, name), join(draft, name), output))
-      afterShard()
-    }
+    for (const name of names) reports.push(await copyShard(join(from, name), join(draft, name)))
     copyOthers(from, draft)
     writeHostRecord(draft, record)
     return reports

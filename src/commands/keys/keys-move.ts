@@ -210,6 +210,8 @@ const copy = defineCommand({
 export const moveCommands: readonly CommandSpec<never>[] = [renameRow, renamenx, move, copy]
 
 /** Reports a stream's new key to the pass that corrects deadlines after a clock step, which may be past that key. */
-function noteArrival(ctx: CommandContext, db: Database, { type, name }: KeyEntry): void {
+function noteArrival(ctx: CommandContext, db: Database, entry: KeyEntry): void {
+  const { type, name } = entry
+  for (const listener of ctx.keyspace.arrivalListeners) listener(entry)
   if (type === 'stream' && !ctx.replaying) ctx.server.timers?.steps.noteArrival(db.generationNumber, name)
 }

@@ -33,6 +33,10 @@ export function withQueues(keyspace: Keyspace): KeyspaceQueues {
       prefixes.load()
     },
     onSwapped: (a, b) => prefixes.swap(a, b),
+    *purge() {
+      yield* timers.purge(({ generation, key }) => keyspace.databaseOf(generation)?.info(key) !== undefined)
+      for (const queue of [...prefixes.queues.values()]) yield* queue.purge()
+    },
     dropPackedTimers() {
       if (timers.timerCount === 0 || [...keyspace.allDatabases()].some(db => db.size > 0)) return
       timers.reset()

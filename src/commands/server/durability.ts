@@ -1,4 +1,4 @@
-// SAVE, BGSAVE, BGREWRITEAOF, SCRUB, LASTSAVE, WAIT, WAITAOF: what is safe on the device, and making it so. A
+// SAVE, BGSAVE, BGREWRITEAOF, SCRUB, VACUUM, LASTSAVE, WAIT, WAITAOF: what is on the device, and making it so. A
 // checkpoint takes the place of Redis' dump and of its rewritten append-only file.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
@@ -111,6 +111,21 @@ export const durabilityCommands: readonly CommandSpec<never>[] = [
     run({ reply, server }) {
       server.integrity?.requestScrub()
       reply.status('Background scrub started')
+    },
+  }),
+  defineCommand({
+    ...COMMON,
+    name: 'vacuum',
+    arity: 1,
+    flags: ADMIN | Flag.NoMulti | Flag.Stale,
+    since: '7.0.0',
+    summary: 'Erases all removed keys and values from the files of this server, without blocking other clients.',
+    complexity: 'O(N) reads in the size of the store, and O(M) writes in the amount of removed data',
+    tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
+    parse: nothing,
+    run(ctx) {
+      if (ctx.server.vacuum === undefined) throw new ReplyError('ERR This server has no data directory')
+      answerWhenDone(ctx, ctx.server.vacuum.request())
     },
   }),
   defineCommand({

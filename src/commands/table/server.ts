@@ -238,6 +238,7 @@ export interface Server {
   readonly stats: Stats
   readonly durability: Durability
   readonly integrity?: { readonly corruption: string | undefined; requestScrub(): void }
+  readonly vacuum?: { request(): Promise<void> }
   readonly timers?: PolicyTimers
   readonly replication: Replication
   readonly cluster?: Cluster

@@ -229,11 +229,11 @@ export class BlockBody<K, P extends Page<K>> {
     if (this.#counts !== NO_NUMBERS) this.#counts[at] = count
   }
 
-  /** Gives the first descriptor another separator. */
-  beginAt(firstKey: K): void {
-    const node = this.#changed(0)
-    node.firstKey = this.block.firstKey = firstKey
-    if (this.#prefixes.length > 0) this.#prefixes[0] = node.tree.codec.prefix!(firstKey)
+  setSeparator(at: number, firstKey: K): void {
+    const node = this.#changed(at)
+    node.firstKey = firstKey
+    if (at === 0) this.block.firstKey = firstKey
+    if (this.#prefixes.length > 0) this.#prefixes[at] = node.tree.codec.prefix!(firstKey)
   }
 
   /** Writes all descriptors as they are stored. */

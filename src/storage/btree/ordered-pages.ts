@@ -226,8 +226,15 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   nodeForInsert(key: K): PageNode<K, P> {
     const node = this.nodeFor(key) ?? this.appendNode(key)
     this.willChange(node)
-    if (this.isBefore(key, node)) this.blockBodyOf(node).beginAt(this.codec.separator(undefined, key))
+    if (this.isBefore(key, node)) this.blockBodyOf(node).setSeparator(0, this.codec.separator(undefined, key))
     return node
+  }
+
+  /** Replaces the node's separator with a part of `firstKey`, which is its page's first key. */
+  raiseSeparator(node: PageNode<K, P>, firstKey: K): void {
+    const body = this.blockBodyOf(node)
+    this.#markDirty(body)
+    body.setSeparator(node.index, this.codec.separator(node.firstKey, firstKey))
   }
 
   /** Removes a whole page without reading it. */

@@ -394,10 +394,11 @@ export class CheckpointCoordinator {
     // A bulk load does not sync its commits, so the device may still need the pages of any earlier commit.
     const isSound = (): boolean =>
       bulkLoad !== true && isCorrupt?.() !== true && (checkpoints.lastOk || isSpaceFailure(checkpoints.failure))
-    return { log, disk, packed, writer, isSound, recommit: () => this.#recommit() }
+    return { log, disk, packed, writer, isSound, recommit: () => this.recommit() }
   }
 
-  async #recommit(): Promise<boolean> {
+  /** See Checkpoints.recommit(). */
+  async recommit(rows: readonly ExtraRow[] = []): Promise<boolean> {
     const { checkpoints } = this
     if (checkpoints.running || !checkpoints.lastOk) return false
     let value: Buffer | undefined
@@ -406,9 +407,8 @@ export class CheckpointCoordinator {
     } catch (error) {
       if (!(error instanceof CorruptionError || error instanceof StoreError)) throw error
     }
-    if (value === undefined || !(await checkpoints.recommit({ table: Table.Server, key: POSITION_KEY, value }))) {
-      return false
-    }
+    if (value === undefined) return false
+    if (!(await checkpoints.recommit([{ table: Table.Server, key: POSITION_KEY, value }, ...rows]))) return false
     if (!this.#closed) this.#parts.refreshReaders()
     return true
   }

@@ -1,5 +1,5 @@
 // The checkpoint thread: writes batches of rows to LMDB, in one transaction for each checkpoint, and deletes the rows
-// of dropped objects. Between two transactions it returns free pages to the file system.
+// of dropped objects. Between two transactions it returns free pages to the file system, and wipes them.
 //
 // An LMDB write transaction must stay on one thread, so this one sleeps on a shared counter and receives its batches
 // synchronously. It skips the messages of an aborted transaction by their number.
@@ -17,9 +17,11 @@ import { Environment } from '../lmdb/environment.js'
 import { unlessPageIsCorrupt } from '../lmdb/lmdb-errors.js'
 import { PageReturner } from '../lmdb/page-returner.js'
 import type { ReturnReply, ReturnRequest } from '../lmdb/page-returner.js'
+import { PageWiper, renewSeparator } from '../lmdb/page-wiper.js'
+import type { WipeRequest } from '../lmdb/page-wiper.js'
 import { reclaimSome } from '../lmdb/pending-deletions.js'
 import type { Reclaimed } from '../lmdb/pending-deletions.js'
-import { sealValue } from '../lmdb/row-checksum.js'
+import { sealValue, VALUE_CRC_BYTES } from '../lmdb/row-checksum.js'
 import { POSITION_KEY } from '../lmdb/store-position.js'
 import { LMDB_PAGE_BYTES, Table } from '../row.js'
 import { BATCH_BYTES, readBatch, unshared } from './write-batch.js'
@@ -37,7 +39,7 @@ export interface WriterData {
 
 export type WriterCommand =
   | { readonly kind: 'run'; readonly run: number }
-  | { readonly kind: 'return'; readonly request: ReturnRequest | undefined }
+  | { readonly kind: 'return'; readonly request: ReturnRequest | WipeRequest | undefined }
   | { readonly kind: 'close' }
 
 export interface BatchMessage {
@@ -93,6 +95,7 @@ class Writer {
   readonly #environment: Environment
   readonly #pages: PageWriter
   readonly #returner: PageReturner
+  readonly #wiper: PageWiper
   readonly #data: WriterData
   /** Of the rows of the run. */
   #bytesWritten = 0
@@ -109,6 +112,7 @@ class Writer {
     this.#environment = new Environment(data.dir, 'write')
     this.#pages = new PageWriter(this.#environment)
     this.#returner = new PageReturner(this.#environment)
+    this.#wiper = new PageWiper(this.#environment)
     makeBusErrorFatal()
   }
 
@@ -123,7 +127,7 @@ class Writer {
       // A killed tool leaves its read transaction behind, which keeps every page freed since from being reused.
       this.#environment.root.readerCheck()
       this.#prepareSpace()
-      this.#returner.beforeWrite()
+      this.#returner.beforeWrite(this.#wiper.isActive)
       this.#environment.root.transactionSync(() => {
         const last = this.#drain(run)
         aborted = last.next === 'abort'
@@ -147,13 +151,26 @@ class Writer {
   }
 
   /** Runs one step of returning free pages. An undefined request ends the pass. */
-  returnSome(request: ReturnRequest | undefined): ReturnReply {
+  returnSome(request: ReturnRequest | WipeRequest | undefined): ReturnReply {
+    if (request !== undefined && 'wipe' in request) return this.#wipeSome(request)
     if (request !== undefined && this.#fatalFailure === undefined) {
       announceSync(0)
       return this.#returner.step(request, sliceFromNow(systemClock, RETURN_STEP_US))
     }
     this.#returner.stop()
     return { isDone: true, returnedBytes: 0 }
+  }
+
+  #wipeSome(request: WipeRequest): ReturnReply {
+    try {
+      if (this.#fatalFailure !== undefined) throw new Error(this.#fatalFailure)
+      announceSync(0)
+      const wiped = this.#wiper.step(request, sliceFromNow(systemClock, RETURN_STEP_US))
+      return { isDone: wiped === undefined, returnedBytes: 0, wiped: wiped ?? { fraction: 1 } }
+    } catch (error) {
+      this.#wiper.stop()
+      return { isDone: true, returnedBytes: 0, failure: (error as Error).message }
+    }
   }
 
   #prepareSpace(): void {
@@ -175,7 +192,7 @@ class Writer {
     const meta = environment.tables[Table.Server]
     const faults = readFaults()
     try {
-      this.#returner.beforeWrite()
+      this.#returner.beforeWrite(this.#wiper.isActive)
       this.#unreportedIds += environment.root.transactionSync(() => {
         const position = meta.getBinary(POSITION_KEY)
         if (position !== undefined) meta.putSync(POSITION_KEY, position)
@@ -226,6 +243,7 @@ class Writer {
       this.#rowsWritten++
       if (value === undefined) return this.#remove(table, key, runs)
       if (table === Table.Deltas) return runs.write(key, value)
+      if (table === Table.Directory && value.length === VALUE_CRC_BYTES) return renewSeparator(this.#environment, key)
       sealValue(table, key, value)
       if (table === Table.Pages) this.#pages.put(key, value)
       else tables[table].putSync(key, value)
@@ -242,6 +260,7 @@ class Writer {
 
   close(): Promise<void> {
     this.#returner.stop()
+    this.#wiper.stop()
     return this.#environment.close()
   }
 }

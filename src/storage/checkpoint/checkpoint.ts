@@ -219,13 +219,13 @@ export class Checkpoints {
   }
 
   /**
-   * Rewrites a row unchanged to force a commit. LMDB keeps the pages of the previous commit, so the pages that the last
+   * Rewrites rows unchanged to force a commit. LMDB keeps the pages of the previous commit, so the pages that the last
    * commit freed are released only by another commit. Resolves with false if the commit fails, or if a transaction is
-   * running.
+   * running. The rows must fit one batch.
    */
-  async recommit({ table, key, value }: ExtraRow): Promise<boolean> {
+  async recommit(rows: readonly ExtraRow[]): Promise<boolean> {
     if (this.running || this.#closed) return false
-    this.#batch.add(table, key, value)
+    for (const { table, key, value } of rows) this.#batch.add(table, key, value)
     return this.#reclaim(this.#batch.take())
   }
 

@@ -10,6 +10,8 @@
 //      2     2  key bytes
 //      4     4  value bytes, room for the checksum included
 //      8     .  key, then value
+//
+// An empty value in Table.Directory is no row: it asks the thread to renew the separator that its key names.
 
 import { VALUE_CRC_BYTES } from '../lmdb/row-checksum.js'
 import { BorrowedImage } from '../row.js'

@@ -5,6 +5,7 @@ import type { Log } from '../../base/log.js'
 import type { CheckpointSink } from '../checkpoint/checkpoint.js'
 import { NO_HOLES } from '../lmdb/page-returner.js'
 import type { ReturnReply, ReturnRequest } from '../lmdb/page-returner.js'
+import type { WipeRequest } from '../lmdb/page-wiper.js'
 import type { PackedStore } from '../packed/packed-store.js'
 import type { DiskSpace } from './disk-space.js'
 import { isCheckpointWorthwhile, ReturnPolicy } from './return-policy.js'
@@ -46,6 +47,8 @@ export class SpaceReturn {
   /** DiskSpace.commits after the last recommit. */
   #recommittedAt = -1
   #totalBytes = 0
+  /** The thread takes one step at a time. */
+  #lastStep: Promise<unknown> = Promise.resolve()
   /** The peak bytes since the last checkpoint: of live packed records, and of live and dead records together. */
   #packedPeaks = [0, 0]
 
@@ -63,6 +66,30 @@ export class SpaceReturn {
   /** Resolves when no pass is running. */
   async idle(): Promise<void> {
     await this.#pass
+  }
+
+  /** Runs one step of a PageWiper. Never rejects. */
+  wipeSome(wipe: WipeRequest['wipe']): Promise<ReturnReply> {
+    const { disk } = this.#host
+    return this.#step(() => {
+      if (wipe !== 'end' && !this.#host.isSound()) return 'the store is corrupt, or its last checkpoint has failed'
+      return { wipe, mayPunch: this.#isProbed && this.#mayRun, isUrgent: disk.fault !== undefined }
+    })
+  }
+
+  /** @param next gives the request when its turn has come, or else why there is none */
+  #step(next: () => ReturnRequest | WipeRequest | string | undefined): Promise<ReturnReply> {
+    const { disk, writer } = this.#host
+    const step = this.#lastStep.then(async (): Promise<ReturnReply> => {
+      const request = this.#closed ? 'the store is closed' : next()
+      if (typeof request === 'string') return { isDone: true, returnedBytes: 0, failure: request }
+      disk.returnStarted()
+      const reply = await writer.returnSome(request)
+      if (!this.#closed) disk.returnEnded()
+      return reply
+    })
+    this.#lastStep = step
+    return step
   }
 
   checkpointed(writtenBytes: number): void {
@@ -128,18 +155,17 @@ export class SpaceReturn {
   }
 
   async #runPass(request: ReturnRequest): Promise<void> {
-    const { disk, writer } = this.#host
+    const { disk } = this.#host
     if (disk.commits !== this.#recommittedAt && (await this.#host.recommit())) this.#recommittedAt = disk.commits
     let reply: ReturnReply | undefined
     while (reply?.isDone !== true && this.#mayRun) {
-      disk.returnStarted()
-      reply = await writer.returnSome(this.#urgentRequest ?? request)
+      reply = await this.#step(() => (this.#mayRun ? (this.#urgentRequest ?? request) : undefined))
       if (this.#closed) return
-      disk.returnEnded()
       this.#totalBytes += reply.returnedBytes
       if (!reply.isDone) await new Promise(resolve => setTimeout(resolve, PAUSE_MS))
     }
-    if (reply?.isDone === false && !this.#closed) await writer.returnSome(undefined)
+    if (reply?.isDone === false) await this.#step(() => undefined)
+    if (this.#closed) return
     if (reply?.failure !== undefined) this.#fail(reply.failure)
     this.#policy.passEnded()
   }

@@ -79,13 +79,21 @@ export function largeValuePlace(bytes: Buffer, at: number): [first: number, coun
   return [integerAt(bytes, at + LARGE_VALUE.FIRST_PAGE), integerAt(bytes, at + LARGE_VALUE.PAGES)]
 }
 
-/** Visits the pages of each large value of an intact leaf, with the transaction that wrote them. */
-export function eachLargeValue(leaf: Buffer, visit: (first: number, count: number, transaction: number) => void): void {
+/** The unused bytes [from, to) of an intact branch or leaf. */
+export function gapOf(page: Buffer): [from: number, to: number] {
+  return [PAGE.BODY + page.readUInt16LE(PAGE.OFFSET_BYTES), PAGE.BODY + page.readUInt16LE(PAGE.NODES_START)]
+}
+
+/** Visits the pages of each large value of an intact leaf, with the transaction that wrote them and its length. */
+export function eachLargeValue(
+  leaf: Buffer,
+  visit: (first: number, count: number, transaction: number, bytes: number) => void,
+): void {
   for (const at of listedOffsets(leaf)) {
     if ((leaf.readUInt16LE(at + NODE.FLAGS) & NODE_FLAG.LARGE_VALUE) === 0) continue
     const valueAt = at + NODE.KEY + leaf.readUInt16LE(at + NODE.KEY_BYTES)
     const [first, count] = largeValuePlace(leaf, valueAt)
-    visit(first, count, integerAt(leaf, valueAt + LARGE_VALUE.TXN))
+    visit(first, count, integerAt(leaf, valueAt + LARGE_VALUE.TXN), leaf.readUInt32LE(at + NODE.VALUE_BYTES))
   }
 }
 
@@ -172,6 +180,14 @@ export class PageFile {
   pagesOf({ contents }: LeafNode): Buffer | undefined {
     const bytes = integerAt(contents, LARGE_VALUE.PAGES) * this.pageBytes
     return this.#read(integerAt(contents, LARGE_VALUE.FIRST_PAGE), 0, bytes)
+  }
+
+  /** Undefined as for page(). */
+  bytesAt(position: number, length: number): Buffer | undefined {
+    const { pageBytes } = this
+    const from = position % pageBytes
+    const pages = this.#read((position - from) / pageBytes, 0, Math.ceil((from + length) / pageBytes) * pageBytes)
+    return pages?.subarray(from, from + length)
   }
 
   #read(number: number, from: number, length: number): Buffer | undefined {

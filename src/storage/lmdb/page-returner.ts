@@ -40,6 +40,17 @@ export interface ReturnReply {
   readonly returnedBytes: number
   /** Why no further pass should be tried. */
   readonly failure?: string | undefined
+  /** Of a WipeRequest that has succeeded. */
+  readonly wiped?: WipeProgress
+}
+
+export interface WipeProgress {
+  /** An estimate, from 0 to 1. */
+  readonly fraction: number
+  /** The pages that are left need another commit, or are held by a reader. */
+  readonly isWaiting?: boolean
+  /** Names of deleted keys in the branches of the directory table. They must be renewed before the next step. */
+  readonly separators?: readonly Uint8Array[]
 }
 
 export const NO_HOLES = 'the file system cannot punch holes'
@@ -75,9 +86,10 @@ export class PageReturner {
    * Call before each write transaction. LMDB keeps a part of its free list in memory, and exhausts that part before it
    * looks at pages that were freed later, so a steady load would fill every hole in turn. Once the part is unloaded,
    * LMDB takes the most recently freed pages first.
+   * @param isWiping a PageWiper relies on invariant (3)
    */
-  beforeWrite(): void {
-    if (this.#pass !== undefined || this.#hasHoles()) this.#unloadFreeList()
+  beforeWrite(isWiping = false): void {
+    if (isWiping || this.#pass !== undefined || this.#hasHoles()) unloadFreeList(this.#environment)
     else this.#isChecked = false
   }
 
@@ -113,7 +125,7 @@ export class PageReturner {
     const before = allocatedBytes(fstatSync(fd))
     // The transaction changes nothing, so it commits nothing.
     const isDone = environment.root.transactionSync(() => {
-      if (pass.plan?.meta.transaction !== environment.lastCommit) pass.plan = this.#plan(fd, keepBytes)
+      if (pass.plan?.meta.transaction !== environment.lastCommit) pass.plan = freePagesOf(environment, fd, keepBytes)
       const { meta, pages } = pass.plan
       assert(environment.root.getWriteTxnId() === meta.transaction + 1, 'holes are punched under the write lock')
       return this.#punchSome(fd, pass, meta, pages, isOver)
@@ -124,28 +136,6 @@ export class PageReturner {
     // A file system may count the blocks as free only once its own journal has the change.
     if (returnedBytes > 0) fdatasyncSync(fd)
     return { isDone, returnedBytes }
-  }
-
-  /** Call under the write lock: a reader that begins later gets the last commit, which reaches none of these pages. */
-  #plan(fd: number, keepBytes: number): NonNullable<Pass['plan']> {
-    const meta = this.#lastMeta(fd)
-    // LMDB reuses only records below `firstHeld`. The last commit's record lists pages that the older meta page uses.
-    const firstHeld = Math.min(meta.transaction, this.#environment.oldestReader())
-    const records = readFreeRecords(new PageFile(fd, meta.pageBytes, meta.pageCount), meta.freeList)
-    const pages = new PageSet(meta.pageCount)
-    let keptPages = Math.ceil(keepBytes / meta.pageBytes)
-    for (const record of records.toReversed()) {
-      eachFreeRun(record, (first, count) => {
-        const kept = Math.min(count, keptPages)
-        keptPages -= kept
-        if (record.commit < firstHeld) pages.addRun(first + kept, count - kept)
-      })
-    }
-    // LMDB tolerates a page in two records, so a page that any held record lists must not be punched.
-    for (const record of records) {
-      if (record.commit >= firstHeld) eachFreeRun(record, (first, count) => pages.deleteRun(first, count))
-    }
-    return { meta, pages }
   }
 
   /** True at the end of the file. Stops before the first hole if the free list is not checked yet. */
@@ -183,8 +173,8 @@ export class PageReturner {
   }
 
   #beginCheck(fd: number, pass: Pass): void {
-    this.#unloadFreeList()
-    const walk = new FreeListCheck(fd, this.#lastMeta(fd))
+    unloadFreeList(this.#environment)
+    const walk = new FreeListCheck(fd, lastMeta(this.#environment, fd))
     this.#environment.refresh()
     pass.check = { walk, transaction: this.#environment.beginRead() }
   }
@@ -196,17 +186,6 @@ export class PageReturner {
     this.#environment.refresh()
   }
 
-  #lastMeta(fd: number): Meta {
-    const [meta] = intactMetas(this.#path, fd)
-    if (meta.transaction !== this.#environment.lastCommit) throw new CorruptionError('The newer meta page is corrupt.')
-    return meta
-  }
-
-  /** LMDB forgets the records that it has loaded when a transaction is aborted. */
-  #unloadFreeList(): void {
-    this.#environment.root.transactionSync(() => lmdb().ABORT)
-  }
-
   /** Ignores errors, because the transaction that follows reports a failing disk. */
   #hasHoles(): boolean {
     try {
@@ -215,4 +194,47 @@ export class PageReturner {
       return false
     }
   }
+}
+
+/**
+ * The free pages that may be overwritten, and those that a reader or the older meta page still holds. Call under the
+ * write lock: a reader that begins later gets the last commit, which reaches none of them.
+ * @param keepBytes see ReturnRequest
+ */
+export function freePagesOf(
+  environment: Environment,
+  fd: number,
+  keepBytes = 0,
+): { meta: Meta; pages: PageSet; held: PageSet } {
+  const meta = lastMeta(environment, fd)
+  // LMDB reuses only records below `firstHeld`. The last commit's record lists pages that the older meta page uses.
+  const firstHeld = Math.min(meta.transaction, environment.oldestReader())
+  const records = readFreeRecords(new PageFile(fd, meta.pageBytes, meta.pageCount), meta.freeList)
+  const [pages, held] = [new PageSet(meta.pageCount), new PageSet(meta.pageCount)]
+  let keptPages = Math.ceil(keepBytes / meta.pageBytes)
+  for (const record of records.toReversed()) {
+    eachFreeRun(record, (first, count) => {
+      const kept = Math.min(count, keptPages)
+      keptPages -= kept
+      if (record.commit < firstHeld) pages.addRun(first + kept, count - kept)
+      else held.addRun(first, count)
+    })
+  }
+  // LMDB tolerates a page in two records, so a page that any held record lists must not be overwritten.
+  for (const record of records) {
+    if (record.commit >= firstHeld) eachFreeRun(record, (first, count) => pages.deleteRun(first, count))
+  }
+  return { meta, pages, held }
+}
+
+/** No commit may be in progress. @throws CorruptionError */
+export function lastMeta(environment: Environment, fd: number): Meta {
+  const [meta] = intactMetas(join(environment.dir, DATA_FILE), fd)
+  if (meta.transaction !== environment.lastCommit) throw new CorruptionError('The newer meta page is corrupt.')
+  return meta
+}
+
+/** LMDB forgets the records that it has loaded when a transaction is aborted. */
+export function unloadFreeList({ root }: Environment): void {
+  root.transactionSync(() => lmdb().ABORT)
 }

@@ -3,52 +3,44 @@
 
 import { join } from 'node:path'
 import { withFile } from '../../base/durable-file.js'
+import { unlessCorrupt } from '../../base/errors.js'
 import { Table } from '../row.js'
 import type { Environment, ReadTransaction } from './environment.js'
 import { readMetaPages } from './meta-pages.js'
-import { readStoreFile } from './read-store-file.js'
+import { lastMeta } from './page-returner.js'
+import type { StoreFile } from './read-store-file.js'
 import { DATA_FILE } from './store-files.js'
 import { decodePosition, POSITION_KEY } from './store-position.js'
 
 const SCAN_BATCH_BYTES = 4096
-const READ_BYTES = 1 << 20
 
 export class StoreSnapshot {
   readonly environment: Environment
   readonly transaction: ReadTransaction
   /** The first journal record that it does not contain. */
   readonly sequence: number
-  readonly fileBytes: number
-  /** Approximately how many of `fileBytes` are in holes. */
+  readonly file: StoreFile
+  /** Approximately how many bytes of the file are in holes. */
   readonly holeBytes: number
-  readonly path: string
-  /** The start of the file, as it was. */
-  readonly metaPages: Buffer
   #closed = false
 
   /** No checkpoint may commit during this call. @throws CorruptionError, or the system's error */
   constructor(environment: Environment, dir: string, holeBytes: number) {
     this.environment = environment
     this.holeBytes = holeBytes
-    this.path = join(dir, DATA_FILE)
+    const path = join(dir, DATA_FILE)
     environment.refresh()
     this.transaction = environment.beginRead()
     try {
       this.sequence = decodePosition(environment.readAsOf(this.transaction, Table.Server, POSITION_KEY)!).sequence
-      const { bytes, fileBytes } = withFile(this.path, 'r', readMetaPages)
-      this.metaPages = bytes
-      this.fileBytes = fileBytes
+      this.file = withFile(path, 'r', fd => {
+        const { bytes, fileBytes } = readMetaPages(fd)
+        const meta = unlessCorrupt(() => lastMeta(environment, fd), undefined)
+        return { path, bytes: fileBytes, metaPages: bytes.toString('base64'), meta }
+      })
     } catch (error) {
       this.close()
       throw error
-    }
-  }
-
-  /** Reads the file into `buffer`, a part at a time, and yields the length of each. */
-  async *readInto(buffer: Buffer): AsyncGenerator<number, void, undefined> {
-    for await (const chunk of readStoreFile(this.path, this.fileBytes, this.metaPages, READ_BYTES)) {
-      if (this.#closed) throw new Error('the snapshot is closed')
-      for (let at = 0; at < chunk.length; at += buffer.length) yield chunk.copy(buffer, 0, at)
     }
   }
 

@@ -77,6 +77,10 @@ export class BlockGroup {
     return live
   }
 
+  hasDead(block: number): boolean {
+    return this.liveRecordsOf(block) < this.recordsOf(block)
+  }
+
   /** A block whose records are all live. */
   add(block: number, serial: number, records: number, weight: number, padding: number, hasRuns: boolean): void {
     assert(this.recordsOf(block) === 0 && records > 0, 'a block is added once, with records')

@@ -22,6 +22,13 @@ export function putChange(bytes: Buffer, at: number, change: number, key: Buffer
   return putItem(bytes, at + 1, key, value)
 }
 
+/** NaN if one is cut off. */
+export function countChanges(changes: Buffer): number {
+  let count = 0
+  for (let at = 0; at < changes.length; count++) if ((at = itemEnd(changes, at + 1)) === -1) return NaN
+  return count
+}
+
 /** @throws CorruptionError */
 export function applyItemChanges(page: Items, changes: Buffer): void {
   page.reserve(changes.length)

@@ -53,10 +53,19 @@ export class ReplicationBacklog {
   trim(bytesMax: number, keepFrom = Infinity): void {
     const { segments } = this
     while (segments.length > 0 && this.bytes > bytesMax && (segments[1]?.first ?? Infinity) <= keepFrom) {
-      const { path, bytes } = segments.shift()!
-      this.bytes -= bytes
-      this.#attempt(() => systemFiles.remove(path))
+      this.#deleteOldest()
     }
+  }
+
+  /** Deletes every segment that begins below `sequence`. */
+  discardBelow(sequence: number): void {
+    while (this.segments[0]?.first < sequence) this.#deleteOldest()
+  }
+
+  #deleteOldest(): void {
+    const { path, bytes } = this.segments.shift()!
+    this.bytes -= bytes
+    this.#attempt(() => systemFiles.remove(path))
   }
 
   #add(path: string): void {

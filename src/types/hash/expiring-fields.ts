@@ -162,6 +162,9 @@ export class ExpiringFields implements Fields {
         others.release()
       },
       check: inspection => this.#check(trees, others, inspection),
+      *purge() {
+        for (const part of [trees, others]) yield* part.purge!()
+      },
     }
   }
 

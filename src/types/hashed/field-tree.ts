@@ -13,6 +13,8 @@ import type { Requests } from '../../storage/cache/requests.js'
 import { PAGE_KIND } from '../../storage/pages/page.js'
 import { checkTree } from '../../storage/btree/tree-check.js'
 import { intactPages } from '../../storage/btree/intact-pages.js'
+import { purgeTree } from '../../storage/btree/tree-purge.js'
+import type { Steps } from '../../storage/cache/retry.js'
 import type { TreeParent, Trees } from '../collection-value.js'
 import { TreeRead } from '../long-read.js'
 import type { LongRead } from '../long-read.js'
@@ -231,6 +233,13 @@ export class FieldTree implements Fields, Trees {
     for (const page of intactPages(this.#pages)) {
       for (let i = 0; i < page.count; i++) visit(fieldIn(page.keyAt(i)), page.valueAt(i))
     }
+  }
+
+  purge(): Steps {
+    return purgeTree(this.#pages.rows, () => {
+      this.#lastField = undefined
+      return this.#pages
+    })
   }
 
   check(inspection: Inspection): boolean {

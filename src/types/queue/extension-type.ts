@@ -1,9 +1,11 @@
 // Policies as the extensions of streams and groups.
 
+import { attempted } from '../../storage/cache/retry.js'
 import type { ExtensionType } from '../stream/extension-type.js'
 import type { PackedStream } from '../stream/packed/packed-stream.js'
 import { policyOf, policyRecordOf } from './accessors.js'
 import { checkPolicyWithJobs } from './jobs/job-check.js'
+import { sweepAllIds } from './jobs/stale-ids.js'
 import { PackedPolicies } from './packed/packed-policies.js'
 import { checkSection } from './packed/section.js'
 import { copyPolicies, hasSmallPolicies } from './policy/copying.js'
@@ -19,6 +21,13 @@ export const policyExtensions: ExtensionType = {
     if (group !== undefined) policyRecordOf(group)!.check(inspection, `delivery records of group '${group.name}'`)
     else if (policy.jobs === undefined) policy.check(inspection, 'scheduled entries')
     else checkPolicyWithJobs(policy, inspection)
+  },
+  *purge(stream, withNames) {
+    const [policy, { attempt }] = [policyOf(stream)!, stream.rows]
+    if (withNames) yield* sweepAllIds(policy, attempt)
+    yield* policy.purge()
+    const records = yield* attempted(attempt, () => stream.groups().map(policyRecordOf))
+    for (const record of records) if (record !== undefined) yield* record.purge()
   },
   checkSection,
   isSmall: hasSmallPolicies,

@@ -3,6 +3,7 @@
 import { assert } from '../../base/assert.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { Inspection } from '../../storage/btree/inspection.js'
+import type { Steps } from '../../storage/cache/retry.js'
 import type { GroupExtension, PackedExtension, PagedExtension } from './extension.js'
 import type { MetadataRow } from './metadata-row.js'
 import type { StreamGroup, StreamValue } from './stream-value.js'
@@ -14,6 +15,8 @@ export interface ExtensionType {
   openPacked(stream: StreamValue): PackedExtension<StreamGroup>
   /** Checks the extension of a paged stream, or of one of its groups. */
   check(inspection: Inspection, stream: StreamValue | undefined, group?: StreamGroup): void
+  /** As KeyValue.purge(), of the extensions of a paged stream and of its groups. */
+  purge(stream: StreamValue & MetadataRow, withNames: boolean): Steps
   /** Checks the section of a packed stream whose header is intact. @throws CorruptionError */
   checkSection(record: NonNullable<StreamValue['record']>): void
   /** Whether the extensions of a small paged stream would fit in a packed record. */

@@ -6,6 +6,9 @@ import { unlessCorrupt } from '../../base/errors.js'
 import { ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { crc32c } from '../../native/crc32c.js'
+import { purgeTree } from '../../storage/btree/tree-purge.js'
+import { attempted } from '../../storage/cache/retry.js'
+import type { Steps } from '../../storage/cache/retry.js'
 import { verifiesCheckpoints } from '../../storage/checkpoint/snapshot-verifier.js'
 import { idKey, Row, Table } from '../../storage/row.js'
 import type { StoreObject } from '../../storage/row.js'
@@ -20,6 +23,7 @@ import { Idempotence } from './idempotence.js'
 import { LastId } from './last-id.js'
 import { encodeMetadata } from './stream-metadata.js'
 import type { StreamMetadata } from './stream-metadata.js'
+import type { StreamValue } from './stream-value.js'
 import { MacroNodes } from './trim/macro-nodes.js'
 
 /** What a stream takes in memory beside its entries and their tree, as measured. */
@@ -163,6 +167,14 @@ export abstract class StreamRecord extends Row implements MetadataRow {
   noteDropped(add: (dropped: DroppedReferences) => void): void {
     this.markDirty()
     add((this.#dropped ??= new DroppedReferences()))
+  }
+
+  /** See KeyValue.purge(). */
+  *purge(this: StreamRecord & StreamValue, withNames: boolean): Steps {
+    const { rows, entries, nodes } = this
+    yield* purgeTree(rows, () => entries.tree)
+    if (withNames) yield* attempted(rows.attempt, () => nodes.forgetRemovedNames(entries))
+    if (this.isExtended) yield* extensionType().purge(this, withNames)
   }
 
   /** Drops the record and its trees. It stays encodable, for a checkpoint that is running. */

@@ -18,6 +18,9 @@ import type { PageNode, Position } from '../../storage/btree/ordered-pages.js'
 import { PAGE_KIND } from '../../storage/pages/page.js'
 import { checkTree } from '../../storage/btree/tree-check.js'
 import { intactPages } from '../../storage/btree/intact-pages.js'
+import { purgeTree } from '../../storage/btree/tree-purge.js'
+import { attempted } from '../../storage/cache/retry.js'
+import type { Steps } from '../../storage/cache/retry.js'
 import type { TreeParent, Trees } from '../collection-value.js'
 import { FieldTree } from '../hashed/field-tree.js'
 import type { Content } from '../hashed/fields.js'
@@ -45,6 +48,7 @@ const LOWEST_CHARACTER = '\0'
 const REMOVED_AT_ONCE_MAX = 1024
 /** Looked at for each member that is written: a round of the sweep takes an eighth as many writes as there are. */
 const SWEPT_PER_WRITE = 8
+const SWEPT_PER_STEP = 64
 
 export class ScoreTree implements ScoredMembers, Trees {
   readonly #byMember: FieldTree
@@ -181,13 +185,36 @@ export class ScoreTree implements ScoredMembers, Trees {
   #sweep(stale: StaleMembers): void {
     const found: string[] = []
     // Corruption elsewhere in the set is no reason to refuse this write.
-    const look = () =>
-      this.#byMember.scan(stale.cursor, SWEPT_PER_WRITE, (member, content) => {
-        if (this.#isStale(member, scoreFrom(content))) found.push(member)
-      })
-    stale.cursor = unlessCorrupt(look, stale.cursor)
-    for (const member of found) this.#byMember.delete(member)
+    stale.cursor = unlessCorrupt(() => this.#findStale(stale.cursor, SWEPT_PER_WRITE, found), stale.cursor)
+    this.#deleteStale(found)
+  }
+
+  /** Looks at about `count` members, and returns the next cursor. */
+  #findStale(cursor: number, count: number, found: string[]): number {
+    return this.#byMember.scan(cursor, count, (member, content) => {
+      if (this.#isStale(member, scoreFrom(content))) found.push(member)
+    })
+  }
+
+  #deleteStale(members: readonly string[]): void {
+    for (const member of members) this.#byMember.delete(member)
     if (this.#byMember.count === this.count) this.#stale = undefined
+  }
+
+  *purge(): Steps {
+    const { rows } = this.#byScore
+    const sweep = (cursor: number): number => {
+      if (this.#stale === undefined || this.#byScore.released) return 0
+      const found: string[] = []
+      const next = this.#findStale(cursor, SWEPT_PER_STEP, found)
+      if (found.length > 0) this.#deleteStale(found)
+      return next
+    }
+    let cursor = 0
+    do cursor = yield* attempted(rows.attempt, () => sweep(cursor))
+    while (cursor !== 0)
+    yield* this.#byMember.purge()
+    yield* purgeTree(rows, () => this.#byScore)
   }
 
   set(member: string, score: number, old: number | undefined): void {

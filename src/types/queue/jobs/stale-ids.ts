@@ -4,6 +4,9 @@
 // Invariant: an item that expiry has left has a location up to STALE_IDS.TO. Few records remain there, so the sweep's
 // lookups stay within a few pages.
 
+import type { Attempt } from '../../../storage/cache/attempt.js'
+import { attempted } from '../../../storage/cache/retry.js'
+import type { Steps } from '../../../storage/cache/retry.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
 import { keyOf } from '../scheduler/keys.js'
 import { JOB_TREE } from './job-indexes.js'
@@ -47,6 +50,14 @@ export function isStale(policy: PolicyRecord, id: string, location: string): boo
 
 export function needsSweep(policy: PolicyRecord, records: number): boolean {
   return policy.value(STALE_IDS.TO) !== undefined && policy.tree(JOB_TREE.IDS).count > records * (1 + STALE_SHARE)
+}
+
+/** Ends the running pass and makes a whole one, on this server alone. */
+export function* sweepAllIds(policy: PolicyRecord, attempt: Attempt): Steps {
+  const hasStale = (): boolean => policy.value(STALE_IDS.TO) !== undefined
+  for (let ends = 0; ends < 2 && hasStale(); ends += Number(policy.value(STALE_IDS.FROM) === undefined)) {
+    yield* attempted(attempt, () => hasStale() && sweepIds(policy, SWEEP_BATCH))
+  }
 }
 
 /** Deletes the stale ones among the next `count` items. @throws PageMiss before any change */

@@ -7,6 +7,8 @@ import { ItemPages } from '../../../storage/btree/item-pages.js'
 import type { PageNode, Position } from '../../../storage/btree/ordered-pages.js'
 import { checkTree } from '../../../storage/btree/tree-check.js'
 import { intactPages } from '../../../storage/btree/intact-pages.js'
+import { purgeTree } from '../../../storage/btree/tree-purge.js'
+import type { Steps } from '../../../storage/cache/retry.js'
 import type { Requests } from '../../../storage/cache/requests.js'
 import { itemCodec } from '../../../storage/pages/item-page.js'
 import type { Content } from '../../../storage/pages/item-bytes.js'
@@ -355,6 +357,14 @@ export class ItemTree {
       for (let i = 0; i < page.count; i++) this.set(page.keyAt(i), page.valueAt(i))
       step()
     }
+  }
+
+  /** As KeyValue.purge(). */
+  purge(): Steps {
+    return purgeTree(this.rows, () => {
+      this.buffer?.writeBack()
+      return this.#pages
+    })
   }
 
   /** True if all of it was read and is intact. @param items names them in findings */

@@ -5,6 +5,7 @@ import { assert } from '../../../base/assert.js'
 import { parseId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
+import type { Steps } from '../../../storage/cache/retry.js'
 import type { Row } from '../../../storage/row.js'
 import type { Profile } from '../prefix/membership.js'
 import { loadSettings, storedSettings } from '../prefix/shared-settings.js'
@@ -274,6 +275,11 @@ export class PolicyRecord {
       else this.tree(number).salvageFrom(tree, salvageStep)
     }
     this.wakeAt(0)
+  }
+
+  /** As KeyValue.purge(). */
+  *purge(): Steps {
+    for (const tree of this.#trees) if (tree.count > 0) yield* tree.purge()
   }
 
   /** True if all of its trees were read and are intact. @param items names their items in findings */

@@ -10,11 +10,14 @@
 import { assert } from '../../../base/assert.js'
 import { CorruptionError } from '../../../base/errors.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
+import { attempted } from '../../../storage/cache/retry.js'
+import type { Steps } from '../../../storage/cache/retry.js'
 import { verifiesCheckpoints } from '../../../storage/checkpoint/snapshot-verifier.js'
 import { getU48, idKey, putU48, Row, StoreObject, Table } from '../../../storage/row.js'
 import type { Rows } from '../../../storage/rows.js'
 import { checkVersion, joinSections, splitSections } from '../../stream/row-sections.js'
 import { ItemTree } from './item-tree.js'
+import type { Item } from './item-tree.js'
 import { compareTimers, NearTimers } from './near-timers.js'
 import type { Timer, TimerTarget } from './near-timers.js'
 
@@ -31,6 +34,7 @@ const GENERATION_BYTES = 4
 const NEAR_MS = 3_600_000
 /** The number of timers that move to the tree together when too many are in memory. */
 const SPILLED_AT_ONCE = 64
+const PURGED_AT_ONCE = 256
 const IS_VERIFYING = verifiesCheckpoints()
 
 /** The latest time that a timer can have, in the year 10889. */
@@ -257,7 +261,7 @@ export class TimerIndex extends Row {
       streamId === 0
         ? Buffer.from(groupName, 'latin1')
         : this.#resetIfCorrupt(() => this.#locations.get(idKey(streamId)))
-    return value && { generation: value.readUInt32BE(0), key: value.latin1Slice(GENERATION_BYTES) }
+    return value && decodeLocation(value)
   }
 
   /** The paged stream with a policy that has the next higher object id. It may have lost its key. */
@@ -301,6 +305,23 @@ export class TimerIndex extends Row {
     }
   }
 
+  /** As KeyValue.purge(). It first deletes the timers of packed streams that were flushed, which hold their names. */
+  *purge(exists: (location: StreamLocation) => boolean): Steps {
+    const deleteSome = (from: Buffer): Buffer | undefined => {
+      const items: Item[] = []
+      for (const item of this.#timers.from(from)) if (items.push(item) > PURGED_AT_ONCE) break
+      const keys = items.map(({ key }) => Buffer.from(key))
+      const isGone = items.map(({ key, value }) => getU48(key, TIMER.STREAM) === 0 && !exists(decodeLocation(value)))
+      for (const [i, key] of keys.entries()) if (isGone[i]) this.#timers.delete(key)
+      return keys.at(PURGED_AT_ONCE)
+    }
+    this.#spill(Infinity)
+    for (let from: Buffer | undefined = Buffer.alloc(0); from !== undefined;) {
+      from = yield* attempted(this.rows.attempt, (): Buffer | undefined => deleteSome(from!))
+    }
+    for (const tree of [this.#timers, this.#locations]) yield* tree.purge()
+  }
+
   /** Loads and verifies the stored index. */
   check(inspection: Inspection): void {
     try {
@@ -339,6 +360,10 @@ export class TimerIndex extends Row {
   rowBytes(): number {
     return RECORD_BYTES
   }
+}
+
+function decodeLocation(value: Buffer): StreamLocation {
+  return { generation: value.readUInt32BE(0), key: value.latin1Slice(GENERATION_BYTES) }
 }
 
 /** Valid until the next call. */

@@ -4,6 +4,7 @@
 
 import { assert } from '../../../base/assert.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
+import type { Steps } from '../../../storage/cache/retry.js'
 import { getU48, putU48 } from '../../../storage/row.js'
 import { ItemTree } from '../policy/item-tree.js'
 import type { ItemCursor, TreeOwner } from '../policy/item-tree.js'
@@ -188,6 +189,11 @@ export class ReadyQueue {
     const totals = [this.streams, this.lag, this.pending]
     const newest = Array.from(this.#newest.values(), (one): StoredQueue[5][0] => [one.number, one.sinceMs, one.key])
     return [this.id, this.#lastTicket, totals, this.#ready.encodeRoot(), this.#waiting.encodeRoot(), newest]
+  }
+
+  /** As KeyValue.purge(). */
+  *purge(): Steps {
+    for (const tree of [this.#ready, this.#waiting]) yield* tree.purge()
   }
 
   check(inspection: Inspection): void {

@@ -23,7 +23,7 @@ import {
   readId,
   writeId,
 } from './layout.js'
-import { bytesBefore, entryCount, rankOf, sliceOf } from './packed-entries.js'
+import { ABSENT, bytesBefore, entryCount, findEntry, rankOf, sliceOf } from './packed-entries.js'
 import type { EntryHolder } from './sealed-entries.js'
 import { nodeTable, removeSectionIfEmpty, SEALED_NODE, sealedNodeCount } from './sealed-section.js'
 
@@ -129,6 +129,23 @@ export function closeNode(record: PackedRecord): void {
   record.bytes[record.at + HEADER.FLAGS] &= ~FLAG.OPEN
 }
 
+/** As MacroNodes.forgetRemovedNames(). @throws PageMiss, CorruptionError */
+export function forgetRemovedNames(holder: EntryHolder): void {
+  const { record } = holder
+  if (headerField(record, HEADER.MASTER_BYTES) === 0) return
+  const { firstId } = nodeOf(record, nodeCount(record) - 1)
+  if (findEntry(record, firstId) !== ABSENT || masterOf(record) === fieldNamesFrom(holder, firstId)) return
+  record.willChange()
+  setMaster(record, '')
+}
+
+/** Those of the first entry from `id` on. @throws PageMiss, CorruptionError */
+function fieldNamesFrom(holder: EntryHolder, id: StreamId): string {
+  const first = rankOf(holder.record, id)
+  const entry = first < entryCount(holder.record) ? sliceOf(holder, first, first + 1) : undefined
+  return entry === undefined ? '' : fieldNamesOfEntry(entry.bytes, entry.from)
+}
+
 /** Counts the removal of the live entry `id` (XDEL): the node of the last one goes. */
 export function countRemoved(record: PackedRecord, id: StreamId): void {
   record.willChange()
@@ -231,10 +248,9 @@ function reopen(holder: EntryHolder): void {
   const { record } = holder
   const index = nodeCount(record) - 1
   const node = nodeOf(record, index)
-  const first = rankOf(record, node.firstId)
-  const entry = first < entryCount(record) ? sliceOf(holder, first, first + 1) : undefined
+  const masterFields = fieldNamesFrom(holder, node.firstId)
   removeNodes(record, index, index + 1)
-  addNode(record, { ...node, masterFields: entry === undefined ? '' : fieldNamesOfEntry(entry.bytes, entry.from) })
+  addNode(record, { ...node, masterFields })
 }
 
 function setMaster(record: PackedRecord, masterFields: string): void {

@@ -68,13 +68,14 @@ import {
   countAppended,
   countRemoved,
   dropNodesAbove,
+  forgetRemovedNames,
   isOpen,
   nodeCount,
   nodesOf,
   planTrim,
   reopenBytes,
 } from './packed-nodes.js'
-import { chunkSpans, deleteChunks, duplicateChunks } from './sealed-entries.js'
+import { chunkSpans, compactFirstChunk, deadBytes, deleteChunks, duplicateChunks } from './sealed-entries.js'
 import { chunkCount } from './sealed-section.js'
 import { appendEntry, entriesFit, sealIfDue, TAIL_ENTRIES_MAX } from './sealing.js'
 import { tailBytes } from './tail-entries.js'
@@ -466,6 +467,11 @@ export class PackedStream implements StreamValue, GroupsParent {
       void this.extension
       checkChunks(this, inspection)
     })
+  }
+
+  purge(withNames: boolean): undefined {
+    if (withNames) forgetRemovedNames(this)
+    if (deadBytes(this.record) > 0) compactFirstChunk(this)
   }
 
   /** The result is paged, and takes over the chunks that are intact. @throws CorruptionError for a corrupt record */

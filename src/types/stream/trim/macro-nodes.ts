@@ -18,7 +18,7 @@ import type { Trim, TrimPlan } from './trim.js'
 /** The open node as it is kept. */
 class GrowingNode extends LastId implements OpenNode {
   readonly first = new LastId()
-  readonly masterFields: string
+  masterFields: string
   live: number
   deleted: number
   bytes: number
@@ -100,6 +100,14 @@ export class MacroNodes {
   closeOpen(): void {
     if (this.open !== undefined) this.#close(this.open)
     this.open = undefined
+  }
+
+  /** The open node keeps the field names of its first entry. They go if its first live entry has others. */
+  forgetRemovedNames(entries: Entries): void {
+    const { open } = this
+    if (!open?.masterFields || open.masterFields === entries.fieldNamesFrom(open.firstId)) return
+    this.#metadata.markDirty()
+    open.masterFields = ''
   }
 
   /** Goes on with a copy of `node`, whose entries are counted in it already. Its first ID is above all others. */

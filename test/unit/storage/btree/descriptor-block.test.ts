@@ -124,7 +124,7 @@ t.test('a body answers alike, whichever of its descriptors have nodes', async t 
         else if (kind === 2 && msLo % 10 === 0 && body.indexFor(idOf(msLo + 9)) === at) {
           body.insert(at + 1, nodeOf(200 + step, msLo + 5, count))
         } else if (kind === 3 && at > body.length - 4 && at > 0) body.moveTo(block().body!, at)
-        else if (kind === 4 && at === 0) body.beginAt(idOf(1))
+        else if (kind === 4 && at === 0) body.setSeparator(0, idOf(1))
       }
       const [ms, probe] = [random.below(1100), random.below(objects.length)]
       if (JSON.stringify(answers(mixed, ms, probe)) !== JSON.stringify(answers(objects, ms, probe))) differences++

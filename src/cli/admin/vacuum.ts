@@ -1,0 +1,106 @@
+// `millrace vacuum`: runs VACUUM on one server, or on every node of a cluster in turn, and shows its progress.
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Redis } from 'ioredis'
+import { UsageError } from '../../base/errors.js'
+import { printable } from '../../base/printable.js'
+import type { ToolOutput, ToolRun } from '../../base/tool.js'
+import { parsed, toolCommand } from './tool-arguments.js'
+import { addConnectionOptions, connectTool, serverTarget } from './tool-connection.js'
+import type { ConnectionFlags, ServerTarget } from './tool-connection.js'
+
+const POLL_MS = 250
+const BAR_CELLS = 20
+
+export const vacuumTool: ToolRun = async (argv, output) => {
+  const command = toolCommand('vacuum', 'Erases removed keys and values from the files of a running server.', output)
+    .argument('[url]', 'redis[s]://[[user]:password@]host[:port]')
+    .option('--cluster', 'covers every primary and replica of its cluster')
+  if (!parsed(addConnectionOptions(command), argv)) return 0
+  const flags = command.opts<ConnectionFlags & { cluster?: boolean }>()
+  const target = serverTarget({ ...flags, url: command.args.at(0) ?? flags.url })
+  const nodes = flags.cluster === true ? await nodesOf(target) : [target]
+  const failed: string[] = []
+  for (const node of nodes) {
+    try {
+      await vacuum(node, output)
+      output.out(`${node.label}: done\n`)
+    } catch (error) {
+      const message = error instanceof UsageError ? error.message : `${node.label}: ${(error as Error).message}`
+      if (nodes.length === 1) throw new UsageError(message)
+      output.err(`${message}\n`)
+      failed.push(node.label)
+    }
+  }
+  if (failed.length > 0) throw new UsageError(`Removed data may remain on ${failed.join(', ')}.`)
+  return 0
+}
+
+/** The primaries come first, because their VACUUM waits until their replicas have the deletions. */
+async function nodesOf(target: ServerTarget): Promise<ServerTarget[]> {
+  const client = await connectTool(target)
+  try {
+    const shards = ((await client.call('CLUSTER', 'SHARDS')) as unknown[][]).map(fieldsOf)
+    const nodes = shards.flatMap(shard => (shard.nodes as unknown[][]).map(fieldsOf))
+    return nodes
+      .sort((a, b) => Number(b.role === 'master') - Number(a.role === 'master'))
+      .map(node => {
+        const host = String((node.endpoint === '?' ? '' : node.endpoint) || node.ip || target.host)
+        const port = Number(node[target.tls === undefined ? 'port' : 'tls-port'] ?? 0)
+        return { ...target, label: `${host}:${port}`, host, port, path: undefined }
+      })
+  } catch (error) {
+    throw new UsageError(`${target.label}: ${(error as Error).message}`)
+  } finally {
+    client.disconnect()
+  }
+}
+
+function fieldsOf(pairs: readonly unknown[]): Record<string, unknown> {
+  return Object.fromEntries(pairs.flatMap((name, i) => (i % 2 === 0 ? [[name, pairs[i + 1]]] : [])))
+}
+
+async function vacuum(node: ServerTarget, output: ToolOutput): Promise<void> {
+  const clients: Redis[] = []
+  const bar = new Bar(node.label, output)
+  try {
+    while (clients.length < 2) clients.push(await connectTool(node))
+    const [caller, watcher] = clients
+    // The user may have no right to INFO, and then sees no progress.
+    const info = (section: string): Promise<string> => watcher.info(section).catch(() => '')
+    const isCutOff = (await info('replication')).includes('master_link_status:down')
+    const ended = caller.call('VACUUM').then(() => true)
+    while (!(await Promise.race([ended, sleep(POLL_MS, false, { ref: false })]))) {
+      const text = await info('storage')
+      const field = (name: string): string => new RegExp(`^vacuum_${name}:(.*)`, 'm').exec(text)?.[1] ?? ''
+      if (field('in_progress') === '1') bar.show(Number(field('progress_percent')), field('waits_for'))
+    }
+    bar.show(100, '')
+    if (isCutOff) throw new Error('this replica had no link to its primary, so it may lack deletions')
+  } finally {
+    bar.end()
+    for (const client of clients) client.disconnect()
+  }
+}
+
+/** A terminal gets one line that is redrawn. Anything else gets a line whenever the bar changes. */
+class Bar {
+  #shown = ''
+
+  constructor(
+    readonly label: string,
+    readonly output: ToolOutput,
+  ) {}
+
+  show(percent: number, waitsFor: string): void {
+    const cells = '#'.repeat(Math.floor((percent * BAR_CELLS) / 100)).padEnd(BAR_CELLS, '-')
+    const line = printable(`${this.label} [${cells}] ${percent} %${waitsFor && `, waiting for ${waitsFor}`}`)
+    if (process.stderr.isTTY) process.stderr.write(`\r\x1b[K${line}`)
+    else if (cells + waitsFor !== this.#shown) this.output.err(`${line}\n`)
+    this.#shown = cells + waitsFor
+  }
+
+  end(): void {
+    if (process.stderr.isTTY && this.#shown !== '') process.stderr.write('\n')
+  }
+}

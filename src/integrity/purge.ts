@@ -1,0 +1,142 @@
+// Brings a store to a checkpoint whose live rows hold no removed data, for VACUUM and before a copy. It only marks rows
+// dirty, in slices between commands, so a crash loses nothing. See docs/internals/storage.md#erasure.
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Clock } from 'millrace-client/shared/clock'
+import { advance, nextSlice } from '../base/task.js'
+import type { Keyspace } from '../keyspace/keyspace.js'
+import { ValuePurge } from '../keyspace/value-purge.js'
+import type { Steps } from '../storage/cache/retry.js'
+import type { Store } from '../storage/store.js'
+
+export interface PurgeHost {
+  readonly clock: Clock
+  readonly store: Store
+  readonly keyspace: Keyspace
+  readonly signal?: AbortSignal | undefined
+  /** Runs a slice between commands. */
+  background(work: () => void): void
+  /** Resolves when all changes until now are committed. */
+  checkpoint(): Promise<void>
+}
+
+const SLICE_US = 1000
+const POLL_MS = 10
+const WAIT_US_MAX = 30_000_000
+/** A checkpoint follows when the purge has made this much dirty, or this share of what the disk allows one. */
+const DIRTY_BYTES_MAX = 8 << 20
+const DISK_SHARE = 1 / 4
+const FREED_PER_STEP = 32
+
+export class Purge {
+  /** What it is waiting for, as a phrase; empty while it works. */
+  waitsFor = ''
+  readonly #host: PurgeHost
+  readonly #withNames: boolean
+  readonly #values: ValuePurge
+  #dirtyBytes = 0
+
+  /** @param withNames also purges the names of removed keys and stream fields, which takes a read of each stream */
+  constructor(host: PurgeHost, withNames: boolean) {
+    this.#host = host
+    this.#withNames = withNames
+    this.#values = new ValuePurge(host.keyspace, withNames)
+  }
+
+  get fraction(): number {
+    return this.#values.fraction
+  }
+
+  /** Dead records stay in their shared blocks. Rejects with the cause. */
+  async run(): Promise<void> {
+    const { store, keyspace } = this.#host
+    // A checkpoint also ends the deferred replay, which loading a value would otherwise run.
+    await this.checkpoint()
+    await this.drive(this.#values.steps())
+    await this.drive(freeQueued(keyspace))
+    if (this.#withNames && keyspace.extension !== undefined) await this.drive(keyspace.extension.purge())
+    const isDeleted = store.watchDeletions()
+    await this.checkpoint()
+    while (!isDeleted()) await this.recommit()
+  }
+
+  async checkpoint(): Promise<void> {
+    this.#dirtyBytes = 0
+    await this.#host.checkpoint()
+    this.throwIfEnded()
+  }
+
+  /** As Store.recommit(), once no other transaction runs. */
+  async recommit(separators?: readonly Uint8Array[]): Promise<void> {
+    const { store } = this.#host
+    for (; ; await sleep(POLL_MS)) {
+      this.throwIfEnded()
+      const wasIdle = !store.checkpoints.running
+      if (await store.recommit(separators)) return this.throwIfEnded()
+      if (wasIdle) throw new Error(`the store cannot be written: ${store.checkpoints.failure ?? 'it is corrupt'}`)
+      // Under load one checkpoint follows another, and each does what a recommit without rows would.
+      if (separators === undefined) return this.checkpoint()
+    }
+  }
+
+  /** Runs background work to its end. */
+  async drive(steps: Steps<unknown>): Promise<void> {
+    const { clock, store } = this.#host
+    const dirtyBytesMax = (): number => Math.min(DIRTY_BYTES_MAX, store.disk.checkpointBytes * DISK_SHARE)
+    try {
+      for (;;) {
+        const isOver = await nextSlice(clock, SLICE_US)
+        this.throwIfEnded()
+        const before = store.dirtyBytes - this.#dirtyBytes
+        const step = this.#slice(steps, () => isOver() || store.dirtyBytes - before > dirtyBytesMax())
+        this.#dirtyBytes = store.dirtyBytes - before
+        if (step.done === true) return
+        if (step.value !== undefined) await store.fetch(step.value)
+        if (this.#dirtyBytes > dirtyBytesMax() || store.congested) await this.checkpoint()
+      }
+    } finally {
+      steps.return(undefined)
+    }
+  }
+
+  #slice(steps: Steps<unknown>, isOver: () => boolean): ReturnType<Steps<unknown>['next']> {
+    let outcome = (): ReturnType<Steps<unknown>['next']> => {
+      throw new Error('the server is stopping')
+    }
+    // An error that left the slice would stop the server.
+    this.#host.background(() => {
+      try {
+        const step = advance(steps, isOver)
+        outcome = () => step
+      } catch (error) {
+        outcome = () => {
+          throw error
+        }
+      }
+    })
+    return outcome()
+  }
+
+  /** Waits until `obstacle` names nothing any more, and rejects if that takes too long. */
+  async waitOut(obstacle: () => Promise<string | undefined> | string | undefined): Promise<void> {
+    const { clock } = this.#host
+    const endUs = clock.monotonicUs() + WAIT_US_MAX
+    for (let pauseMs = POLL_MS; ; pauseMs = Math.min(2 * pauseMs, 50 * POLL_MS)) {
+      this.throwIfEnded()
+      this.waitsFor = (await obstacle()) ?? ''
+      if (this.waitsFor === '') return
+      if (clock.monotonicUs() > endUs) throw new Error(`it has waited ${WAIT_US_MAX / 1e6} s for ${this.waitsFor}`)
+      await sleep(pauseMs)
+    }
+  }
+
+  throwIfEnded(): void {
+    this.#host.signal?.throwIfAborted()
+    if (this.#host.store.closed) throw new Error('the store was closed')
+  }
+}
+
+/** Frees the values that wait for it now. The queue is first in, first out. */
+function* freeQueued(keyspace: Keyspace): Steps {
+  for (const isFreed = keyspace.watchLazyFree(); !isFreed(); yield) keyspace.lazyFreeSome(FREED_PER_STEP)
+}

@@ -1,0 +1,99 @@
+// Visits the values whose stored form may still hold removed data, and has each mark such parts for the next
+// checkpoint. Clients see no change, and nothing is journaled.
+//
+// Invariant: every value that exists from the first step to the last is visited, under whichever key, and so is each
+// copy that is made of one meanwhile.
+
+import { attempted } from '../storage/cache/retry.js'
+import type { Steps } from '../storage/cache/retry.js'
+import type { Generation } from './generation.js'
+import type { KeyEntry } from './key-entry.js'
+import { Mark } from './key-records.js'
+import type { RecordRef } from './key-records.js'
+import type { Keyspace } from './keyspace.js'
+import { typeByCode } from '../types/types.js'
+
+const KEYS_PER_STEP = 64
+
+export class ValuePurge {
+  readonly #keyspace: Keyspace
+  readonly #withNames: boolean
+  #keys = 1
+  #visited = 0
+
+  /** @param withNames see KeyValue.purge() */
+  constructor(keyspace: Keyspace, withNames: boolean) {
+    this.#keyspace = keyspace
+    this.#withNames = withNames
+  }
+
+  /** An estimate, from 0 to 1. */
+  get fraction(): number {
+    return Math.min(this.#visited / this.#keys, 1)
+  }
+
+  /** @throws CorruptionError */
+  *steps(): Steps {
+    const keyspace = this.#keyspace
+    const arrived: [Generation, string][] = []
+    const noteArrival = ({ generation, name }: KeyEntry): void => void arrived.push([generation, name])
+    // SWAPDB exchanges generations, so those are scanned and not the databases.
+    const generations = Array.from(keyspace.allDatabases(), db => db.generation)
+    for (const { directory } of generations) this.#keys += directory.size
+    keyspace.arrivalListeners.add(noteArrival)
+    try {
+      for (const generation of generations) yield* this.#scan(generation)
+      while (arrived.length > 0) yield* this.#purge(...arrived.pop()!)
+    } finally {
+      keyspace.arrivalListeners.delete(noteArrival)
+    }
+  }
+
+  *#scan(generation: Generation): Steps {
+    const { attempt, misses } = generation.rows
+    for (let cursor = 0; generation.directory.size > 0 && this.#isLive(generation);) {
+      const refs: RecordRef[] = []
+      cursor = generation.directory.scan(cursor, KEYS_PER_STEP, refs)
+      this.#visited += refs.length
+      const { records } = generation.directory
+      const wanted = refs.filter(ref => this.#mayHoldRemoved(generation, ref))
+      const closed = wanted.filter(ref => !records.has(ref, Mark.Open)).map(ref => records.name(ref))
+      const names = wanted.map(ref => records.name(ref))
+      yield* attempted(attempt, () => misses.gather(closed.length, i => void this.#find(generation, closed[i])?.value))
+      for (const name of names) yield* this.#purge(generation, name)
+      for (const name of closed) {
+        const entry = this.#find(generation, name)
+        if (entry !== undefined) generation.close(entry)
+      }
+      if (cursor === 0) return
+    }
+  }
+
+  #mayHoldRemoved(generation: Generation, ref: RecordRef): boolean {
+    const type = typeByCode(generation.directory.records.typeCode(ref))!.name
+    if (type === 'string' || type === 'list') return false
+    return generation.ownsRows(ref) || (type === 'stream' && this.#withNames)
+  }
+
+  *#purge(generation: Generation, name: string): Steps {
+    const { steps, object } = yield* attempted(generation.rows.attempt, () => {
+      const value = this.#find(generation, name)?.value
+      return { steps: value?.purge?.(this.#withNames), object: value?.object }
+    })
+    if (steps === undefined || object === undefined) return
+    object.pin()
+    try {
+      for (let step; object.droppedEpoch === 0 && (step = steps.next()).done !== true;) yield step.value
+    } finally {
+      object.unpin()
+    }
+  }
+
+  #find(generation: Generation, name: string): KeyEntry | undefined {
+    return generation.directory.size > 0 && this.#isLive(generation) ? generation.keys.find(name) : undefined
+  }
+
+  #isLive(generation: Generation): boolean {
+    return this.#keyspace.databaseOf(generation.number) !== undefined
+  }
+}
