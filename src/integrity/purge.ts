@@ -4,6 +4,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Clock } from 'millrace-client/shared/clock'
 import { advance, nextSlice } from '../base/task.js'
+import { BackgroundReads } from '../keyspace/background-reads.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import { ValuePurge } from '../keyspace/value-purge.js'
 import type { Steps } from '../storage/cache/retry.js'
@@ -22,6 +23,7 @@ export interface PurgeHost {
 
 const SLICE_US = 1000
 const POLL_MS = 10
+const CLOSED_POLL_MS = 200
 const WAIT_US_MAX = 30_000_000
 /** A checkpoint follows when the purge has made this much dirty, or this share of what the disk allows one. */
 const DIRTY_BYTES_MAX = 8 << 20
@@ -69,20 +71,28 @@ export class Purge {
   /** As Store.recommit(), once no other transaction runs. */
   async recommit(separators?: readonly Uint8Array[]): Promise<void> {
     const { store } = this.#host
-    for (; ; await sleep(POLL_MS)) {
+    // A checkpoint that is due goes first. It does all that a recommit without separators would.
+    await sleep(1)
+    this.throwIfEnded()
+    if (store.checkpoints.running && separators === undefined) return this.checkpoint()
+    const release = store.holdCheckpoints()
+    try {
+      while (store.checkpoints.running && !store.closed) await sleep(POLL_MS)
       this.throwIfEnded()
-      const wasIdle = !store.checkpoints.running
       if (await store.recommit(separators)) return this.throwIfEnded()
-      if (wasIdle) throw new Error(`the store cannot be written: ${store.checkpoints.failure ?? 'it is corrupt'}`)
-      // Under load one checkpoint follows another, and each does what a recommit without rows would.
-      if (separators === undefined) return this.checkpoint()
+    } finally {
+      release()
     }
+    throw new Error(`the store cannot be written: ${store.checkpoints.failure ?? 'it is corrupt'}`)
   }
 
   /** Runs background work to its end. */
   async drive(steps: Steps<unknown>): Promise<void> {
     const { clock, store } = this.#host
     const dirtyBytesMax = (): number => Math.min(DIRTY_BYTES_MAX, store.disk.checkpointBytes * DISK_SHARE)
+    let wake: (() => void) | undefined
+    // A store that is closed drops the fetches in flight.
+    const timer = setInterval(() => store.closed && wake?.(), CLOSED_POLL_MS)
     try {
       for (;;) {
         const isOver = await nextSlice(clock, SLICE_US)
@@ -91,10 +101,12 @@ export class Purge {
         const step = this.#slice(steps, () => isOver() || store.dirtyBytes - before > dirtyBytesMax())
         this.#dirtyBytes = store.dirtyBytes - before
         if (step.done === true) return
-        if (step.value !== undefined) await store.fetch(step.value)
+        const rows = step.value
+        if (rows !== undefined) await new Promise<void>(resolve => void store.fetch(rows).then((wake = resolve)))
         if (this.#dirtyBytes > dirtyBytesMax() || store.congested) await this.checkpoint()
       }
     } finally {
+      clearInterval(timer)
       steps.return(undefined)
     }
   }
@@ -138,5 +150,12 @@ export class Purge {
 
 /** Frees the values that wait for it now. The queue is first in, first out. */
 function* freeQueued(keyspace: Keyspace): Steps {
-  for (const isFreed = keyspace.watchLazyFree(); !isFreed(); yield) keyspace.lazyFreeSome(FREED_PER_STEP)
+  const isFreed = keyspace.watchLazyFree()
+  yield* withBackgroundReads(reads => !isFreed() && keyspace.lazyFreeSome(FREED_PER_STEP, reads))
+}
+
+/** Repeats a step of the expire cycle while it returns true. A step that has begun a fetch ends the slice. */
+export function* withBackgroundReads(step: (reads: BackgroundReads) => boolean): Steps {
+  const reads = new BackgroundReads(() => undefined)
+  while (step(reads)) yield reads.isFetching ? [] : undefined
 }

@@ -6,18 +6,20 @@
 
 import { attempted } from '../storage/cache/retry.js'
 import type { Steps } from '../storage/cache/retry.js'
+import { typeByCode } from '../types/types.js'
 import type { Generation } from './generation.js'
 import type { KeyEntry } from './key-entry.js'
 import { Mark } from './key-records.js'
 import type { RecordRef } from './key-records.js'
-import type { Keyspace } from './keyspace.js'
-import { typeByCode } from '../types/types.js'
+import type { Database, Keyspace } from './keyspace.js'
 
 const KEYS_PER_STEP = 64
 
 export class ValuePurge {
   readonly #keyspace: Keyspace
   readonly #withNames: boolean
+  /** The last one that was looked up. */
+  #db: Database | undefined
   #keys = 1
   #visited = 0
 
@@ -57,13 +59,15 @@ export class ValuePurge {
       this.#visited += refs.length
       const { records } = generation.directory
       const wanted = refs.filter(ref => this.#mayHoldRemoved(generation, ref))
-      const closed = wanted.filter(ref => !records.has(ref, Mark.Open)).map(ref => records.name(ref))
+      const cold = wanted.filter(ref => !records.has(ref, Mark.Open) && !records.has(ref, Mark.Resident))
+      const closed = cold.map(ref => records.name(ref))
       const names = wanted.map(ref => records.name(ref))
       yield* attempted(attempt, () => misses.gather(closed.length, i => void this.#find(generation, closed[i])?.value))
       for (const name of names) yield* this.#purge(generation, name)
+      // They would displace the working set.
       for (const name of closed) {
         const entry = this.#find(generation, name)
-        if (entry !== undefined) generation.close(entry)
+        if (entry !== undefined && generation.close(entry) && entry.isPacked) generation.packed.evict(entry.ref)
       }
       if (cursor === 0) return
     }
@@ -94,6 +98,7 @@ export class ValuePurge {
   }
 
   #isLive(generation: Generation): boolean {
-    return this.#keyspace.databaseOf(generation.number) !== undefined
+    if (this.#db?.generation !== generation) this.#db = this.#keyspace.databaseOf(generation.number)
+    return this.#db !== undefined
   }
 }

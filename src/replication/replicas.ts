@@ -162,7 +162,9 @@ export class Replicas {
     stream?.flush()
     const needed: Offsets = { journal: sequence - 1, commands: stream?.spool.cut() ?? -Infinity }
     return () => {
-      const late = this.senders.find(one => (one.acknowledges ? one.acknowledgedOffset : one.sentOffset) < needed[one.kind])
+      const late = this.senders.find(
+        one => (one.acknowledges ? one.acknowledgedOffset : one.sentOffset) < needed[one.kind],
+      )
       if (late !== undefined) {
         this.requestAcknowledgements()
         return `the replica ${late.host}:${late.port}`

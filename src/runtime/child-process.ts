@@ -2,8 +2,9 @@
 // argument, the result its standard output, and warnings or the cause of a failure its standard error.
 
 import { spawn } from 'node:child_process'
+import { writeSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { writeAll } from '../base/durable-file.js'
+import { hasCode, writeAll } from '../base/durable-file.js'
 import type { Log } from '../base/log.js'
 
 const MESSAGE_CHARS_MAX = 8192
@@ -70,6 +71,18 @@ export interface ChildOutput {
   warn(message: string): void
 }
 
+/** A module loader may have made the pipe non-blocking. */
+function writeOutput(bytes: Uint8Array): void {
+  for (let at = 0; at < bytes.length;) {
+    try {
+      at += writeSync(1, bytes, at)
+    } catch (error) {
+      if (!hasCode(error, 'EAGAIN')) throw error
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1)
+    }
+  }
+}
+
 export async function childMain<Job>(run: (job: Job, output: ChildOutput) => Promise<void>): Promise<never> {
   // process.exit() would wait for a running checkpoint.
   const end = (): void => void process.kill(process.pid, 'SIGKILL')
@@ -78,7 +91,7 @@ export async function childMain<Job>(run: (job: Job, output: ChildOutput) => Pro
   process.stdin.on('close', end).resume()
   const warn = (message: string): void => writeAll(2, Buffer.from(`${message}\n`))
   try {
-    await run(JSON.parse(process.argv[2]) as Job, { write: bytes => writeAll(1, bytes), warn })
+    await run(JSON.parse(process.argv[2]) as Job, { write: writeOutput, warn })
   } catch (error) {
     warn((error as Error).message)
     process.exit(1)

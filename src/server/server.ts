@@ -197,7 +197,12 @@ export class MillraceServer implements Server {
       took: this.#took,
     })
     this.timers = this.#autonomous.timers
-    this.vacuum = new Vacuum({ ...parts, dataset: this.#dataset, replication: this.replication, autonomous: this.#autonomous })
+    this.vacuum = new Vacuum({
+      ...parts,
+      dataset: this.#dataset,
+      replication: this.replication,
+      autonomous: this.#autonomous,
+    })
     this.#network = new Network(this, this.#executor, this.#sessions, options.httpLink)
     this.#followConfig()
     this.#shutdown = this.#newShutdown(options)

@@ -10,9 +10,10 @@ import { syncPath } from '../base/durable-file.js'
 import type { Log } from '../base/log.js'
 import { printable } from '../base/printable.js'
 import type { Config } from '../config/config.js'
-import { Purge } from '../integrity/purge.js'
+import { Purge, withBackgroundReads } from '../integrity/purge.js'
+import type { BackgroundReads } from '../keyspace/background-reads.js'
 import type { SparseBlock } from '../keyspace/block-cleaner.js'
-import type { Keyspace } from '../keyspace/keyspace.js'
+import type { Database, Keyspace } from '../keyspace/keyspace.js'
 import type { ReplicationManager } from '../replication/manager.js'
 import type { Steps } from '../storage/cache/retry.js'
 import { isRedisFile } from '../storage/data-directory.js'
@@ -134,21 +135,18 @@ class Run {
 
   async #expire(beforeMs: number): Promise<string | undefined> {
     const { replication, autonomous } = this.#parts
-    const databases = (): Keyspace['databases'] => this.#keyspace.databases
-    const mayExpire = (): boolean => autonomous.mayWrite && !replication.holdsExpiry
-    function* steps(): Steps {
-      for (const { expirer } of databases()) {
-        const hasWork = (): boolean => mayExpire() && expirer.soonestExpiryMs < beforeMs
-        while (hasWork() && (expirer.expireSome(EXPIRED_PER_STEP).more || expirer.expireFieldsSome(EXPIRED_PER_STEP))) {
-          yield
-        }
+    const { databases } = this.#keyspace
+    for (const { expirer } of databases.filter(db => db.expirer.soonestExpiryMs < beforeMs)) {
+      const step = (reads: BackgroundReads): boolean => {
+        if (!autonomous.mayWrite || replication.holdsExpiry || expirer.soonestExpiryMs >= beforeMs) return false
+        return expirer.expireSome(EXPIRED_PER_STEP, reads).more || expirer.expireFieldsSome(EXPIRED_PER_STEP, reads)
       }
+      await this.purge.drive(withBackgroundReads(step))
     }
-    await this.purge.drive(steps())
     // A replica's bound for the fields of a hash may be out of date for ever.
-    const soonestMs = ({ expirer, generation }: Keyspace['databases'][number]): number =>
+    const soonestMs = ({ expirer, generation }: Database): number =>
       replication.holdsExpiry ? generation.directory.expiries.soonestMs : expirer.soonestExpiryMs
-    if (databases().every(db => soonestMs(db) >= beforeMs)) return undefined
+    if (databases.every(db => soonestMs(db) >= beforeMs)) return undefined
     return replication.holdsExpiry ? 'the primary to remove expired keys' : 'expired keys that cannot be removed now'
   }
 
@@ -172,9 +170,11 @@ class Run {
     this.fraction = () => DONE.VALUES + (DONE.BLOCKS - DONE.VALUES) * Math.min(done / (blocks.length + 1), 1)
     await purge.drive(steps())
     await settle()
-    const left = blocks.find(({ number, serial }) => table.has(number) && table.groupOf(number).serialOf(number) === serial)
+    const left = blocks.find(
+      ({ number, serial }) => table.has(number) && table.groupOf(number).serialOf(number) === serial,
+    )
     if (left !== undefined) throw new Error(`block ${left.number} has a record that cannot be read`)
-    // The table was changed before the checkpoint that stores it.
+    // The last deaths may have come after that snapshot.
     await purge.checkpoint()
   }
 

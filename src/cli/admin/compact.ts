@@ -1,6 +1,6 @@
-// `millrace compact`: rewrites the store of a stopped server without free pages and removed data, in the current format.
-// The copy is synced and compared with the original before one rename puts it in place, so a crash leaves the old file
-// or the new.
+// `millrace compact`: rewrites the store of a stopped server without free pages and removed data, in the current
+// format. The copy is synced and compared with the original before one rename puts it in place, so a crash leaves the
+// old file or the new.
 
 import { existsSync, fsyncSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,7 +8,7 @@ import { copyPermissions, makeDirectory, renameDurably, withFile } from '../../b
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
 import { crc32c } from '../../native/crc32c.js'
-import { COMPACTION_NAME, DataDirectory, placesIn } from '../../storage/data-directory.js'
+import { COMPACTION_NAME, DataDirectory, placesIn, upgradeFormat } from '../../storage/data-directory.js'
 import { ReserveFile } from '../../storage/disk/reserve-file.js'
 import { fileBytes, volumeOf } from '../../storage/disk/volume.js'
 import { Environment } from '../../storage/lmdb/environment.js'
@@ -39,7 +39,7 @@ export const compactTool: ToolRun = async (argv, output) => {
   return 0
 }
 
-async function compact({ store }: DataDirectory, output: ToolOutput): Promise<void> {
+async function compact({ path, store }: DataDirectory, output: ToolOutput): Promise<void> {
   const draft = join(store, COMPACTION_NAME)
   const reserve = new ReserveFile(store)
   const reserved = reserve.bytes
@@ -53,6 +53,8 @@ async function compact({ store }: DataDirectory, output: ToolOutput): Promise<vo
           'back up to another disk and restore from there.',
       )
     }
+    // Earlier releases cannot read the copy.
+    upgradeFormat(path)
     makeDirectory(draft)
     const digest = await digestOf(store)
     await rewriteStore(store, draft, output)

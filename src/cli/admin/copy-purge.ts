@@ -34,10 +34,16 @@ export async function purgeBackup(draft: string, output: ToolOutput): Promise<vo
 
 /**
  * Runs a Purge on the last checkpoint, and raises the directory's format. The checkpoint's position stays, so the
- * journal still follows it. Any copy is better than none, so a failed purge is only a warning.
- * @throws as Store.open()
+ * journal still follows it. Any copy is better than none, so a failure is only a warning.
  */
 export async function purgeRows(dir: string, output: ToolOutput): Promise<void> {
+  await purgeStore(dir).catch((error: Error) => {
+    stopIfInvariantBroken(error)
+    output.err(`warning: the copy may hold removed data: ${error.message}\n`)
+  })
+}
+
+async function purgeStore(dir: string): Promise<void> {
   const clock = systemClock
   const store = Store.open({ dir, log: silentLog(), clock, fsync: 'no', cacheBytesMax: CACHE_BYTES })
   // The timers of checkpoints keep no process alive.
@@ -50,15 +56,12 @@ export async function purgeRows(dir: string, output: ToolOutput): Promise<void> 
       work()
       queuesOf(keyspace).timers.written.length = 0
       store.cache.advance()
+      if (store.cache.heldBytes > CACHE_BYTES) keyspace.unloadAll()
     }
     const checkpoint = async (): Promise<void> => {
       if (!(await store.checkpointInPlace())) throw new Error(store.checkpoints.failure)
-      keyspace.unloadAll()
     }
     await new Purge({ clock, store, keyspace, background, checkpoint }, false).run()
-  } catch (error) {
-    stopIfInvariantBroken(error)
-    output.err(`warning: the copy may hold removed data: ${(error as Error).message}\n`)
   } finally {
     clearInterval(keepAlive)
     await store.close()

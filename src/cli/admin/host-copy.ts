@@ -49,7 +49,11 @@ export function restoreHost(from: string, to: string, output: ToolOutput): Promi
   return copyHost(from, to, (shard, target) => copyDirectory(shard, target, output))
 }
 
-async function copyHost(from: string, to: string, copyShard: (from: string, to: string) => Promise<CopyReport>): Promise<CopyReport[]> {
+async function copyHost(
+  from: string,
+  to: string,
+  copyShard: (from: string, to: string) => Promise<CopyReport>,
+): Promise<CopyReport[]> {
   const [record, names] = [readHostRecord(from), shardsOf(from)]
   if (names.length === 0) throw new UsageError(`The host in ${from} has not started its shards yet.`)
   return buildDirectory(to, async draft => {

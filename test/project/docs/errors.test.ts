@@ -12,7 +12,7 @@ const SYNTAX = /(?<=['"`])[A-Z]{3,} [^'"`\n]*(?: \.\.\.\]|:integer| \| )[^'"`\n]
 /** These words begin a log message, the description of a directive, or a part of another text. */
 const NOT_CODES = new Set([
   ...'ACL CONFIG DEBUG FAILOVER INFO LATENCY MIGRATE SELECT SHUTDOWN SLOWLOG XCFGSET XPREFIXSET'.split(' '),
-  ...'BYRADIUS CRON EVERY FROMMEMBER STORE LMDB TCP TLS XGROUP'.split(' '),
+  ...'BYRADIUS CRON EVERY FROMMEMBER STORE LMDB TCP TLS VACUUM XGROUP'.split(' '),
 ])
 
 function codesIn(source: string): string[] {
