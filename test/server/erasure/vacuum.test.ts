@@ -77,25 +77,22 @@ t.test('the procedure of the manual erases a user', async t => {
   t.match(await info(node.client), { vacuum_in_progress: '0', vacuum_last_status: 'ok', vacuum_last_time: /^[1-9]/ })
 })
 
-t.test(
-  'it is refused in a transaction or script, without the right, and beside foreign files',
-  async t => {
-    const node = await startNode(t)
-    t.match(await node.say('MULTI', 'VACUUM', 'EXEC'), /not allowed inside a transaction.*EXECABORT/)
-    t.match(await node.say(`EVAL "return redis.call('VACUUM')" 0`), /not allowed from script/)
-    for (const name of ['set-aside-3.resp', 'dump.rdb']) {
-      writeFileSync(join(node.dir, name), '')
-      t.match(await node.say('VACUUM'), `-ERR VACUUM is not complete: ${name} may hold removed data`)
-      await t.rejects(runTool(vacuumTool, '--port', String(node.port)), { name: 'UsageError', message: name })
-      rmSync(join(node.dir, name))
-    }
-    t.match(await info(node.client), { vacuum_last_status: 'failed', vacuum_last_time: '0' })
-    t.equal(await node.say('VACUUM'), 'OK', 'a new directory')
-    node.server.integrity.report('a page is bad')
-    t.match(await node.say('VACUUM'), /not complete: the data is corrupt/)
-    t.match(await node.say('ACL SETUSER default -@dangerous', 'VACUUM'), /NOPERM/)
-  },
-)
+t.test('it is refused in a transaction or script, without the right, and beside foreign files', async t => {
+  const node = await startNode(t)
+  t.match(await node.say('MULTI', 'VACUUM', 'EXEC'), /not allowed inside a transaction.*EXECABORT/)
+  t.match(await node.say(`EVAL "return redis.call('VACUUM')" 0`), /not allowed from script/)
+  for (const name of ['set-aside-3.resp', 'dump.rdb']) {
+    writeFileSync(join(node.dir, name), '')
+    t.match(await node.say('VACUUM'), `-ERR VACUUM is not complete: ${name} may hold removed data`)
+    await t.rejects(runTool(vacuumTool, '--port', String(node.port)), { name: 'UsageError', message: name })
+    rmSync(join(node.dir, name))
+  }
+  t.match(await info(node.client), { vacuum_last_status: 'failed', vacuum_last_time: '0' })
+  t.equal(await node.say('VACUUM'), 'OK', 'a new directory')
+  node.server.integrity.report('a page is bad')
+  t.match(await node.say('VACUUM'), /not complete: the data is corrupt/)
+  t.match(await node.say('ACL SETUSER default -@dangerous', 'VACUUM'), /NOPERM/)
+})
 
 t.test('it waits for a reader of the old pages, fails if that stays, and runs again for a later caller', async t => {
   const { dir, client, watcher, connect, waitsFor, store, giveUp } = await impatient(t)
@@ -142,7 +139,10 @@ t.test('it removes the IDs that expired jobs have left in a large index', SLOW, 
   const node = await startNode(t)
   const ids = times(5000, () => newMarker(random))
   await node.say('XCFGSET q QUEUE GROUP g KEEP 1000')
-  await node.say(...ids.map(id => `XJOBADD q 0 id ${id}${'-'.repeat(230)}`), 'XREADGROUP GROUP g c COUNT 250 STREAMS q >')
+  await node.say(
+    ...ids.map(id => `XJOBADD q 0 job ${id}${'-'.repeat(230)}`),
+    'XREADGROUP GROUP g c COUNT 250 STREAMS q >',
+  )
   const entryIds = (await node.say('XPENDING q g - + 250')).match(/\d+-\d+/g)!
   await node.say(`XACKDEL q g IDS 250 ${entryIds.join(' ')}`)
   await until('the records have expired', async () => (await node.say('XJOBINFO q')).includes('ended 0'))
