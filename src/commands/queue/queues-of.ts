@@ -35,7 +35,7 @@ export function withQueues(keyspace: Keyspace): KeyspaceQueues {
     onSwapped: (a, b) => prefixes.swap(a, b),
     *purge() {
       yield* timers.purge(({ generation, key }) => keyspace.databaseOf(generation)?.info(key) !== undefined)
-      for (const queue of [...prefixes.queues.values()]) yield* queue.purge()
+      for (const queue of prefixes.queues.values()) yield* queue.purge()
     },
     dropPackedTimers() {
       if (timers.timerCount === 0 || [...keyspace.allDatabases()].some(db => db.size > 0)) return
