@@ -37,15 +37,15 @@ export class ValuePurge {
   /** @throws CorruptionError */
   *steps(): Steps {
     const keyspace = this.#keyspace
-    const arrived: [Generation, string][] = []
-    const noteArrival = ({ generation, name }: KeyEntry): void => void arrived.push([generation, name])
+    const arrived: Pick<KeyEntry, 'generation' | 'name'>[] = []
+    const noteArrival = ({ generation, name }: KeyEntry): void => void arrived.push({ generation, name })
     // SWAPDB exchanges generations, so those are scanned and not the databases.
     const generations = Array.from(keyspace.allDatabases(), db => db.generation)
     for (const { directory } of generations) this.#keys += directory.size
     keyspace.arrivalListeners.add(noteArrival)
     try {
       for (const generation of generations) yield* this.#scan(generation)
-      while (arrived.length > 0) yield* this.#purge(...arrived.pop()!)
+      for (let key; (key = arrived.pop()) !== undefined;) yield* this.#purge(key.generation, key.name)
     } finally {
       keyspace.arrivalListeners.delete(noteArrival)
     }

@@ -68,7 +68,8 @@ t.test('the procedure of the manual erases a user', async t => {
   await node.say(`XADD room:lobby * text ${other}`, 'SAVE')
   t.same([...search(node.dir).keys()].sort(), [letter, line, other].sort())
   const [script] = blocksOf('docs/operations/durability.md#erasure', 'sh')
-  const program = `millrace() { "${process.execPath}" "${MAIN}" "$@"; }\n${script.replaceAll('6379', String(node.port))}`
+  const alias = `millrace() { "${process.execPath}" "${MAIN}" "$@"; }`
+  const program = `${alias}\n${script.replaceAll('6379', String(node.port))}`
   const { stdout, stderr } = await promisify(execFile)('sh', ['-ec', program])
   t.equal(stdout, `1\n1\n127.0.0.1:${node.port}: done\n`)
   t.match(stderr, /\[#{20}\] 100 %\n$/)
