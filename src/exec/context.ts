@@ -281,6 +281,16 @@ export class ExecContext implements CommandContext {
     this.#sink.add(database, args)
   }
 
+  inDatabase<T>(index: number, read: () => T): T {
+    const { db } = this
+    this.db = this.keyspace.database(index)
+    try {
+      return read()
+    } finally {
+      this.db = db
+    }
+  }
+
   signalModified(key: string, db: Database = this.db): void {
     // A deferred effect happened before any client watched or waited.
     if (this.replaying && !this.live) return

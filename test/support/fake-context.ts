@@ -172,6 +172,9 @@ export class FakeContext implements CommandContext {
     this.touches.push('*')
   }
   flushed(): void {}
+  inDatabase(): never {
+    throw new Error('a fake context has one database')
+  }
   notify(_kind: string, event: string, key: string): void {
     this.notices.push(`${event} ${key}`)
   }

@@ -3,6 +3,7 @@
 // still connecting and there is no offline queue. One request then finds the way, and the others wait for it.
 
 import type { Cluster, Command } from 'ioredis'
+import { addressOf } from './redis-client.js'
 
 export class ClusterOrder {
   readonly #firstRequests = new Map<number, Promise<unknown>>()
@@ -31,8 +32,6 @@ export class ClusterOrder {
     const address = this.cluster.slots[slot]?.[0]
     if (address === undefined) return false
     if (this.cluster.options.enableOfflineQueue) return true
-    return this.cluster
-      .nodes('master')
-      .some(({ status, options }) => status === 'ready' && `${options.host}:${options.port}` === address)
+    return this.cluster.nodes('master').some(node => node.status === 'ready' && addressOf(node) === address)
   }
 }

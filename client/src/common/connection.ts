@@ -15,7 +15,7 @@ import { withRemedy } from './denials.js'
 import { failIfForgotten } from './forgotten-commands.js'
 import { closeClient, CLOSED, openClient } from './open-client.js'
 import type { OpenOptions } from './open-client.js'
-import { isRedisClient } from './redis-client.js'
+import { addressOf, isRedisClient } from './redis-client.js'
 import type { ClientOptions, RedisClient, RedisTarget } from './redis-client.js'
 import { asText, withPlainTypes, withResp2Nesting } from './replies.js'
 import { sendAtMostOnce } from './single-send.js'
@@ -114,6 +114,12 @@ export class Connection {
     return node && new Connection(node, false, this.#prefix)
   }
 
+  /** In a cluster, the address of the key's primary in the slot map, if it has one. Otherwise the empty string. */
+  primaryAddress(key: string): string {
+    if (!this.isCluster) return ''
+    return (this.#client as Cluster).slots[this.#command('EXISTS', [key]).getSlot()!]?.[0] ?? ''
+  }
+
   /**
    * In a cluster, the connection to the key's primary in the slot map, if that node takes commands. Its commands are
    * neither redirected nor retried. Otherwise this connection.
@@ -122,8 +128,8 @@ export class Connection {
     if (!this.isCluster) return this
     const cluster = this.#client as Cluster
     if (cluster.status !== 'ready') return undefined
-    const address = cluster.slots[this.#command('EXISTS', [key]).getSlot()!]?.[0]
-    const node = cluster.nodes('master').find(({ options }) => `${options.host}:${options.port}` === address)
+    const address = this.primaryAddress(key)
+    const node = cluster.nodes('master').find(one => addressOf(one) === address)
     if (node === undefined || (node.status !== 'ready' && !cluster.options.enableOfflineQueue)) return this.nodeOf(key)
     if (!this.#nodes.has(node)) this.#nodes.set(node, new Connection(node, false, this.#prefix))
     return this.#nodes.get(node)

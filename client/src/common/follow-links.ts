@@ -3,11 +3,11 @@
 //
 // Invariant: a share gets a report only if the server had its position before that read began.
 
-import type { Redis } from 'ioredis'
 import { Connection } from './connection.js'
 import type { Argument } from './connection.js'
 import { isDenial } from './denials.js'
 import { selectedDb } from './open-client.js'
+import { addressOf } from './redis-client.js'
 import type { RedisClient } from './redis-client.js'
 import { Bell, waitAtMost } from './waiting.js'
 
@@ -51,8 +51,7 @@ export class Links<Member, State = never> {
 
   /** The share has no other member if, and only if, the server is yet to follow the key for it. */
   add(node: RedisClient, storedKey: string, member: Member): Share<Member, State> {
-    const { host, port } = (node as Redis).options
-    const address = `${host}:${port}`
+    const address = addressOf(node)
     if (!this.#links.has(address)) this.#links.set(address, new Link(this, node, () => this.#links.delete(address)))
     // UTF-8 turns every lone surrogate into the same character.
     const share = this.#links.get(address)!.shareOf(Buffer.from(storedKey).toString())

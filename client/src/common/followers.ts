@@ -5,6 +5,7 @@
 
 import { isThenable } from './events.js'
 
+/** For each queue. */
 const PULLS_MAX = 64
 
 export interface Follower {
@@ -16,14 +17,15 @@ export interface Follower {
 interface Host<One> {
   /** Delivers one page, and decides how the follower goes on. A rejection ends the follower. */
   pull(follower: One): Promise<void>
+  /** Followers wait only for those of the same queue, so each server should have its own. */
+  queueOf(follower: One): string
   onEnded(follower: One): void
   onFailed(follower: One, error: unknown): void
 }
 
 export class Followers<One extends Follower> {
   isClosed = false
-  readonly #behind = new Set<One>()
-  #pulls = 0
+  readonly #queues = new Map<string, { readonly behind: Set<One>; pulls: number }>()
 
   constructor(private readonly host: Host<One>) {}
 
@@ -33,12 +35,12 @@ export class Followers<One extends Follower> {
 
   close(): void {
     this.isClosed = true
-    this.#behind.clear()
+    for (const { behind } of this.#queues.values()) behind.clear()
   }
 
   end(follower: One): void {
     follower.isClosed = true
-    this.#behind.delete(follower)
+    for (const { behind } of this.#queues.values()) behind.delete(follower)
     this.host.onEnded(follower)
   }
 
@@ -72,17 +74,23 @@ export class Followers<One extends Follower> {
   pullLater(follower: One): void {
     if (!this.isOpen(follower)) return
     if (follower.busy !== undefined) return void follower.busy.then(() => this.pullLater(follower))
-    this.#behind.add(follower)
-    if (this.#pulls < PULLS_MAX) void this.#pullInTurns()
+    const name = this.host.queueOf(follower)
+    const queue = this.#queues.get(name) ?? { behind: new Set(), pulls: 0 }
+    this.#queues.set(name, queue)
+    queue.behind.add(follower)
+    if (queue.pulls < PULLS_MAX) void this.#pullInTurns(name)
   }
 
   /** A follower that is still behind after one page queues again, so a deep backlog starves nobody. */
-  async #pullInTurns(): Promise<void> {
-    this.#pulls++
-    for (const follower of this.#behind) {
-      this.#behind.delete(follower)
-      await this.host.pull(follower).catch(error => this.fail(follower, error))
+  async #pullInTurns(name: string): Promise<void> {
+    const queue = this.#queues.get(name)!
+    queue.pulls++
+    for (const follower of queue.behind) {
+      queue.behind.delete(follower)
+      // A cluster's slot map may have arrived or changed since the follower was queued.
+      if (this.host.queueOf(follower) !== name) this.pullLater(follower)
+      else await this.host.pull(follower).catch(error => this.fail(follower, error))
     }
-    this.#pulls--
+    if (--queue.pulls === 0) this.#queues.delete(name)
   }
 }

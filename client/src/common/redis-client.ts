@@ -44,3 +44,8 @@ function isOptions(value: unknown): boolean {
   const hasForeignAddress = ['url', 'socket', 'redis', 'client', 'connection'].some(has)
   return !hasForeignAddress || ['host', 'port', 'path', 'sentinels'].some(has)
 }
+
+export function addressOf(node: RedisClient): string {
+  const { host, port } = node.options as ClientOptions
+  return `${host}:${port}`
+}

@@ -4,7 +4,7 @@
 import { errorMonitor } from 'node:events'
 import type { Cluster, Redis } from 'ioredis'
 import { isCertificateError } from './error-kinds.js'
-import { addressOf } from './primaries.js'
+import { addressOf } from '../common/redis-client.js'
 
 interface Refusal {
   readonly error: Error

@@ -3,6 +3,7 @@
 import type { Cluster, Redis } from 'ioredis'
 import { UsageError } from '../shared/usage-error.js'
 import { Connection } from '../common/connection.js'
+import { addressOf } from '../common/redis-client.js'
 import type { RedisClient } from '../common/redis-client.js'
 import { pairsOf } from '../common/replies.js'
 
@@ -43,10 +44,6 @@ export async function reachPrimary(connection: Connection, key: string | undefin
   if (clientOfPrimary(connection, key, address) === undefined) await findPrimaries(connection)
   const client = clientOfPrimary(connection, key, address)
   if (client !== undefined) await Connection.borrow(client).send('HELLO')
-}
-
-export function addressOf({ options }: Redis): string {
-  return `${options.host}:${options.port}`
 }
 
 /** Asks a node for the slot map. The result has the primaries that own slots, by address. */

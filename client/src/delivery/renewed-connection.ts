@@ -9,6 +9,7 @@ import { hashSlotOfBytes } from '../shared/hash-slot.js'
 import { Connection } from '../common/connection.js'
 import { CLOSED, selectedDb } from '../common/open-client.js'
 import type { OpenOptions } from '../common/open-client.js'
+import { addressOf } from '../common/redis-client.js'
 import type { RedisClient, RedisTarget } from '../common/redis-client.js'
 import { waitAtMost } from '../common/waiting.js'
 import { ClusterCertificates } from './cluster-certificates.js'
@@ -173,7 +174,7 @@ export class RenewedConnection {
       const silentMs = this.#silentMs(node)
       if (silentMs >= SUSPICION_MS) this.#refreshSlots()
       if (this.#isBorrowed) continue
-      const address = `${node.options.host}:${node.options.port}`
+      const address = addressOf(node)
       const strikes = this.#strikes.get(address) ?? 0
       const isReplica = isCluster && node.options.readOnly === true
       if (silentMs < (isReplica ? SUSPICION_MS : this.#limitMs(node, strikes))) continue

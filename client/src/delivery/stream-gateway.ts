@@ -22,7 +22,7 @@ import type { Page, Position, ReadEntry } from './stream-pages.js'
 import { untraced } from './tracing.js'
 
 const RETRY_MS = 50
-const LASTING = /^(NOPERM|NOAUTH|WRONGPASS|WRONGTYPE|CORRUPT) /
+const LASTING = /^(NOPERM|NOAUTH|WRONGPASS|WRONGTYPE|CORRUPT|ERR DB index) /
 
 export interface StreamGatewayOptions {
   /** The gateway opens its own connections with these settings. */
@@ -76,6 +76,8 @@ export class StreamGateway extends Events<{ error: Error }> {
   readonly #starting = new Map<Follower, (id?: string) => void>()
   readonly #followers = new Followers<Follower>({
     pull: follower => this.#pull(follower),
+    // Until '$' is resolved, new entries pass its listener by. So it must not wait for others to catch up.
+    queueOf: ({ key, position }) => this.#connection.current.primaryAddress(key) + (position === undefined ? '$' : ''),
     onEnded: follower => {
       this.#links.delete(follower)
       this.#start(follower)
@@ -140,12 +142,12 @@ export class StreamGateway extends Events<{ error: Error }> {
   async #pull(follower: Follower): Promise<void> {
     try {
       const page = await this.#page(follower)
-      const { entries, hasGap, head } = page
+      const { entries, hasGap, head, isLast } = page
       follower.position ??= head
       this.#start(follower)
       follower.isOwedGap ||= hasGap
-      if (hasGap && entries.length === 0 && follower.position < head) follower.position = head
       this.#deliver(follower, entries)
+      if (isLast && follower.position < head) follower.position = head
       if (follower.position >= head) this.#join(follower, page)
       else if (entries.length > 0) this.#followers.pullLater(follower)
       // A server withholds a key while it hands its slot over.

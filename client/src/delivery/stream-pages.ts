@@ -26,6 +26,8 @@ export interface Page {
   readonly hasGap: boolean
   /** The last ID that the stream has had, or 0 if the stream is missing. */
   readonly head: Position
+  /** No entry is left between this page and the head. */
+  readonly isLast: boolean
   /** On the clock of performance.now(). */
   readonly startedMs: number
 }
@@ -59,8 +61,8 @@ export async function readPage(connection: Connection, key: string, after: Posit
   const startedMs = performance.now()
   await requireMillrace(connection, key, 'StreamGateway')
   // This request also brings a cluster's slot map up to date.
-  const head = await headOf(connection, key)
-  if (after === undefined || after === head) return { entries: [], hasGap: false, head, startedMs }
+  const { head, lastEntry } = await endOf(connection, key)
+  if (after === undefined || after === head) return { entries: [], hasGap: false, head, isLast: true, startedMs }
   const [node, stored] = [nodeOf(connection, key), connection.keyPrefix + key]
   // No other request comes between these. The set has another key only if the server has refused an XUNFOLLOW.
   const [, reports] = await node.pipelined(() =>
@@ -73,16 +75,19 @@ export async function readPage(connection: Connection, key: string, after: Posit
   const [, read = [], gap, reason] = reports?.find(([name]) => name.equals(Buffer.from(stored))) ?? []
   if (reason !== undefined) throw new Error(reason.toString())
   const entries = read.map(readEntry)
-  const last = entries.at(-1)?.position ?? head
-  return { entries, hasGap: gap === 1, head: last > head ? last : head, startedMs }
+  const last = entries.at(-1)?.position
+  const isLast = (last ?? after) >= lastEntry || (gap === 1 && last === undefined)
+  return { entries, hasGap: gap === 1, head: last !== undefined && last > head ? last : head, isLast, startedMs }
 }
 
-async function headOf(connection: Connection, key: string): Promise<Position> {
+/** The head lies after the last entry if XDEL or XSETID has put it there. */
+async function endOf(connection: Connection, key: string): Promise<{ head: Position; lastEntry: Position }> {
   try {
-    const info = await connection.textWithSubcommand<string[]>('XINFO', 'STREAM', key)
-    return positionOf(new Map(pairsOf(info)).get('last-generated-id')!)
+    const info = new Map(pairsOf(await connection.textWithSubcommand<unknown[]>('XINFO', 'STREAM', key)))
+    const [lastId] = (info.get('last-entry') as [id: string] | null) ?? ['0']
+    return { head: positionOf(info.get('last-generated-id') as string), lastEntry: positionOf(lastId) }
   } catch (error) {
-    if ((error as Error).message === 'ERR no such key') return 0n
+    if ((error as Error).message === 'ERR no such key') return { head: 0n, lastEntry: 0n }
     throw error
   }
 }

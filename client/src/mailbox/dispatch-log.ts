@@ -32,8 +32,11 @@ export interface DispatchLog {
    * offsets, when it has 'found' a later time, or after a bounded amount of work, with 'more' to do.
    */
   trimExpired?(partition: number, upTo: number, beforeMs: number): Promise<'end' | 'found' | 'more'>
-  /** Takes a recipient out of all records, which keep their offsets and ids. Resolves with the last offset, or -1. */
-  eraseUser?(partition: number, user: string): Promise<number>
+  /**
+   * Takes a recipient out of the records up to offset `upTo`, which keep their offsets and ids. Resolves with the last
+   * offset that it has changed, or -1.
+   */
+  eraseUser?(partition: number, user: string, upTo: number): Promise<number>
 }
 
 /** A read met an entry that is not a dispatch record. */

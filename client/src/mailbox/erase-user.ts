@@ -5,11 +5,12 @@
 
 import type { DispatchLog } from './dispatch-log.js'
 import { laneOf } from './lane.js'
-import { Malformed } from './mailbox-error.js'
+import { Malformed, NotDrained } from './mailbox-error.js'
 import { logOffsetOf } from './mailbox-seq.js'
 import type { Erasure, EraseRequest, MailboxPlace, MailboxStore } from './mailbox-store.js'
 import { checkOptions } from './options.js'
 import type { ShardRegistry } from './shard-registry.js'
+import { lowestOf } from './watermarks.js'
 import type { Watermarks } from './watermarks.js'
 
 /** Offsets, or -1. The trim watermark is the mailbox's highest offset, but at least `least`. */
@@ -41,10 +42,14 @@ export async function eraseUser(eraser: Eraser, request: EraseRequest): Promise<
   const { shard, user } = request
   if (typeof user !== 'string' || user === '') throw new Malformed('a user is named by a string')
   if (!Number.isSafeInteger(shard) || shard < 0) throw new Malformed(`shard ${shard} is not a whole number`)
+  if (request.log !== undefined && typeof request.log?.bounds !== 'function') {
+    throw new Malformed('log must be a dispatch log')
+  }
   const { epoch } = await eraser.registry.state(shard)
   let lastRecord: number | undefined
   try {
-    lastRecord = await (request.log ?? (await findLog(eraser, shard)))?.eraseUser?.(shard, user)
+    const log = request.log ?? (await findLog(eraser, shard))
+    lastRecord = await log?.eraseUser?.(shard, user, await lastToErase(eraser, log, shard, epoch))
   } finally {
     // A log that cannot be read must not keep the events in the mailboxes.
     await eraseMailboxes(eraser, request, lastRecord, epoch)
@@ -55,6 +60,14 @@ export async function eraseUser(eraser: Eraser, request: EraseRequest): Promise<
 async function findLog({ store, log }: Eraser, shard: number): Promise<DispatchLog | undefined> {
   const bounds = await log?.bounds(shard)
   return bounds !== undefined && bounds.next > bounds.origin ? log : ownersLogs.get(store)?.get(shard)
+}
+
+/** An epoch without an id has an owner of release 1.5.0, which would skip a redacted record for all its recipients. */
+async function lastToErase(eraser: Eraser, log: DispatchLog, shard: number, epoch: number): Promise<number> {
+  const { oldest, next } = await log.bounds(shard)
+  if (epoch === 0 || next === oldest || (await eraser.registry.epochId(shard, epoch)) !== undefined) return next - 1
+  if ((lowestOf((await eraser.watermarks.read(shard)).lanes) ?? -1) >= next - 1) return next - 1
+  throw new NotDrained(`shard ${shard}: its owner is too old to copy records after an erasure; upgrade the owner`)
 }
 
 /** @param lastRecord the user's last offset in the log of `logEpoch`, or -1; undefined if the log is unknown */

@@ -166,7 +166,7 @@ export class KeyHashRefused extends MailboxError {
 /** A split was asked for before the old shard had materialized everything below the split. */
 export class NotDrained extends MailboxError {
   readonly code = 'NOT_DRAINED'
-  readonly next = 'let the materializer reach the split, then ask again'
+  readonly next = 'let the materializer reach the end of the log, then ask again'
 }
 
 /** The dispatch log does not hold what comes behind the watermark. */

@@ -81,6 +81,7 @@ export class Gateway implements MailboxGateway {
   readonly #idle = new Map<number, Set<Follower>>()
   readonly #followers = new Followers<Follower>({
     pull: follower => this.#pull(follower),
+    queueOf: ({ cursor }) => this.#source.store.upkeep?.serverOf?.(cursor.shard) ?? '',
     onEnded: follower => {
       this.#feed?.delete(follower)
       this.#idle.get(follower.cursor.shard)?.delete(follower)

@@ -3,6 +3,7 @@
 // any text. Drawn in docs/format/mailbox.md.
 
 import { Malformed } from './mailbox-error.js'
+import type { MailboxPlace } from './mailbox-store.js'
 
 export const SHARD_MAX = 2 ** 32 - 1
 
@@ -57,7 +58,7 @@ export class MailboxKeys {
    * All keys of a mailbox, in the order in which scripts take them. The start of the bucket names is passed as a key,
    * so that the client's `keyPrefix` applies to it.
    */
-  mailbox(shard: number, epoch: number, user: string, hasStream = true): { names: string[]; bucketSuffix: string } {
+  mailbox({ shard, epoch, user }: MailboxPlace, hasStream = true): { names: string[]; bucketSuffix: string } {
     const [bucketPrefix, bucketSuffix] = this.bucketParts(shard, epoch, user)
     const names = [this.meta(shard, epoch, user), this.days(shard, epoch, user), this.index(shard, epoch, user)]
     return { names: [...names, bucketPrefix, ...(hasStream ? [this.stream(shard, epoch, user)] : [])], bucketSuffix }

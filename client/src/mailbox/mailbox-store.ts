@@ -148,6 +148,8 @@ export interface Erasure {
 
 /** What owners and sweeps need to remove expired data. */
 export interface StoreUpkeep {
+  /** Tells apart the shards that lie on different servers. */
+  serverOf?(shard: number): string
   /** By the store's clock, events with an earlier time have expired. */
   expiredBeforeMs(shard: number): Promise<number>
   /** The stored mailboxes of a shard or of all shards, a few at a time. */

@@ -50,12 +50,12 @@ export class MemoryDispatchLog implements DispatchLog {
     return records.length > 0 && records[0].logOffset <= upTo ? 'found' : 'end'
   }
 
-  async eraseUser(partition: number, user: string): Promise<number> {
+  async eraseUser(partition: number, user: string, upTo: number): Promise<number> {
     const { records } = this.#of(partition)
     let last = -1
     for (const [i, record] of records.entries()) {
       const recipients = record.recipients.filter(recipient => recipient.user !== user)
-      if (recipients.length === record.recipients.length) continue
+      if (recipients.length === record.recipients.length || record.logOffset > upTo) continue
       records[i] = { ...record, recipients }
       last = record.logOffset
     }

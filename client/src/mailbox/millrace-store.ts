@@ -69,12 +69,7 @@ export class MillraceMailboxStore implements MailboxStore {
     this.#keys = options.keys ?? new MailboxKeys()
     this.#options = { ...options, retentionS: checkedRetention(options.retentionS) }
     const aheadS = options.clockAheadS ?? (() => 0)
-    this.upkeep = new ServerUpkeep(client, {
-      keys: this.#keys,
-      retentionS: this.#options.retentionS,
-      aheadS,
-      format: 5,
-    })
+    this.upkeep = new ServerUpkeep(client, this.#keys, this.#options.retentionS, aheadS, 5)
     this.#streams = new StreamsMailboxStore(client, options)
     this.#buckets = new RedisMailboxStore(client, options)
   }

@@ -24,7 +24,7 @@ export async function startRebuild(
   { place, ownerEpoch, layout, aheadS, lost }: RebuildRequest,
 ): Promise<Rebuild> {
   const { shard, epoch, user } = place
-  const { names, bucketSuffix } = keys.mailbox(shard, epoch, user, layout !== 'buckets')
+  const { names, bucketSuffix } = keys.mailbox(place, layout !== 'buckets')
   const id = randomInt(1, 2 ** 47)
   const digits = epoch.toString(16).padStart(4, '0')
   const format = layout === 'commands' ? 5 : 4

@@ -76,12 +76,7 @@ export abstract class ScriptStore implements MailboxStore {
     this.#retentionS = checkedRetention(options.retentionS)
     this.#aheadS = options.clockAheadS ?? (() => 0)
     this.#betweenReads = options.betweenReads
-    this.upkeep = new ServerUpkeep(client, {
-      keys: this.keys,
-      retentionS: this.#retentionS,
-      aheadS: this.#aheadS,
-      format: 4,
-    })
+    this.upkeep = new ServerUpkeep(client, this.keys, this.#retentionS, this.#aheadS, 4)
   }
 
   protected abstract readonly layout: 'buckets' | 'stream'
@@ -153,12 +148,7 @@ export abstract class ScriptStore implements MailboxStore {
 
   async truncateEpoch(place: MailboxPlace, before: MailboxSeq): Promise<MailboxSeq | undefined> {
     const offset = logOffsetOf(before)
-    const { names: keys, bucketSuffix } = this.keys.mailbox(
-      place.shard,
-      place.epoch,
-      place.user,
-      this.layout === 'stream',
-    )
+    const { names: keys, bucketSuffix } = this.keys.mailbox(place, this.layout === 'stream')
     const args = [epochDigits(place.epoch), this.#aheadS(), offset, before.toString(), bucketSuffix]
     const call: MailboxCall = { script: 'truncate_before', keys, args }
     return seqAt(place.epoch, Number(await this.#scripts.run(call, placeName(place))))

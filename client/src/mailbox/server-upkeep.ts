@@ -16,58 +16,53 @@ import { StreamDispatchLog } from './stream-dispatch-log.js'
 
 const SCAN_COUNT = 500
 
-interface Settings {
-  readonly keys: MailboxKeys
-  readonly retentionS: number
-  readonly aheadS: () => number
-  /** The retention format that the back end writes. */
-  readonly format: 4 | 5
-}
-
 export class ServerUpkeep implements StoreUpkeep {
   readonly #connection: Connection
-  readonly #settings: Settings
 
-  constructor(client: RedisClient, settings: Settings) {
+  /** @param format the retention format that the back end writes */
+  constructor(
+    client: RedisClient,
+    private readonly keys: MailboxKeys,
+    private readonly retentionS: number,
+    private readonly aheadS: () => number,
+    private readonly format: 4 | 5,
+  ) {
     this.#connection = Connection.borrow(client)
-    this.#settings = settings
+  }
+
+  serverOf(shard: number): string {
+    return this.#connection.primaryAddress(this.keys.registry(shard))
   }
 
   async expiredBeforeMs(shard: number): Promise<number> {
-    return expiredBeforeMs(await this.#nowS(shard), this.#settings.retentionS)
+    return expiredBeforeMs(await this.#nowS(shard), this.retentionS)
   }
 
   async #nowS(shard: number): Promise<number> {
-    const [nowS] = await this.#connection.textAt<string[]>(this.#settings.keys.registry(shard), 'TIME')
-    return Number(nowS) + this.#settings.aheadS()
+    const [nowS] = await this.#connection.textAt<string[]>(this.keys.registry(shard), 'TIME')
+    return Number(nowS) + this.aheadS()
   }
 
   /** Without a mailbox, a device's consumer group leaves a stream that never expires. */
   places(shard?: number): AsyncIterable<MailboxPlace[]> {
-    return this.scan(this.#settings.format === 4 ? ['meta', 'stream'] : ['meta'], shard)
+    return this.scan(this.format === 4 ? ['meta', 'stream'] : ['meta'], shard)
   }
 
   /** The mailboxes that have a key of one of these kinds. A mailbox may come more than once. */
   async *scan(kinds: readonly ('days' | 'meta' | 'stream')[], shard?: number): AsyncIterable<MailboxPlace[]> {
     const connection = this.#connection
-    const { keys } = this.#settings
+    const { keys } = this
     const head = `${connection.keyPrefix}${keys.prefix}mb`
     const initials = kinds.map(([first]) => first).join('')
     const pattern = `${head.replace(/[*?[\]\\]/g, '\\$&')}[${initials}]*:{${shard ?? '*'}}:*`
+    const match = ['MATCH', pattern, 'COUNT', SCAN_COUNT]
     const name = new RegExp(`^(?:${kinds.join('|')}):\\{(${shard ?? '\\d+'})\\}:(\\d+):(.+)$`, 's')
     // A cluster knows its nodes only once it has answered.
     await connection.send('EXISTS', keys.registry(shard ?? 0))
     const home = shard === undefined ? undefined : connection.nodeOf(keys.registry(shard))
     for (const node of home === undefined ? connection.primaries() : [home]) {
       for (let cursor: string | undefined; cursor !== '0';) {
-        const [next, found] = await node.text<[string, string[]]>(
-          'SCAN',
-          cursor ?? 0,
-          'MATCH',
-          pattern,
-          'COUNT',
-          SCAN_COUNT,
-        )
+        const [next, found] = await node.text<[string, string[]]>('SCAN', cursor ?? 0, match)
         cursor = next
         yield found.flatMap(key => {
           const parts = name.exec(key.slice(head.length))
@@ -83,14 +78,14 @@ export class ServerUpkeep implements StoreUpkeep {
 
   eraseUser(store: MailboxStore, request: EraseRequest): Promise<Erasure> {
     const { client } = this.#connection
-    const { keys } = this.#settings
+    const { keys } = this
     const registry = new RedisRegistry(client, { keys, clock: systemClock })
     const [watermarks, log] = [new RedisWatermarks(client, keys), new StreamDispatchLog(client, keys.prefix)]
     return eraseUser({ store, registry, watermarks, log, remove: this.#erase.bind(this) }, request)
   }
 
   async #erase(place: MailboxPlace, mark: TrimMark | undefined): Promise<boolean> {
-    const { keys, format } = this.#settings
+    const { keys, format } = this
     try {
       return await this.#remove(place, mark ? ['mark', mark.least, mark.end, format] : ['all'])
     } catch (error) {
@@ -102,14 +97,14 @@ export class ServerUpkeep implements StoreUpkeep {
     const buckets = Array.from({ length: 2 * SPAN_DAYS_MAX + 2 }, (_, i) =>
       keys.bucket(shard, epoch, firstDay + i, user),
     )
-    await this.#connection.send('DEL', keys.mailbox(shard, epoch, user).names, buckets)
+    await this.#connection.send('DEL', keys.mailbox(place).names, buckets)
     return mark !== undefined && this.#remove(place, ['mark', Math.max(mark.least, mark.end), mark.end, format])
   }
 
   async #remove(place: MailboxPlace, mode: readonly ['idle' | 'all' | 'mark', ...number[]]): Promise<boolean> {
-    const { keys, aheadS } = this.#settings
-    const { shard, epoch, user } = place
-    const { names, bucketSuffix } = keys.mailbox(shard, epoch, user)
+    const { keys, aheadS } = this
+    const { shard, epoch } = place
+    const { names, bucketSuffix } = keys.mailbox(place)
     const args = [epoch, aheadS(), bucketSuffix, ...mode]
     const call = { script: 'remove_mailbox', keys: [keys.registry(shard), ...names], args } as const
     return Number(await new MailboxScripts(this.#connection.client).run(call, placeName(place))) === 1

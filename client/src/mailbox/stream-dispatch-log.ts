@@ -96,7 +96,9 @@ export class StreamDispatchLog implements DispatchLog {
     if ((await this.#connection.send('EXISTS', key)) === 0) return { origin: ORIGIN, oldest: ORIGIN, next: ORIGIN }
     const reply = await this.#connection.send<unknown[]>('XINFO', 'STREAM', key)
     const info = new Map(pairsOf(reply).map(([name, value]) => [String(name), value]))
-    const next = Number.parseInt(String(info.get('last-generated-id'))) + 1
+    // An ID that ends in -1 is left by an erasure that could not write the last record again.
+    const [lastOffset, sequence] = String(info.get('last-generated-id')).split('-')
+    const next = Number(lastOffset) + (sequence === '1' ? 2 : 1)
     const lastDeleted = Number.parseInt(String(info.get('max-deleted-entry-id')))
     const first = info.get('first-entry') as Entry | null
     let oldest = first === null ? next : numberOf(first)
@@ -136,10 +138,10 @@ export class StreamDispatchLog implements DispatchLog {
     return textOf(await this.#run('trim_log', partition, [offsetNumber(upTo), beforeMs])) as 'end' | 'found' | 'more'
   }
 
-  async eraseUser(partition: number, user: string): Promise<number> {
-    const { next } = await this.bounds(partition)
+  async eraseUser(partition: number, user: string, upTo: number): Promise<number> {
+    const args = [offsetNumber(upTo), user]
     for (let from = 0, last = -1; ;) {
-      const [reached, stop, changed] = (await this.#run('redact_log', partition, [from, next - 1, user])) as unknown[]
+      const [reached, stop, changed] = (await this.#run('redact_log', partition, [from, ...args])) as unknown[]
       from = Number(reached)
       last = Math.max(last, Number(changed))
       if (textOf(stop) === 'end') return last

@@ -142,6 +142,30 @@ t.test('a stream that is deleted and recreated serves its old and its new listen
   t.same([await old.upTo(7), await second.upTo(7)], ['6 gap gap 7', '1 2 7'])
 })
 
+t.test('a listener is current after the last entry, also if the last ID is a later one', async t => {
+  const { listen } = await setUp(t)
+  for (const [commands, expected] of [
+    ['XSETID s 5', '1 2 3 9'],
+    ['XDEL s 3', 'gap 1 2 9'],
+  ]) {
+    await run(`DEL s; +1; +2; +3; ${commands}`)
+    const one = listen('s', '0')
+    await follows(1)
+    await add(9, 9)
+    t.equal(await one.upTo(9), expected, commands)
+    one.close()
+    await follows(0)
+  }
+})
+
+t.test("'$' is resolved without waiting for the listeners that catch up", async t => {
+  const { listen } = await setUp(t)
+  await add(1, 1)
+  const late = range(1, 1000).map(() => listen('s', '0'))
+  await listen('s', '$').ready
+  t.equal(late.at(-1)!.heard.length, 0)
+})
+
 t.test('a gap that only the follow can see reaches a busy listener', async t => {
   const { listen } = await setUp(t)
   await add(1, 2)
@@ -209,6 +233,8 @@ t.test('the documented rights suffice, and the loss of one ends the followings t
   t.match(await s.fails(), { message: /grant the user \+xreadfollowed/ })
   const stranger = openGateway(t, { host, port: node.port, username: 'gateway', password: 'wrong' })
   t.match(await stranger.listen('s', '0').fails(), { message: /^WRONGPASS/ })
+  const astray = openGateway(t, { host, port: node.port, db: 99_999_999 })
+  t.match(await astray.listen('s', '0').fails(), { message: /^ERR DB index/ })
 })
 
 t.test('bad arguments are refused at once, and close() ends everything', async t => {

@@ -8,13 +8,15 @@ import {
   DAY_S,
   dayOf,
   millraceMailbox,
+  rebuildUser,
   redisMailbox,
   StreamDispatchLog,
   streamsMailbox,
   systemClock,
 } from '../../src/mailbox/index.js'
 import type { DispatchRecord, MailboxError } from '../../src/mailbox/index.js'
-import { startNode, until } from '../../../test/server/replication/harness.js'
+import { caughtUp, Proxy, startNode, until } from '../../../test/server/replication/harness.js'
+import { SLOW } from '../../../test/support/slow.js'
 import { drain, serviceOf } from './contract/service.js'
 
 const node = await startNode(t)
@@ -23,8 +25,8 @@ const USER = { shard: 0, user: 'erased' }
 const SECRET = Buffer.from('a secret')
 let serial = 0
 
-function setUp(t: Test, backEnd = millraceMailbox, { keyPrefix = `p${++serial}:`, ...rest } = {}) {
-  const redis = new Redis(node.port, '127.0.0.1', { keyPrefix: 'app:', ...rest })
+function setUp(t: Test, backEnd = millraceMailbox, { keyPrefix = `p${++serial}:`, port = node.port, ...rest } = {}) {
+  const redis = new Redis(port, '127.0.0.1', { keyPrefix: 'app:', ...rest })
   t.teardown(() => redis.disconnect())
   const mailbox = backEnd(redis, { clock: systemClock, retentionS: 7 * DAY_S, keyPrefix, durability: 'trusted' })
   const keys = async () => (await redis.keys(`app:${keyPrefix}*`)).map(key => key.slice('app:'.length)).sort()
@@ -106,6 +108,67 @@ t.test('a new log has none of the redacted records of the one before', async t =
   await s.redis.del(s.log.streamKey(0), `${s.log.streamKey(0)}:end`)
   await s.send('c')
   t.same(await s.keys(), [s.log.streamKey(0), `${s.log.streamKey(0)}:end`])
+})
+
+t.test('a redacted record has the documented bytes, and counts if its entry could not be written again', async t => {
+  const s = setUp(t)
+  const [key, nowMs] = [s.log.streamKey(0), Date.now()]
+  for (const id of ['a é', 'b']) await s.send(id, ['erased', 'v'], nowMs, Buffer.from('x'))
+  const owner = await s.own()
+  await s.store.eraseUser(USER)
+  const bodyOf = (id: string) =>
+    `\0\0\0\x01\0\x01v\0\x01\0\0\0\0${String.fromCharCode(Buffer.byteLength(id))}${id}\0\0\0\x01x`
+  t.same(await s.redis.call('ZRANGE', `${key}:redacted`, 0, -1), [`1 ${nowMs} 4 a é${bodyOf('a é')}`])
+  // What a full disk leaves when it refuses the XADD of the last record.
+  await s.redis.zadd(`${key}:redacted`, 2, `2 ${nowMs} 1 b${bodyOf('b')}`)
+  await s.redis.xdel(key, '2-0')
+  await s.redis.xsetid(key, '2-0', 'MAXDELETEDID', '0-1')
+  await s.redis.xsetid(key, '1-1')
+  t.same([await s.log.bounds(0), await owner.step()], [{ origin: 1, oldest: 1, next: 3 }, 0])
+  await s.send('c', ['v'])
+  t.match(await s.log.read(0, undefined, 9), [{ dispatchId: 'a é' }, { dispatchId: 'b' }, { dispatchId: 'c' }])
+})
+
+t.test('no record is redacted before an owner of release 1.5.0 has copied it', async t => {
+  const s = setUp(t)
+  await s.send('a', ['erased', 'v'])
+  await s.own()
+  await s.redis.hdel(`${s.keyPrefix}mbregistry:{0}`, 'id:1')
+  for (const id of 'bc') await s.send(id, ['erased', 'v'])
+  await t.rejects(s.store.eraseUser(USER), { code: 'NOT_DRAINED', message: /upgrade the owner/ })
+  t.equal(await s.redis.xlen(s.log.streamKey(0)), 3)
+  await s.own()
+  await s.redis.hdel(`${s.keyPrefix}mbregistry:{0}`, 'id:2')
+  t.same(await s.store.eraseUser(USER), { isLogErased: true })
+  t.same([await s.sync('erased'), await s.sync('v')], ['', 'abc'])
+})
+
+t.test('an erasure outlasts a restart and a failover, and the other recipients lose nothing', SLOW, async t => {
+  let [primary, replica] = [await startNode(t), await startNode(t)]
+  await replica.follow(primary)
+  const proxy = await Proxy.start(t, primary.port)
+  const services = BACK_ENDS.map(backEnd => setUp(t, backEnd, { port: proxy.port }))
+  for (const s of services) {
+    s.redis.on('error', () => {})
+    for (const id of 'ab') await s.send(id, ['erased', 'v']).then(() => s.own())
+    for (const id of 'cd') await s.send(id, ['erased', 'v'])
+    await s.store.eraseUser(USER)
+  }
+  await caughtUp(primary.client, replica.client)
+  await replica.say('REPLICAOF NO ONE')
+  await primary.server.close({ save: false })
+  primary = await startNode(t, {}, primary.dir)
+  for (const { port } of [primary, replica]) {
+    proxy.cut(port)
+    for (const s of services) {
+      await until('it has reconnected', async () => (await s.redis.info('server')).includes(`tcp_port:${port}\r`))
+      await s.send('e', ['erased'])
+      const { ownership } = await s.own()
+      for (const user of ['erased', 'v'])
+        for (const epoch of [1, 2, 3]) await rebuildUser(s, s.log, ownership!, user, epoch)
+      t.same([await s.sync('erased'), await s.sync('v')], ['e', 'abcd'])
+    }
+  }
 })
 
 t.test("an owner removes the streams that only a device's group has made in earlier epochs", async t => {

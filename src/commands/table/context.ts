@@ -20,6 +20,8 @@ export interface CommandContext {
   readonly keyspace: Keyspace
   /** The session's selected database. */
   readonly db: Database
+  /** Runs `read` with another database as `db`. The session's selection stays. */
+  inDatabase<T>(index: number, read: () => T): T
   /** Unix ms, frozen for the command (for the whole transaction or script). At replay: that of the record. */
   readonly nowMs: number
   /** True while the journal is replayed: no expiry, no waiting, no effects, replies go nowhere. */

@@ -128,6 +128,12 @@ for (const [form, values] of [
     await writer.run('DEL s')
     await endsWith('s!', 'a cold stream is deleted')
 
+    await beginAtEnd()
+    await writer.run('XTRIM s MAXLEN 1; SAVE')
+    t.ok(node.server.keyspace.database(0).findEvenExpired('s')!.unloadValue())
+    await writer.run('DEL s')
+    await endsWith('', 'a stream that has changed and was closed is deleted, with nothing unread')
+
     await begin()
     await reader.run('XFOLLOW STREAMS s 3')
     await writer.run('XADD s MAXLEN 1 4 f v')

@@ -138,7 +138,7 @@ const erasureCases = [
     t.same(await s.epochsOf('nobody'), [])
     await next.inEpochs('c')
     t.same([await s.sync(), await s.sync('v')], ['c', 'abc'])
-    for (const bad of [{ user: '' }, { user: 7 }, { shard: -1 }, { shard: undefined }, { epoch: 1 }]) {
+    for (const bad of [{ user: '' }, { user: 7 }, { shard: -1 }, { shard: undefined }, { epoch: 1 }, { log: {} }]) {
       await t.rejects(s.store.eraseUser({ ...USER, ...bad } as never), { code: 'MALFORMED' })
     }
   }),

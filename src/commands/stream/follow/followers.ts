@@ -5,7 +5,7 @@
 // `later` of its set, so every follow takes one entry of one Map.
 
 import { assert } from '../../../base/assert.js'
-import { ReplyError, replyErrors } from '../../../base/errors.js'
+import { ReplyError, replyErrors, unlessCorrupt } from '../../../base/errors.js'
 import type { CorruptionError } from '../../../base/errors.js'
 import { fitsInHeap, requireEntries, UNCHECKED_BYTES } from '../../../base/working-memory.js'
 import type { Database, KeyEntry, Keyspace } from '../../../keyspace/keyspace.js'
@@ -136,8 +136,12 @@ export class Followers {
   /** See KeyspaceHooks.onRemovingStream. */
   removing(db: Database, entry: KeyEntry): void {
     if (this.size === 0 || this.host.isLoading()) return
-    for (let follow = this.#tables[db.index]?.get(entry.name); follow !== undefined; follow = follow.nextOfKey)
+    for (let follow = this.#tables[db.index]?.get(entry.name); follow !== undefined; follow = follow.nextOfKey) {
+      // Only an open stream shows that its change left nothing unread. That is not worth a blocking read.
+      if (isBehind(follow) && !entry.loaded)
+        unlessCorrupt(() => db.generation.rows.misses.ifResident(() => entry.value), undefined)
       follow.onRemoving(isBehind(follow) && follow.wouldLose(entry))
+    }
   }
 
   /** See KeyspaceHooks.onRemovingAll. */

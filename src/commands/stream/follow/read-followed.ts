@@ -3,7 +3,6 @@
 
 import { CorruptionError, ReplyError, replyErrors, StoreError } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
-import type { Database } from '../../../keyspace/keyspace.js'
 import type { Reply } from '../../../resp/reply.js'
 import { requireKeyAccess } from '../../acl/implied-access.js'
 import type { Args } from '../../table/args.js'
@@ -167,17 +166,12 @@ function readTurns(ctx: CommandContext, turns: Turn[], { count, sizeMax }: Optio
 function answer(ctx: CommandContext, set: FollowSet, options: Options, mayPause: boolean): boolean {
   if (set.firstReady === undefined) return false
   // A set stays in its database, whichever one the connection has selected since.
-  const bound: { db: Database } = ctx
-  const selected = ctx.db
-  let turns: Turn[]
-  try {
-    bound.db = ctx.keyspace.database(set.database)
-    turns = takeTurns(ctx, set, options.count, mayPause ? IDLE_VISITS_MAX : Infinity)
-    if (turns.length === 0) return false
-    readTurns(ctx, turns, options)
-  } finally {
-    bound.db = selected
-  }
+  const turns = ctx.inDatabase(set.database, () => {
+    const taken = takeTurns(ctx, set, options.count, mayPause ? IDLE_VISITS_MAX : Infinity)
+    if (taken.length > 0) readTurns(ctx, taken, options)
+    return taken
+  })
+  if (turns.length === 0) return false
   ctx.reply.array(turns.length)
   for (const turn of turns) turn.write(ctx.reply)
   const { followers } = ctx.server
