@@ -51,7 +51,12 @@ const COLUMNS: readonly Column<MailboxShard>[] = [
   {
     label: 'Lag',
     kind: 'number',
-    cell: row => (row.lag === null ? UNKNOWN : <a href={logHref(row)}>{count(row.lag)}</a>),
+    cell: row =>
+      (row.lag ?? row.unopenedRecords) === null ? (
+        UNKNOWN
+      ) : (
+        <a href={logHref(row)}>{row.lag === null ? 'unknown' : count(row.lag)}</a>
+      ),
   },
   { label: 'Regressions', kind: 'number', cell: row => count(row.regressions) },
 ]
@@ -60,9 +65,10 @@ const COLUMNS: readonly Column<MailboxShard>[] = [
 export function TroubledMailboxes(): ReactNode {
   const { shards = [] } = useGet('/api/mailboxes', { count: TROUBLED_MAX }).data ?? {}
   const troubled = shards.filter(({ severity }) => severity !== 'ok')
+  const title = `Mailbox shards ${troubled.at(0)?.severity === 'unknown' ? 'of unknown health' : 'in trouble'}`
   return (
     troubled.length > 0 && (
-      <Card title="Mailbox shards in trouble" tools={<a href={href('mailboxes')}>Show all</a>}>
+      <Card title={title} tools={<a href={href('mailboxes')}>Show all</a>}>
         <Table rows={troubled} columns={COLUMNS} rowKey={logHref} empty={null} />
       </Card>
     )

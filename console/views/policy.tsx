@@ -111,21 +111,12 @@ function Policy({ title, target, rows, warning, save, preview }: PolicyProps): R
   )
 }
 
-/** Where IDs are not times, an age counts from now, and so deletes nothing at once. */
 function previewLimits(stream: StreamDetail, changes: Partial<StreamPolicy>): Promise<Affected> | null {
-  const { maxLen, maxBytes, maxAgeMs, drop } = { ...stream.policy!, ...changes }
-  const minId = maxAgeMs !== null && stream.hasTimeIds ? String(Math.max(stream.nowMs - maxAgeMs, 0)) : undefined
-  const ackedOnly = drop !== 'any'
-  // By default, a length of 0 removes nothing from a stream without a group.
-  const isVoid = maxLen === 0 && ackedOnly && stream.groups === 0
-  const limits = {
-    maxLen: isVoid ? undefined : (maxLen ?? undefined),
-    maxBytes: maxBytes === null ? undefined : Number(maxBytes),
-    minId,
-  }
-  const isChanged = ['maxLen', 'maxBytes', 'maxAgeMs', 'drop'].some(name => name in changes)
-  if (!isChanged || Object.values(limits).every(limit => limit === undefined)) return null
-  return get('/api/trim-preview', { ...streamRef(stream), ...limits, ackedOnly })
+  const names = ['maxLen', 'maxBytes', 'maxAgeMs', 'drop'] as const
+  if (!names.some(name => name in changes)) return null
+  const policy = { ...stream.policy!, ...changes }
+  const limits = Object.fromEntries(names.map(name => [name, policy[name] ?? undefined]))
+  return get('/api/retention-preview', { ...streamRef(stream), ...limits })
 }
 
 export function StreamPolicyCard({ stream }: { stream: StreamDetail }): ReactNode {

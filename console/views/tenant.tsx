@@ -65,7 +65,7 @@ function PurgeDialog({ target }: { target: TenantRef }): ReactNode {
     <PreviewDialog title="Purge the tenant" target={target} verb="Purge" preview={preview} run={run} destructive>
       <p>
         Every entry of <Name value={target.tenant} /> that this group has not delivered yet counts as done, and no
-        worker will get it. Entries in flight stay, and so do later entries.
+        worker will get it. That includes entries that arrive before you confirm. Entries in flight stay.
       </p>
       <label>
         <input type="checkbox" name="retries" /> Also purge the entries that wait for a retry

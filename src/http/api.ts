@@ -352,8 +352,10 @@ export interface MailboxShard {
   readonly owner: Name
   /** That of the lowest lane: -1 if the lane is empty, and null if the watermarks cannot be read. */
   readonly watermark: number | null
-  /** The log's records above the watermark. Null without a watermark, or without a log under the same prefix. */
+  /** The log's records above the watermark. Null without a watermark, or unless shard and log share a prefix. */
   readonly lag: number | null
+  /** All records of a log whose shard no owner has opened here. Null for other shards. */
+  readonly unopenedRecords: number | null
   /** For how long the watermark has been seen to stand still while records wait. */
   readonly stalledMs: number
   /** Since when. Until the server has seen the owner work, it is the time of the first record that waits. */
@@ -576,13 +578,20 @@ export interface Affected {
 /** Needs a limit. Of several, the one that deletes most applies. A mailbox's log keeps its uncopied records. */
 export interface TrimRequest extends StreamRef {
   readonly maxLen?: number
-  readonly maxBytes?: number
   /** An ID, or Unix ms if the stream's IDs are times. */
   readonly minId?: string
   /** No later entry goes. Pass that of the preview. */
   readonly lastId?: EntryId
   /** Spares what a group has not finished, in addition to the entries within the limit. */
   readonly ackedOnly?: boolean
+}
+
+/** The options as they will be. One that is left out is inherited from a prefix, if that sets it. */
+export interface RetentionRequest extends StreamRef {
+  readonly maxLen?: number
+  readonly maxBytes?: number
+  readonly maxAgeMs?: number
+  readonly drop?: 'acked' | 'any'
 }
 
 /** The group next reads from `from`, an ID or Unix ms. Refused for a move forward, and for a job queue. */
@@ -632,6 +641,7 @@ export interface GetRoutes {
   /** Counts as the tally does, and finds the first and the last job's ID in place of the causes. */
   '/api/queue-span': Route<StreamRef & JobFilter & { cursor?: string }, Step & Affected>
   '/api/trim-preview': Route<TrimRequest, Affected>
+  '/api/retention-preview': Route<RetentionRequest, Affected>
   '/api/rewind-preview': Route<RewindRequest, Affected>
   '/api/tenant-purge-preview': Route<TenantRef & { retries?: boolean }, Affected>
   '/api/scheduled': Route<StreamRef & Paging, Page<ScheduledEntry>>

@@ -2,7 +2,7 @@
 
 import { GROUP_OPTIONS, STREAM_OPTIONS, TENANT_OPTIONS } from 'millrace-client/shared/policy-options'
 import type { Action, Name, NewField, PrefixAction } from '../api.js'
-import { isMailboxLog } from '../health/mailbox-shards.js'
+import { isMailboxStream } from '../health/mailbox-shards.js'
 import { HttpError } from '../http-error.js'
 import { fromName } from '../names.js'
 import type { Handlers, RequestContext } from './context.js'
@@ -42,6 +42,12 @@ export function allowedUnderPrefix(ctx: RequestContext, prefix: string, group: s
   return [...allowedActions(ctx, prefix, group), ...own]
 }
 
+/** @throws HttpError */
+export function refuseMailboxStream(key: string): void {
+  if (!isMailboxStream(key)) return
+  throw new HttpError('refused', 'This stream belongs to a mailbox. Only the library can make this change safely.')
+}
+
 function selectionOf(input: { count?: number; tenant?: Name; letters?: readonly string[] }): (string | number)[] {
   const { count, tenant, letters } = input
   return [
@@ -66,7 +72,7 @@ function valueOf({ value, encoding = 'utf8' }: NewField): Buffer {
 
 export const actionHandlers = {
   async '/api/add'({ client }, { db, stream, id = '*', fields }) {
-    if (isMailboxLog(fromName(stream))) throw new HttpError('refused', 'Only the library may add to a mailbox’s log.')
+    refuseMailboxStream(fromName(stream))
     const words = fields.flatMap(field => [fromName(field.name), valueOf(field)])
     return { id: String((await client.run(db, ['XADD', fromName(stream), id, ...words]))[0]) }
   },
@@ -86,13 +92,8 @@ export const actionHandlers = {
     return {}
   },
   async '/api/stream-policy'({ client }, { db, stream, policy }) {
-    const hasLimit = [policy.maxLen, policy.maxBytes, policy.maxAgeMs].some(limit => typeof limit === 'number')
-    if (hasLimit && isMailboxLog(fromName(stream))) {
-      throw new HttpError(
-        'refused',
-        'A limit on a mailbox’s log would delete records before its owner has copied them.',
-      )
-    }
+    const limits = [policy.maxLen, policy.maxBytes, policy.maxAgeMs, policy.idleTtlMs]
+    if (limits.some(limit => typeof limit === 'number')) refuseMailboxStream(fromName(stream))
     await client.run(db, ['XCFGSET', fromName(stream), ...changeArguments(STREAM_OPTIONS, policy)])
     return {}
   },

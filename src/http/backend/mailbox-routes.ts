@@ -1,6 +1,7 @@
 // The route and the metrics that show the mailbox shards.
 
 import type { MailboxList, MailboxShard, Severity } from '../api.js'
+import { counted } from '../health/diagnosis.js'
 import { shardKeys, worstShardFirst } from '../health/mailbox-shards.js'
 import type { ShardObservation } from '../health/mailbox-shards.js'
 import type { Task } from '../health/stream-reader.js'
@@ -12,13 +13,16 @@ import { LIST_GROUPS } from './rankings.js'
 const OWNER_BYTES_MAX = 200
 
 function describe(found: ShardObservation, stuckMs: number, nowMs: number): MailboxShard {
+  const unopened = found.unopenedRecords
+  const records = counted(unopened ?? 0, 'record')
   const standsStill = found.stalledMs > stuckMs
   const mayStandStill = !standsStill && nowMs - (found.waitingSinceAtMs ?? nowMs) > stuckMs
   const troubles: [applies: boolean, severity: Severity, reason: string][] = [
     [found.watermark === null, 'stuck', 'its watermarks cannot be read'],
     [standsStill, 'stuck', 'records wait, and the watermark stands still'],
     [found.regressions > 0, 'warning', 'its sequence has gone backwards'],
-    [found.owner === '', 'warning', found.epoch === 0 ? 'no owner has opened it here' : 'the epoch waits for an owner'],
+    [unopened === null && found.owner === '', 'warning', 'the epoch waits for an owner'],
+    [unopened !== null, 'unknown', `its log has ${records}, but no owner has opened it here`],
     [mayStandStill, 'unknown', 'old records wait, and the owner has not been seen to work yet'],
   ]
   const present = troubles.filter(([applies]) => applies)

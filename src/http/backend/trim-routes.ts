@@ -1,8 +1,11 @@
-// The routes that trim a stream, and that tell beforehand what a trim would delete. Every limit becomes the last ID
-// that may go, so entries that a trim spares never cost newer ones their place.
+// The routes that trim a stream, and that tell beforehand what a trim or a retention limit would delete. Every limit
+// becomes the last ID that may go, so entries that a trim spares never cost newer ones their place.
 
-import { compareIds, formatId, ID_MAX, ID_MIN, idOf, nextId, previousId } from '../../base/stream-id.js'
+import { compareIds, formatId, ID_MIN, idOf, nextId, previousId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
+import { queuesOf } from '../../commands/queue/queues-of.js'
+import { excessEntries } from '../../types/queue/policy/retention.js'
+import type { StreamSettings } from '../../types/queue/policy/stream-policy.js'
 import { eachAmong } from '../../types/stream/id-order.js'
 import { neededAmong, reachOf } from '../../types/stream/groups/unread.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
@@ -14,30 +17,36 @@ import { HttpError } from '../http-error.js'
 import { sharedClockMs } from '../messages.js'
 import { fromName } from '../names.js'
 import { joinSpans, NOTHING, spanOf } from '../spans.js'
+import { refuseMailboxStream } from './actions.js'
 import { readStream } from './context.js'
 import type { Handlers, RequestContext } from './context.js'
 import { idFrom } from './paging.js'
 import { entriesIn, higher, lower, positionIn, PREVIEW_MS } from './positions.js'
 
 const IDS_PER_STEP = 512
+const LOG_NOTE =
+  'This is a mailbox’s log. The records that its owner has not copied yet stay. A rebuild cannot restore the events ' +
+  'of deleted ones.'
 
-/** `last` is ID_MIN, which no entry has, if nothing may go. @throws HttpError */
+/** ID_MIN, which no entry has, for none. */
+const lastOf = (stream: StreamValue, count: number): StreamId => (count > 0 ? stream.idAtRank(count - 1) : ID_MIN)
+
+/** The last ID that may go. @throws HttpError */
 function boundOf(ctx: RequestContext, stream: StreamValue, input: TrimRequest): { last: StreamId; note?: string } {
-  const { db, maxLen, maxBytes, minId, lastId } = input
-  const lastOf = (count: number): StreamId => (count > 0 ? stream.idAtRank(count - 1) : ID_MIN)
+  const { db, maxLen, minId, lastId } = input
+  const key = fromName(input.stream)
   const limits = [
-    maxLen !== undefined && lastOf(stream.length - maxLen),
-    // As under MAXBYTES, only a size of 0 takes the last entry.
-    maxBytes !== undefined &&
-      lastOf(Math.min(stream.countCovering(stream.entryBytes - maxBytes), stream.length - Math.sign(maxBytes))),
+    maxLen !== undefined && lastOf(stream, stream.length - maxLen),
     minId !== undefined && (previousId(positionIn(stream, minId)) ?? ID_MIN),
   ].filter(id => id !== false)
-  if (limits.length === 0) throw new HttpError('bad-request', 'Give maxLen, maxBytes or minId.')
+  if (limits.length === 0) throw new HttpError('bad-request', 'Give maxLen or minId.')
   const last = lower(limits.reduce(higher), lastId === undefined ? stream.lastId : idFrom(lastId))
-  const offset = copiedOffsetOf(ctx.reader, db, fromName(input.stream))
-  const copied = offset === undefined ? ID_MAX : idOf(Math.max(offset, 0))
-  if (compareIds(last, copied) <= 0) return { last }
-  return { last: copied, note: 'This is a mailbox’s log. The records that its owner has not copied yet stay.' }
+  const offset = copiedOffsetOf(ctx.reader, db, key, stream)
+  if (offset === undefined) {
+    refuseMailboxStream(key)
+    return { last }
+  }
+  return { last: lower(last, idOf(Math.max(offset, 0))), note: LOG_NOTE }
 }
 
 /** The next of the entries in [from, last] that no group needs. It reads only entries that some group may need. */
@@ -72,7 +81,8 @@ function* finishedUpTo(stream: StreamValue, last: StreamId): Task<Affected> {
     found = joinSpans(found, span)
     from = next
   }
-  return found
+  const hasSpared = found.lastId !== null && stream.countRange(ID_MIN, idFrom(found.lastId)) > found.count
+  return hasSpared ? { ...found, note: 'Earlier entries go too if they are acknowledged before you confirm.' } : found
 }
 
 export const trimHandlers = {
@@ -82,6 +92,19 @@ export const trimHandlers = {
     return readStream(ctx, input.db, key, function* (stream) {
       const { last, note } = boundOf(ctx, stream, input)
       return { note, ...(input.ackedOnly ? yield* finishedUpTo(stream, last) : entriesIn(stream, last)) }
+    })
+  },
+
+  '/api/retention-preview'(ctx, { db, maxLen, maxBytes, maxAgeMs, ...input }) {
+    const { client, reader } = ctx
+    const key = fromName(input.stream)
+    client.require(db, ['XRANGE', key, '-', '+'])
+    return readStream(ctx, db, key, function* (stream) {
+      const base: StreamSettings = queuesOf(reader.keyspace.database(db)).prefixes?.profiles.of(key)?.settings ?? {}
+      const [maxage, drop] = [maxAgeMs ?? base.maxage, input.drop ?? base.drop]
+      const limits = { maxlen: maxLen ?? base.maxlen, maxbytes: maxBytes ?? base.maxbytes, maxage, drop }
+      const last = lastOf(stream, excessEntries(stream, limits, reader.nowMs() - (maxage ?? Infinity)))
+      return drop === 'any' ? entriesIn(stream, last) : yield* finishedUpTo(stream, last)
     })
   },
 

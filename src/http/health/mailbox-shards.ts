@@ -10,7 +10,9 @@ import type { RecordRef } from '../../keyspace/key-records.js'
 import type { ListedKey } from '../../storage/packed/block-builder.js'
 import type { HashValue } from '../../types/hash/hash-value.js'
 import { fieldOf } from '../../types/queue/delivery/entry-fields.js'
+import { timeOf } from '../../types/queue/policy/aging.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
+import type { ZsetValue } from '../../types/zset/zset-value.js'
 import type { MailboxShard } from '../api.js'
 import { SEVERITIES } from './diagnosis.js'
 import type { StreamReader, Task } from './stream-reader.js'
@@ -19,6 +21,7 @@ const SHARDS_MAX = 10_000
 const KEYS_PER_STEP = 256
 const PREFIX_BYTES_MAX = 256
 const SHARD_KEY = /^([^]*)(mbregistry|mblog):\{(0|[1-9]\d{0,9})\}$/
+const USER_STREAM = /mbstream:\{\d+\}:\d+:/
 const CLOSING_BRACE = '}'.charCodeAt(0)
 
 /** Its prefix and owner are latin1. */
@@ -29,13 +32,16 @@ export function shardKeys({ prefix, shard }: Pick<ShardObservation, 'prefix' | '
   return { registry: key('mbregistry'), watermarks: key('wm'), log: key('mblog') }
 }
 
-export const isMailboxLog = (key: string): boolean => SHARD_KEY.exec(key)?.[2] === 'mblog'
+/** The library keeps these streams in step with other keys. */
+export const isMailboxStream = (key: string): boolean => SHARD_KEY.exec(key)?.[2] === 'mblog' || USER_STREAM.test(key)
 
 /** Of a mailbox's log: the last offset that the owner is known to have copied, or NO_OFFSET. Else undefined. */
-export function copiedOffsetOf(reader: StreamReader, db: number, key: string): number | undefined {
-  if (!isMailboxLog(key)) return undefined
-  const [, prefix, , shard] = SHARD_KEY.exec(key)!
-  return watermarksAt(reader, db, shardKeys({ prefix, shard: Number(shard) }).watermarks)?.lowest ?? NO_OFFSET
+export function copiedOffsetOf(reader: StreamReader, db: number, key: string, log: StreamValue): number | undefined {
+  const [, prefix, kind, shard] = SHARD_KEY.exec(key) ?? []
+  if (kind !== 'mblog') return undefined
+  const offset = watermarksAt(reader, db, shardKeys({ prefix, shard: Number(shard) }).watermarks)?.lowest ?? NO_OFFSET
+  // A watermark beyond the end belongs to a log that was lost.
+  return offset <= timeOf(log.lastId) ? offset : NO_OFFSET
 }
 
 function watermarksAt(reader: StreamReader, db: number, key: string): Watermarks | undefined {
@@ -140,12 +146,15 @@ export class MailboxShards {
       ['epoch', 'owner', 'regressions'].map(field => textOf(hash, field)),
     )
     const marks = isOpened ? watermarksAt(reader, db, keys.watermarks) : { epoch: 0, lowest: NO_OFFSET }
-    const waiting =
+    const log =
       marks &&
-      reader.peek(db, keys.log, 'stream', (log: StreamValue) =>
-        // A log that somebody trims has its shard on another server.
-        isOpened || log.entriesAdded === log.length ? recordsAfter(log, marks.lowest) : undefined,
-      )
+      reader.peek(db, keys.log, 'stream', (stream: StreamValue) => {
+        const { lag, committedMs } = recordsAfter(stream, marks.lowest)
+        const countRedacted = (set: ZsetValue): number => set.count - set.countBelowScore(marks.lowest, true)
+        return { lag: lag + (reader.peek(db, `${keys.log}:redacted`, 'zset', countRedacted) ?? 0), committedMs }
+      })
+    // Without a registry, an owner may still copy the log to another server, or to another prefix.
+    const waiting = isOpened ? log : undefined
     const clockMs = Math.floor(reader.executor.server.clock.monotonicUs() / 1000)
     const isBehind = (waiting?.lag ?? 0) > 0
     const stalledMs = marks === undefined ? 0 : known.note(marks.epoch, marks.lowest, isBehind, clockMs)
@@ -158,6 +167,7 @@ export class MailboxShards {
       owner: fields?.[1] ?? '',
       watermark: marks?.lowest ?? null,
       lag: waiting?.lag ?? null,
+      unopenedRecords: isOpened ? null : (log?.lag ?? 0),
       stalledMs,
       waitingSinceAtMs: !isBehind ? null : known.hasWorked ? seenSinceMs : Math.min(waiting!.committedMs, seenSinceMs),
       regressions: known.regressions + countOf(fields?.[2]),

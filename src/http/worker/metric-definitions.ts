@@ -99,6 +99,7 @@ export const MAILBOX_METRICS: readonly Metric<MailboxShard>[] = [
   ['mailbox_epoch', "The shard's epoch.", shard => shard.epoch],
   ['mailbox_watermark', 'The log offset up to which all lanes are materialized, or -1.', shard => shard.watermark],
   ['mailbox_lag', 'Records of the log above the watermark.', shard => shard.lag],
+  ['mailbox_unopened_records', 'Records of a log whose shard no owner has opened here.', one => one.unopenedRecords],
   ['mailbox_stalled', '1 if the watermark is damaged, or stands still behind the log.', one => Number(one.isStalled)],
   ['mailbox_seq_regressions_total', 'Times that the sequence was seen to go backwards.', shard => shard.regressions],
 ]

@@ -38,7 +38,8 @@ const jobs = { ...stream, state: { enum: JOB_STATES } }
 const jobFilter = { tenant: name, name, error: name, cause: name, since: whole, until: whole }
 const change = { enum: ['retry', 'promote', 'remove'] }
 const deliveries = list(object({ id, consumer: { ...name, nullable: true }, deliveries: { type: 'number' } }), 200)
-const trim = object(stream, { maxLen: whole, maxBytes: whole, minId: id, lastId: id, ackedOnly: flag })
+const trim = object(stream, { maxLen: whole, minId: id, lastId: id, ackedOnly: flag })
+const drop = { enum: ['acked', 'any'] }
 const rewind = object({ ...group, from: id })
 const purge = object(tenant, { retries: flag })
 const paging = { cursor: id, count: integer(1, 200) }
@@ -90,6 +91,7 @@ export const GET_SCHEMAS: Record<keyof GetRoutes, Schema> = {
   '/api/queue-tally': object(jobs, { ...jobFilter, cursor: name }),
   '/api/queue-span': object(jobs, { ...jobFilter, cursor: name }),
   '/api/trim-preview': trim,
+  '/api/retention-preview': object(stream, { maxLen: whole, maxBytes: whole, maxAgeMs: whole, drop }),
   '/api/rewind-preview': rewind,
   '/api/tenant-purge-preview': purge,
   '/api/scheduled': object(stream, paging),

@@ -11,6 +11,7 @@ import { Cluster, Redis } from 'ioredis'
 import type { Browser, Locator } from 'playwright-core'
 import t from 'tap'
 import type { Test } from 'tap'
+import { DAY_S, millraceMailbox, systemClock } from '../../../client/src/mailbox/index.js'
 import { needsEtcd, startCluster } from '../../cluster/harness.js'
 import { TestHost } from '../../cluster/host/fixture.js'
 import { SLOW } from '../../support/slow.js'
@@ -144,7 +145,11 @@ t.test(
       const { page, open, sees } = await visit(t, browser, originOf(http.port))
       await page.setViewportSize({ width: 360, height: 700 })
       await open('')
-      await sees(page.getByRole('region', { name: 'Mailbox shards in trouble' }).getByText('Waiting since 2023-11-15'))
+      await sees(page.getByRole('region', { name: 'Mailbox shards of unknown health' }).getByText('log has 1 record'))
+      await millraceMailbox(redis, { clock: systemClock, retentionS: 7 * DAY_S }).registry.takeOver(0, 'gone')
+      await run('CONFIG SET http-stuck-seconds 1')
+      await sees(page.getByRole('region', { name: 'Mailbox shards in trouble' }).getByText('Waiting since'))
+      await run('CONFIG SET http-stuck-seconds 60')
       await open('streams?tab=size')
       await sees('By key prefix')
       t.equal(

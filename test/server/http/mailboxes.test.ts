@@ -44,9 +44,8 @@ t.test('a shard shows its epoch, owner, watermark and lag, and is stalled while 
 t.test('a shard without an owner is shown, and one whose old records wait is never healthy', async t => {
   const s = setUp('new:')
   await s.send('a')
-  t.has(await s.shown(), { epoch: 0, owner: '', lag: 1 })
-  await until('it is stalled', async () => (await s.figure('stalled')) === 1)
-  t.same([await s.figure('lag'), await s.figure('owner', ',owner=""')], [1, 0])
+  t.has(await s.shown(), { epoch: 0, owner: '', reasons: ['its log has 1 record, but no owner has opened it here'] })
+  t.same([await s.figure('unopened_records'), await s.figure('owner', ',owner=""')], [1, 0])
   await s.own()
   t.has(await s.shown(), { lag: 0, waitingSinceAtMs: null, severity: 'ok' })
 
@@ -56,6 +55,37 @@ t.test('a shard without an owner is shown, and one whose old records wait is nev
   await redis.multi([...copies, ['xadd', 'unseen:mblog:{0}', '2-0', 't', '1700000000000']]).exec()
   t.has(await unseen.shown(), { severity: 'unknown', waitingSinceAtMs: 1_700_000_000_000 })
   await run('CONFIG SET http-stuck-seconds 1')
+})
+
+t.test('a log whose shard is elsewhere raises no alarm', async t => {
+  const mailbox = millraceMailbox(redis, { clock: systemClock, retentionS: 7 * DAY_S, keyPrefix: 'elsewhere:' })
+  const [apart, log, later] = [serviceOf(mailbox, new StreamDispatchLog(redis, 'log:')), setUp('log:'), setUp('later:')]
+  await apart.send('a')
+  await apart.own()
+  await log.shown()
+  await later.own()
+  await later.send('a')
+  await until('a shard that began to wait later is stalled', async () => (await later.figure('stalled')) === 1)
+  t.has(await log.shown(), { severity: 'unknown', lag: null, waitingSinceAtMs: null })
+  t.same([await log.figure('stalled'), await log.figure('lag')], [0, undefined])
+})
+
+t.test('records from which a user was erased still wait, and their owner goes on after a trim', async t => {
+  const s = setUp('erased:')
+  await s.send('a')
+  const owner = await s.own()
+  for (const id of 'bcd') await s.send(id)
+  await s.store.eraseUser({ shard: 0, user: 'u' })
+  t.equal(await redis.zcard('erased:mblog:{0}:redacted'), 3)
+  t.has(await s.shown(), { watermark: 1, lag: 3 })
+  const trim = () => http.post('/api/trim', { db: 0, stream: 'erased:mblog:{0}', maxLen: 0 })
+  t.same(await trim(), { count: 0 })
+  await drain(owner)
+  t.same(await trim(), { count: 1 })
+  await s.send('e')
+  t.has(await s.shown(), { watermark: 4, lag: 1 })
+  await s.own()
+  t.has(await s.shown(), { watermark: 5, lag: 0, severity: 'ok' })
 })
 
 t.test('a regression counts when the server, a reader or the owner sees it', async t => {

@@ -51,19 +51,60 @@ t.test("a mailbox's log is never trimmed past its owner", async t => {
   await service.own()
   for (const id of 'cde') await service.send(id)
   t.match(await http.get('/api/trim-preview', { ...log, maxLen: 0 }), { note: /its owner has not copied/ })
-  for (const limit of [{ minId: '99-0' }, { maxLen: 0 }, { maxBytes: 0 }]) {
+  for (const limit of [{ minId: '99-0' }, { maxLen: 0 }]) {
     const [preview, gone] = await trim({ ...log, ...limit })
     t.same([preview, await idsIn(log.stream)], [gone, ['3-0', '4-0', '5-0']])
   }
-  await t.rejects(http.post('/api/stream-policy', { ...log, policy: { maxLen: 1 } }), /^409.*before its owner/)
-  await t.rejects(http.post('/api/add', { ...log, fields: [{ name: 'a', value: '' }] }), /^409/)
+  const inbox = { db: 0, stream: (await redis.keys('mbstream:*'))[0] }
+  await t.rejects(http.post('/api/trim', { ...inbox, maxLen: 0 }), /^409.*mailbox/)
+  for (const target of [log, inbox]) {
+    for (const policy of [{ maxLen: 1 }, { idleTtlMs: 1000 }])
+      await t.rejects(http.post('/api/stream-policy', { ...target, policy }), /^409.*mailbox/)
+    await t.rejects(http.post('/api/add', { ...target, fields: [{ name: 'a', value: '' }] }), /^409.*mailbox/)
+  }
+  await run('DEL mblog:{0} mblog:{0}:end')
+  await service.send('f')
+  t.same(await http.post('/api/trim', { ...log, maxLen: 0 }), { count: 0 }, 'a log that began anew')
+})
+
+t.test('a retention limit deletes what its preview shows', async t => {
+  const check = async (key: string, limits: { maxAgeMs?: number; maxLen?: number; maxBytes?: number }, n: number) => {
+    const before = await idsIn(key)
+    const preview = await http.get('/api/retention-preview', { db: 0, stream: key, ...limits })
+    t.same(preview, { count: n, firstId: before[0], lastId: before[n - 1] })
+    await http.post('/api/stream-policy', { db: 0, stream: key, policy: { maxLen: null, ...limits } })
+    await eventually(async () => (await redis.xlen(key)) <= before.length - n)
+    t.same(await idsIn(key), before.slice(n))
+  }
+  await run(`XADD mixed ${LAST_MONTH} a 1`, 'XADD mixed * a 1', 'XADD mixed 281474976710657 a 1')
+  await check('mixed', { maxAgeMs: 86_400_000 }, 1)
+  await fill('s', 9)
+  await check('s', { maxBytes: 1 }, 8)
+  await run('XPREFIXSET p: MAXLEN 2', 'XADD p:s 0-1 n 0', 'XCFGSET p:s MAXLEN 100')
+  await fill('p:s', 9)
+  await check('p:s', {}, 8)
+  await run('XPREFIXDEL p:')
+})
+
+t.test('sizes and rankings leave out the streams that the user may not read', async t => {
+  for (const key of ['mine:a', 'secret:a']) {
+    await fill(key, 3)
+    await run(`XGROUP CREATE ${key} g 0`)
+  }
+  await run('ACL SETUSER mine on >p %R~mine:* +@all')
+  const mine = http.basic('mine', 'p')
+  t.has(await http.get('/api/sizes', { db: 0 }), { streams: 2 })
+  const sizes = await mine.get('/api/sizes', { db: 0 })
+  t.same([sizes.streams, sizes.diskBytes], [1, sizes.largest[0].diskBytes])
+  t.notMatch(JSON.stringify([sizes, await mine.get('/api/groups', { by: 'lag' })]), /secret/)
+  t.has(await mine.get('/api/sizes', { db: 0, prefix: 'secret:' }), { streams: 0, diskBytes: 0 })
 })
 
 t.test('a trim by length keeps the newest entries, and stops where its preview did', async t => {
   await fill('s', 100)
   await run('XGROUP CREATE s g 0', 'XREADGROUP GROUP g ann COUNT 10 STREAMS s >', 'XGROUP SETID s g $')
   const request = { ...stream, maxLen: 10, ackedOnly: true }
-  t.same(await http.get('/api/trim-preview', request), { count: 80, firstId: '11-0', lastId: '90-0' })
+  t.match(await http.get('/api/trim-preview', request), { count: 80, firstId: '11-0', lastId: '90-0', note: /Earlier/ })
   await run('XADD s 101 n 1', 'XGROUP SETID s g $')
   t.same(await http.post('/api/trim', { ...request, lastId: '90-0' }), { count: 80 })
   t.same((await idsIn('s')).slice(9, 11), ['10-0', '91-0'])

@@ -4,6 +4,7 @@ import { Redis } from 'ioredis'
 import t from 'tap'
 import type { Test } from 'tap'
 import { FakeClock } from 'millrace-client/shared/clock'
+import { DAY_S, millraceMailbox } from '../../../client/src/mailbox/index.js'
 import { startInProcess } from '../../support/in-process.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { eventually, metric, onFreePort } from './fixture.js'
@@ -59,6 +60,7 @@ t.test('health that a restart has made uncertain is unknown until it shows', asy
     .xgroup('CREATE', 'counted', 'g', 0)
     .exec()
   await before.redis.xreadgroup('GROUP', 'g', 'ann', 'COUNT', 1, 'NOACK', 'STREAMS', 'counted', '>')
+  await millraceMailbox(before.redis, { clock, retentionS: 7 * DAY_S }).registry.takeOver(0, 'gone')
   await before.redis.xadd('mblog:{0}', '1-0', 't', clock.nowMs())
   const stoppedAtMs = clock.nowMs()
   before.redis.disconnect()
@@ -70,11 +72,29 @@ t.test('health that a restart has made uncertain is unknown until it shows', asy
   await failAll(redis, 'q')
   t.has(await queue(), { severity: 'unknown', reasons: ['up to 200 attempts in a row may have failed'] })
   t.equal(await counted(), 'unknown')
-  t.has((await http.get('/api/mailboxes')).shards, [{ lag: 1, waitingSinceAtMs: stoppedAtMs }])
+  t.has((await http.get('/api/mailboxes')).shards, [{ lag: 1, waitingSinceAtMs: stoppedAtMs, severity: 'unknown' }])
   await endJobs(redis, 'q', [{ id: 'b' }])
   t.equal((await queue()).severity, 'ok')
   clock.advance(MINUTE_MS)
   t.equal(await counted(), 'stuck')
+})
+
+t.test("a prefix group's health is unknown after a restart, until its streams' is known", async t => {
+  const [dir, clock] = [tempDir(t), new FakeClock(Date.UTC(2030, 0))]
+  const before = await start(t, dir, clock)
+  await before.redis.call('XPREFIXSET', 'hooks:', 'GROUP', 'send')
+  for (const id of [1, 2]) await before.redis.xadd('hooks:a', id, 'n', id)
+  await before.redis.xreadgroup('GROUP', 'send', 'ann', 'COUNT', 1, 'NOACK', 'STREAMS', 'hooks:a', '>')
+  before.redis.disconnect()
+  await before.server.close()
+  clock.advance(1000)
+
+  const { redis, http } = await start(t, dir, clock)
+  const hooks = async () => (await http.get('/api/prefixes')).queues[0]
+  await eventually(async () => !(await http.get('/api/groups')).scanning)
+  t.has(await hooks(), { severity: 'unknown', reasons: ['some streams have not been rated yet'] })
+  await redis.call('XREADPREFIX', 'hooks:', 'send', 'ann', 'COUNT', 1)
+  await t.resolves(eventually(async () => (await hooks()).severity === 'ok'))
 })
 
 t.test("the oldest job's age counts from when it was first due", async t => {

@@ -118,7 +118,7 @@ export function finishedExcess(stream: StreamValue, limits: StreamSettings, kept
 }
 
 /** How many entries at the front are beyond a limit. @param keptMs the earliest time that MAXAGE keeps */
-function excessEntries(
+export function excessEntries(
   stream: StreamValue,
   { maxage, maxlen, maxbytes, drop }: StreamSettings,
   keptMs: number,
