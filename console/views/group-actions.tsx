@@ -1,4 +1,4 @@
-// The dialogs that acknowledge, release, hand over and rewind a group's entries, and that pause and resume it.
+// The dialogs that acknowledge, release, hand over and rewind a group's entries.
 
 import type { ReactNode } from 'react'
 import type { Affected, GroupDetail, PendingEntry, RewindRequest, SeenDelivery } from '../../src/http/api.js'
@@ -9,16 +9,7 @@ import { Field } from '../components/form.js'
 import type { FormValues } from '../components/form.js'
 import { Preview, PreviewDialog } from '../components/preview.js'
 import { get, groupRef, post } from '../lib/client.js'
-import {
-  count,
-  duration,
-  entryCount,
-  exactDuration,
-  localTime,
-  parseDuration,
-  parsePosition,
-  timeOfId,
-} from '../lib/format.js'
+import { count, duration, entryCount, localTime, parsePosition, timeOfId } from '../lib/format.js'
 import { useScan } from '../lib/scan.js'
 
 const REWIND_DEFAULT_MS = 300_000
@@ -155,31 +146,5 @@ export function RewindDialog({ group }: { group: GroupDetail }): ReactNode {
       </p>
       <Field label="Read again from" name="from" {...(hasTimeIds ? timeField : { placeholder: 'ID' })} />
     </PreviewDialog>
-  )
-}
-
-export function PauseDialog({ group }: { group: GroupDetail }): ReactNode {
-  const run = async (values: FormValues): Promise<string> => {
-    const pauseMs = parseDuration(values.duration)
-    await post('/api/group-policy', { ...groupRef(group), policy: { pauseMs } })
-    return `Paused the group for ${exactDuration(pauseMs)}.`
-  }
-  return (
-    <Confirm title="Pause the group" target={group} verb="Pause" run={run}>
-      <p>Workers get no entries until the time is over or you resume. They can finish those that they hold.</p>
-      <Field label="Pause for" hint="Such as 30s, 10min or 2h" name="duration" defaultValue="1 h" required />
-    </Confirm>
-  )
-}
-
-export function ResumeDialog({ group }: { group: GroupDetail }): ReactNode {
-  const run = async (): Promise<string> => {
-    await post('/api/group-policy', { ...groupRef(group), policy: { pauseMs: null } })
-    return 'Resumed the group.'
-  }
-  return (
-    <Confirm title="Resume the group" target={group} verb="Resume" run={run}>
-      <p>Deliveries start again at once.</p>
-    </Confirm>
   )
 }

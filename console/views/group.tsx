@@ -15,8 +15,9 @@ import { bytes, capitalize, compact, count, duration, MISSING, plural } from '..
 import { useGet } from '../lib/query.js'
 import { groupHref, queueHref, streamHref, useRoute } from '../lib/route.js'
 import { DeadLetters } from './dead-letters.js'
-import { PauseDialog, ResumeDialog, RewindDialog } from './group-actions.js'
+import { RewindDialog } from './group-actions.js'
 import { RedriveDialog } from './letter-actions.js'
+import { PauseGroup } from './pause.js'
 import { Pending } from './pending.js'
 import { GroupPolicyCard } from './policy.js'
 import { Scheduled } from './scheduled.js'
@@ -131,11 +132,7 @@ export function GroupView({ target }: { target: GroupRef }): ReactNode {
           <>
             <ReadOnlyBadge allowed={data.allowed} />
             {data.queue && <a href={queueHref(data)}>Show as job queue</a>}
-            {data.policy?.pauseMs || data.limitedBy === 'pause' ? (
-              <ActionButton action="policy" on={data} label="Resume" dialog={<ResumeDialog group={data} />} primary />
-            ) : (
-              <ActionButton action="policy" on={data} label="Pause" dialog={<PauseDialog group={data} />} />
-            )}
+            <PauseGroup group={data} />
             <ActionButton
               action="rewind"
               on={data}

@@ -6,15 +6,15 @@ import type { PrefixDetail, PrefixQueueDetail, PrefixRef } from '../../src/http/
 import { ActionButton } from '../components/dialog.js'
 import { GroupTable, SEVERITIES, SeverityBadge } from '../components/group-table.js'
 import { Card, Heading, Name, Stat } from '../components/layout.js'
-import { Badge, Empty, Loaded, Notice } from '../components/status.js'
+import { Empty, Loaded, Notice, ReadOnlyBadge } from '../components/status.js'
 import { capitalize, count, duration, plural } from '../lib/format.js'
 import { policyRows } from '../lib/policy-options.js'
 import { useGet } from '../lib/query.js'
 import { href, prefixHref } from '../lib/route.js'
 import { PrefixLetters } from './dead-letters.js'
 import { RedriveDialog } from './letter-actions.js'
+import { PausePrefix } from './pause.js'
 import { OptionList } from './policy.js'
-import { PausePrefixDialog, ResumePrefixDialog } from './prefix-actions.js'
 import { ShardNotice } from './prefixes.js'
 
 /** A group without its own DEADLETTER may still have letters, if an enclosing or a nested prefix sets that option. */
@@ -114,18 +114,8 @@ function Details({ detail }: { detail: PrefixDetail }): ReactNode {
 function Actions({ queue }: { queue: PrefixQueueDetail }): ReactNode {
   return (
     <>
-      {queue.allowed.length === 0 && <Badge tone="neutral">Read-only</Badge>}
-      {queue.policy.pauseMs === null ? (
-        <ActionButton action="pause-prefix" on={queue} label="Pause" dialog={<PausePrefixDialog queue={queue} />} />
-      ) : (
-        <ActionButton
-          action="pause-prefix"
-          on={queue}
-          label="Resume"
-          dialog={<ResumePrefixDialog queue={queue} />}
-          primary
-        />
-      )}
+      <ReadOnlyBadge allowed={queue.allowed} />
+      <PausePrefix queue={queue} />
       <ActionButton
         action="redrive-prefix"
         on={queue}

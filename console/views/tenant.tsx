@@ -1,10 +1,10 @@
-// One tenant of a group, found by its name, and the dialogs that pause, resume and purge it.
+// One tenant of a group, found by its name, and the dialog that purges it.
 
 import type { ReactNode } from 'react'
 import { PURGED_RETRIES_MAX, TENANT_OPTIONS } from 'millrace-client/shared/policy-options'
 import type { GroupDetail, TenantDetail, TenantRef } from '../../src/http/api.js'
-import { ActionButton, Confirm } from '../components/dialog.js'
-import { Field, useSubmit } from '../components/form.js'
+import { ActionButton } from '../components/dialog.js'
+import { useSubmit } from '../components/form.js'
 import type { FormValues } from '../components/form.js'
 import { Card, Name } from '../components/layout.js'
 import { PreviewDialog } from '../components/preview.js'
@@ -12,41 +12,11 @@ import { Badge, Loaded } from '../components/status.js'
 import { Table } from '../components/table.js'
 import type { Column } from '../components/table.js'
 import { get, groupRef, post } from '../lib/client.js'
-import { count, duration, entryCount, exactDuration, parseDuration } from '../lib/format.js'
+import { count, duration, entryCount } from '../lib/format.js'
 import { policyRows } from '../lib/policy-options.js'
 import { useGet } from '../lib/query.js'
 import { setParams, useRoute } from '../lib/route.js'
-
-function PauseDialog({ target }: { target: TenantRef }): ReactNode {
-  const run = async (values: FormValues): Promise<string> => {
-    const pauseMs = parseDuration(values.duration)
-    await post('/api/tenant-limits', { ...target, limits: { pauseMs } })
-    return `Paused the tenant for ${exactDuration(pauseMs)}.`
-  }
-  return (
-    <Confirm title="Pause the tenant" target={target} verb="Pause" run={run}>
-      <p>
-        Workers get no entries of <Name value={target.tenant} /> until the time is over or you resume. Other tenants go
-        on.
-      </p>
-      <Field label="Pause for" hint="Such as 30s, 10min or 2h" name="duration" defaultValue="1 h" required />
-    </Confirm>
-  )
-}
-
-function ResumeDialog({ target }: { target: TenantRef }): ReactNode {
-  const run = async (): Promise<string> => {
-    await post('/api/tenant-limits', { ...target, limits: { pauseMs: null } })
-    return 'Resumed the tenant.'
-  }
-  return (
-    <Confirm title="Resume the tenant" target={target} verb="Resume" run={run}>
-      <p>
-        Deliveries for <Name value={target.tenant} /> start again at once.
-      </p>
-    </Confirm>
-  )
-}
+import { PauseTenant } from './pause.js'
 
 /** Resolves with the number of purged entries. */
 export async function purgeTenant(target: TenantRef, retries: boolean): Promise<number> {
@@ -101,12 +71,7 @@ function Found({ group, tenant }: { group: GroupDetail; tenant: string }): React
         <>
           <Table rows={[detail]} columns={columns} rowKey={() => tenant} empty={null} />
           <footer className="row end">
-            <ActionButton
-              action="limit-tenant"
-              on={group}
-              label={detail.limits.pauseMs ? 'Resume tenant' : 'Pause tenant'}
-              dialog={detail.limits.pauseMs ? <ResumeDialog target={target} /> : <PauseDialog target={target} />}
-            />
+            <PauseTenant group={group} tenant={tenant} isPaused={Boolean(detail.limits.pauseMs)} />
             <ActionButton
               action="purge-tenant"
               on={group}

@@ -2,6 +2,7 @@
 
 import { hashSlot } from 'millrace-client/shared/hash-slot'
 import type { Name, Page, Paging } from '../api.js'
+import { PAGE_ITEMS } from '../backend/context.js'
 import { HttpError } from '../http-error.js'
 import { sharedClockMs } from '../messages.js'
 import type { Call, Calls, HostMetrics, Input, MetricsSnapshot, Output } from '../messages.js'
@@ -19,7 +20,6 @@ import type { Caller, ShardLink } from './shard-link.js'
 
 /** Well within Prometheus' default scrape timeout of 10 s, so that a hung shard does not fail the whole scrape. */
 const GATHER_MS = 4000
-const PAGE_ITEMS = 50
 /** The most prefix groups that a shard lists. */
 const PREFIXES_MAX = 1000
 /** A host's cursor is a shard's cursor, followed by that shard's number in this many digits. */
