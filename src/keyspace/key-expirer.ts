@@ -107,6 +107,20 @@ export class KeyExpirer {
     return true
   }
 
+  /** A field that is removed in another way leaves its deadline behind. Corrects the earliest; false if it is right. */
+  correctFieldDeadline(reads: BackgroundReads): boolean {
+    const { generation } = this.#db
+    const { fieldExpiries } = generation.directory
+    if (fieldExpiries.size === 0) return false
+    const soonestMs = ({ value }: KeyEntry): number => (value as HashValue).soonestExpiryMs
+    if (!this.#isReady(reads, fieldExpiries, fieldExpiries.at(0), soonestMs)) return true
+    const entry = generation.entryAt(fieldExpiries.at(0))
+    const atMs = soonestMs(entry)
+    if (atMs === entry.fieldDeadline) return false
+    this.#setFieldDeadline(entry, atMs)
+    return true
+  }
+
   /** A due key that may change, or NO_RECORD. The heap's earliest deadline is due. */
   #nextDue(heap: ExpiryHeap, search: DueSearch, skipped?: ReadonlySet<string>): RecordRef {
     if (this.#keyspace.scope === undefined && !skipped?.size) return heap.at(0)

@@ -6,6 +6,7 @@
 
 import { attempted } from '../storage/cache/retry.js'
 import type { Steps } from '../storage/cache/retry.js'
+import type { StoreObject } from '../storage/row.js'
 import { typeByCode } from '../types/types.js'
 import type { Generation } from './generation.js'
 import type { KeyEntry } from './key-entry.js'
@@ -14,6 +15,8 @@ import type { RecordRef } from './key-records.js'
 import type { Database, Keyspace } from './keyspace.js'
 
 const KEYS_PER_STEP = 64
+
+const hasSteps = (type: string): boolean => type !== 'string' && type !== 'list'
 
 export class ValuePurge {
   readonly #keyspace: Keyspace
@@ -38,14 +41,18 @@ export class ValuePurge {
   *steps(): Steps {
     const keyspace = this.#keyspace
     const arrived: Pick<KeyEntry, 'generation' | 'name'>[] = []
-    const noteArrival = ({ generation, name }: KeyEntry): void => void arrived.push({ generation, name })
+    // Clients that keep renaming keys must not keep the purge from ending.
+    const purged = new WeakSet<StoreObject>()
+    const noteArrival = ({ generation, name, type, isPacked }: KeyEntry): void => {
+      if (type === 'stream' || (!isPacked && hasSteps(type))) arrived.push({ generation, name })
+    }
     // SWAPDB exchanges generations, so those are scanned and not the databases.
     const generations = Array.from(keyspace.allDatabases(), db => db.generation)
     for (const { directory } of generations) this.#keys += directory.size
     keyspace.arrivalListeners.add(noteArrival)
     try {
       for (const generation of generations) yield* this.#scan(generation)
-      for (let key; (key = arrived.pop()) !== undefined;) yield* this.#purge(key.generation, key.name)
+      for (let key; (key = arrived.pop()) !== undefined;) yield* this.#purge(key.generation, key.name, purged)
     } finally {
       keyspace.arrivalListeners.delete(noteArrival)
     }
@@ -75,19 +82,20 @@ export class ValuePurge {
 
   #mayHoldRemoved(generation: Generation, ref: RecordRef): boolean {
     const type = typeByCode(generation.directory.records.typeCode(ref))!.name
-    if (type === 'string' || type === 'list') return false
+    if (!hasSteps(type)) return false
     return generation.ownsRows(ref) || (type === 'stream' && this.#withNames)
   }
 
-  *#purge(generation: Generation, name: string): Steps {
+  *#purge(generation: Generation, name: string, purged?: WeakSet<StoreObject>): Steps {
     const { steps, object } = yield* attempted(generation.rows.attempt, () => {
       const value = this.#find(generation, name)?.value
       return { steps: value?.purge?.(this.#withNames), object: value?.object }
     })
-    if (steps === undefined || object === undefined) return
+    if (steps === undefined || object === undefined || purged?.has(object) === true) return
     object.pin()
     try {
       for (let step; object.droppedEpoch === 0 && (step = steps.next()).done !== true;) yield step.value
+      purged?.add(object)
     } finally {
       object.unpin()
     }

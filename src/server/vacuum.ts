@@ -2,7 +2,7 @@
 // docs/internals/storage.md#erasure.
 
 import { existsSync, readdirSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, relative } from 'node:path'
 import type { Clock } from 'millrace-client/shared/clock'
 import { OUTBOX_NAME } from '../archive/outbox.js'
 import { stopIfInvariantBroken } from '../base/assert.js'
@@ -13,10 +13,10 @@ import type { Config } from '../config/config.js'
 import { Purge, withBackgroundReads } from '../integrity/purge.js'
 import type { BackgroundReads } from '../keyspace/background-reads.js'
 import type { SparseBlock } from '../keyspace/block-cleaner.js'
-import type { Database, Keyspace } from '../keyspace/keyspace.js'
+import type { Keyspace } from '../keyspace/keyspace.js'
 import type { ReplicationManager } from '../replication/manager.js'
 import type { Steps } from '../storage/cache/retry.js'
-import { isRedisFile } from '../storage/data-directory.js'
+import { FORMAT_NAME, isRedisFile } from '../storage/data-directory.js'
 import type { BlockTable } from '../storage/packed/block-table.js'
 import { incomingPaths } from '../storage/store-swap.js'
 import type { Store } from '../storage/store.js'
@@ -129,7 +129,10 @@ class Run {
     const { corruption } = dataset.integrity
     if (dataset.loading !== undefined) throw new Error('the data is being loaded')
     if (corruption !== undefined) throw new Error(`the data is corrupt (${corruption})`)
-    const file = readdirSync(config.values.dir).find(name => /^set-aside-\d+\.resp$/.test(name) || isRedisFile(name))
+    const { dir, archiveDir } = config.values
+    const archive = archiveDir && relative(dir, archiveDir).split('/')[0]
+    const isCopy = (name: string): boolean => name === archive || existsSync(join(dir, name, FORMAT_NAME))
+    const file = readdirSync(dir).find(name => /^set-aside-\d+\.resp$/.test(name) || isRedisFile(name) || isCopy(name))
     if (file !== undefined) throw new Error(`${file} may hold removed data; move it out of the data directory`)
   }
 
@@ -138,15 +141,13 @@ class Run {
     const { databases } = this.#keyspace
     for (const { expirer } of databases.filter(db => db.expirer.soonestExpiryMs < beforeMs)) {
       const step = (reads: BackgroundReads): boolean => {
-        if (!autonomous.mayWrite || replication.holdsExpiry || expirer.soonestExpiryMs >= beforeMs) return false
+        if (expirer.soonestExpiryMs >= beforeMs) return false
+        if (!autonomous.mayWrite || replication.holdsExpiry) return expirer.correctFieldDeadline(reads)
         return expirer.expireSome(EXPIRED_PER_STEP, reads).more || expirer.expireFieldsSome(EXPIRED_PER_STEP, reads)
       }
       await this.purge.drive(withBackgroundReads(step))
     }
-    // A replica's bound for the fields of a hash may be out of date for ever.
-    const soonestMs = ({ expirer, generation }: Database): number =>
-      replication.holdsExpiry ? generation.directory.expiries.soonestMs : expirer.soonestExpiryMs
-    if (databases.every(db => soonestMs(db) >= beforeMs)) return undefined
+    if (databases.every(db => db.expirer.soonestExpiryMs >= beforeMs)) return undefined
     return replication.holdsExpiry ? 'the primary to remove expired keys' : 'expired keys that cannot be removed now'
   }
 

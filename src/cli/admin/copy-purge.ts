@@ -8,6 +8,7 @@ import { withFile, writeAll } from '../../base/durable-file.js'
 import { unlessCorrupt } from '../../base/errors.js'
 import { silentLog } from '../../base/log.js'
 import type { ToolOutput } from '../../base/tool.js'
+import { buffersMayGrow } from '../../base/working-memory.js'
 import { queuesOf, withQueues } from '../../commands/queue/queues-of.js'
 import { Purge } from '../../integrity/purge.js'
 import { Keyspace } from '../../keyspace/keyspace.js'
@@ -51,7 +52,7 @@ async function purgeStore(dir: string): Promise<void> {
   try {
     upgradeFormat(dir)
     const keyspace = new Keyspace({ rows: store, databases: 1, clock, extend: withQueues })
-    keyspace.load()
+    loadKeys(keyspace)
     const background = (work: () => void): void => {
       work()
       queuesOf(keyspace).timers.written.length = 0
@@ -65,6 +66,16 @@ async function purgeStore(dir: string): Promise<void> {
   } finally {
     clearInterval(keepAlive)
     await store.close()
+  }
+}
+
+/** The server may run in the same container, where the kernel would kill it to make room. */
+function loadKeys(keyspace: Keyspace): void {
+  let checkedBytes = 0
+  for (const steps = keyspace.loading(); steps.next().done !== true;) {
+    const { allocatedBytes } = keyspace.directoryMemory
+    if (allocatedBytes > checkedBytes && !buffersMayGrow(allocatedBytes)) throw new Error('its keys do not fit in memory')
+    checkedBytes = allocatedBytes
   }
 }
 

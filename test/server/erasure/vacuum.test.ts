@@ -2,12 +2,15 @@
 
 import { execFile } from 'node:child_process'
 import { appendFileSync, cpSync, rmSync, writeFileSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
+import os from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { systemClock } from 'millrace-client/shared/clock'
 import t from 'tap'
 import type { Test } from 'tap'
 import { MAIN } from '../../../bench/harness/programs.js'
+import { backupTool } from '../../../src/cli/admin/backup.js'
 import { checkTool } from '../../../src/cli/admin/check.js'
 import { vacuumTool } from '../../../src/cli/admin/vacuum.js'
 import type { ConfigValues } from '../../../src/config/config.js'
@@ -95,6 +98,57 @@ t.test('it is refused in a transaction or script, without the right, and beside 
   t.match(await node.say('ACL SETUSER default -@dangerous', 'VACUUM'), /NOPERM/)
 })
 
+t.test('it is refused while the data directory holds an archive or a backup', SLOW, async t => {
+  const dir = tempDir(t)
+  const node = await startNode(t, { archiveDir: join(dir, 'old/archive') }, dir)
+  await archived(node.client)
+  t.match(await node.say('VACUUM'), 'not complete: old may hold removed data')
+  await node.server.close({ save: false })
+  const other = await startNode(t)
+  await runTool(backupTool, dir, join(other.dir, 'copy'))
+  t.match(await other.say('VACUUM'), 'not complete: copy may hold removed data')
+})
+
+t.test('a replica waits for the removal of an expired field, and not for one that is gone', SLOW, async t => {
+  const [primary, replica, marker] = [await startNode(t), await startNode(t), newMarker(random)]
+  await replica.follow(primary)
+  await primary.say('DEBUG SET-ACTIVE-EXPIRE 0', `HSET hash kept 1 doomed ${marker}`)
+  const atMs = Date.now() + 200
+  await primary.say(`HPEXPIREAT hash ${atMs} FIELDS 1 doomed`)
+  await caughtUp(primary.client, replica.client)
+  await until(() => Date.now() > atMs + 1)
+  let reply: string | undefined
+  const ended = (await replica.connect()).text('VACUUM').then(text => (reply = text))
+  await until(async () => reply !== undefined || (await info(replica.client)).vacuum_waits_for.includes('primary'))
+  await primary.say('HGET hash doomed')
+  t.equal(await ended, OK)
+  t.notOk(search(replica.dir).has(marker))
+})
+
+t.test('a backup whose keys do not fit in memory is whole, and warns', async t => {
+  const [node, copy] = [await startNode(t), tempDir(t)]
+  await node.say('SET key value')
+  await node.server.close({ save: true })
+  const { freemem } = os
+  const setFreemem = (read: () => number) => (Object.assign(os, { freemem: read }), syncBuiltinESMExports())
+  setFreemem(() => 0)
+  const result = await runTool(backupTool, node.dir, copy).finally(() => setFreemem(freemem))
+  t.match(result, { status: 0, err: 'may hold removed data: its keys do not fit in memory' })
+  t.equal(await (await startNode(t, {}, copy)).say('GET key'), 'value')
+})
+
+t.test('the purge for a copy ends while clients keep renaming keys', async t => {
+  const node = await startNode(t)
+  await node.say('SET text 1', ...times(300, i => `ZADD set ${i} ${filler(200)}`))
+  let steps = 0
+  for (const rows of new ValuePurge(node.server.keyspace, false).steps()) {
+    await node.server.keyspace.rows.fetch(rows ?? [])
+    if (++steps === 1000) break
+    if (steps % 3 === 0) await node.say(...['text', 'set'].flatMap(key => [`RENAME ${key} x`, `RENAME x ${key}`]))
+  }
+  t.ok(steps < 1000, `${steps} steps`)
+})
+
 t.test('it waits for a reader of the old pages, fails if that stays, and runs again for a later caller', async t => {
   const { dir, client, watcher, connect, waitsFor, store, giveUp } = await impatient(t)
   const first = newMarker(random)
@@ -149,7 +203,8 @@ t.test('it removes the IDs that expired jobs have left in a large index', SLOW, 
   await until('the records have expired', async () => (await node.say('XJOBINFO q')).includes('ended 0'))
   const policy = policyOf(node.server.keyspace.databases[0].peek('q')!.value as StreamValue)!
   t.ok(policy.tree(JOB_TREE.IDS).count > 4750, 'the index has stale IDs')
-  t.equal(await node.say('VACUUM'), 'OK')
+  const digest = await node.say('DEBUG DIGEST')
+  t.equal(await node.say('VACUUM', 'DEBUG DIGEST'), `OK ${digest}`)
   t.same([...search(node.dir).keys()].sort(), ids.slice(250).sort())
 })
 

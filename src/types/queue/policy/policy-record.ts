@@ -289,7 +289,8 @@ export class PolicyRecord {
 
   /** An empty record feeds nothing, like a missing one. */
   digest(feed: (bytes: Uint8Array) => void): void {
-    const scalars = Object.entries(this.settings).concat(Object.entries(this.#state).filter(([, value]) => value !== 0))
+    const state = Object.entries(this.#state).filter(([name, value]) => value !== 0 && this.digestsValue(name))
+    const scalars = Object.entries(this.settings).concat(state)
     for (const text of scalars.map(pair => pair.join('=')).sort()) feed(Buffer.from(text, 'latin1'))
     for (const [number, tree] of this.trees.entries()) {
       const items = tree.count > 0 ? this.itemsToDigest(number) : undefined
@@ -299,6 +300,11 @@ export class PolicyRecord {
         feed(value)
       }
     }
+  }
+
+  /** False for a value of the state in which servers may differ. */
+  protected digestsValue(_name: string): boolean {
+    return true
   }
 
   /** The items of a tree in a form that all servers share. Undefined for a tree that only some of them use. */

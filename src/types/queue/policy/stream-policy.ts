@@ -7,6 +7,7 @@ import type { PagedExtension } from '../../stream/extension.js'
 import { JOB_TREE } from '../jobs/job-indexes.js'
 import { receiptsOfChanges } from '../jobs/job-receipts.js'
 import { JOB_CLAIM_BYTES, JOB_STATE, JobRecords } from '../jobs/job-records.js'
+import { currentIds, STALE_IDS } from '../jobs/stale-ids.js'
 import { decodeMembership, encodeMembership } from '../prefix/membership.js'
 import type { Membership } from '../prefix/membership.js'
 import type { Item, ItemTree, TreeOwner } from './item-tree.js'
@@ -185,8 +186,13 @@ export class StreamPolicy extends PolicyRecord implements PagedExtension, WriteO
     return isAllRead
   }
 
+  protected override digestsValue(name: string): boolean {
+    return !Object.values<string>(STALE_IDS).includes(name)
+  }
+
   protected override itemsToDigest(number: number): Iterable<Item> | undefined {
     if (number === SCHEDULE_TREE.DATA) return undefined
+    if (number === JOB_TREE.IDS) return currentIds(this)
     if (number === JOB_TREE.RECEIPTS) return receiptsOfChanges(this.tree(number))
     return number === SCHEDULE_TREE.ENTRIES ? this.#inlinedSchedule() : super.itemsToDigest(number)
   }
