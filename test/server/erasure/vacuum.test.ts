@@ -6,10 +6,13 @@ import { syncBuiltinESMExports } from 'node:module'
 import os from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { Redis } from 'ioredis'
 import { systemClock } from 'millrace-client/shared/clock'
 import t from 'tap'
 import type { Test } from 'tap'
 import { MAIN } from '../../../bench/harness/programs.js'
+import { millraceMailbox, StreamDispatchLog } from '../../../client/src/mailbox/index.js'
+import { serviceOf } from '../../../client/test/mailbox/contract/service.js'
 import { backupTool } from '../../../src/cli/admin/backup.js'
 import { checkTool } from '../../../src/cli/admin/check.js'
 import { vacuumTool } from '../../../src/cli/admin/vacuum.js'
@@ -79,6 +82,24 @@ t.test('the procedure of the manual erases a user', async t => {
   t.same([...search(node.dir).keys()], [other])
   t.notOk(storeOf(node.dir).includes('inbox:alice'))
   t.match(await info(node.client), { vacuum_in_progress: '0', vacuum_last_status: 'ok', vacuum_last_time: /^[1-9]/ })
+})
+
+t.test('after eraseUser, it leaves no event of that user in a file', async t => {
+  const node = await startNode(t)
+  const redis = new Redis(node.port, '127.0.0.1')
+  t.teardown(() => redis.disconnect())
+  const mailbox = millraceMailbox(redis, { clock: systemClock, retentionS: 86_400, durability: 'trusted' })
+  const service = serviceOf(mailbox, new StreamDispatchLog(redis))
+  const markers = times(4, () => newMarker(random))
+  for (const [i, marker] of markers.entries()) {
+    await service.send(`m${i}`, [i === 0 ? 'bob' : 'alice'], Date.now(), Buffer.from(marker))
+    if (i < 3) await service.own()
+    await node.say('SAVE')
+  }
+  t.same(await service.store.eraseUser({ shard: 0, user: 'alice' }), { isLogErased: true })
+  t.equal(search(node.dir).size, 4)
+  t.equal(await node.say('VACUUM'), 'OK')
+  t.same([...search(node.dir).keys()], [markers[0]])
 })
 
 t.test('it is refused in a transaction or script, without the right, and beside foreign files', async t => {
