@@ -74,7 +74,8 @@ function loadKeys(keyspace: Keyspace): void {
   let checkedBytes = 0
   for (const steps = keyspace.loading(); steps.next().done !== true;) {
     const { allocatedBytes } = keyspace.directoryMemory
-    if (allocatedBytes > checkedBytes && !buffersMayGrow(allocatedBytes)) throw new Error('its keys do not fit in memory')
+    if (allocatedBytes > checkedBytes && !buffersMayGrow(allocatedBytes))
+      throw new Error('its keys do not fit in memory')
     checkedBytes = allocatedBytes
   }
 }
