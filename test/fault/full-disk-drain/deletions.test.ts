@@ -22,9 +22,9 @@ for (const [name, filler] of Object.entries(FILLERS)) {
     await run('XADD q 1 job a; XADD q 2 job b; XREADGROUP GROUP g c COUNT 1 STREAMS q >')
     await rig.fill(() => ['XADD', 'other', '*', 'v', text(5000)], 10)
     // A refusal may last only until the next checkpoint.
-    for (let rounds = 0; rounds < 5 && (await rig.fill(filler, 20)) > 0; rounds++) await run('SAVE')
+    for (let rounds = 0; rounds < 30 && (await rig.fill(filler, 20)) > 0; rounds++) await run('SAVE')
     // Scripts are stopped so early that a short result may still fit.
-    t.equal(await run(`XJOBDONE q g 1 ${text(name.includes('script') ? 4000 : 6)} p`), 1)
+    t.equal(await run(`XJOBDONE q g 1 ${text(name.includes('script') ? 16_000 : 6)} p`), 1)
     t.has(objectOf(await run('XJOBWAIT q a 0')), { state: 'done', 'result-lost': 1 })
     t.same(await run('XJOBENDED q 0 RESULTS 100'), [1, ['a'], [null]], 'a lost result is not an empty one')
     await rig.crash()
