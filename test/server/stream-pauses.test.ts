@@ -47,7 +47,7 @@ t.test('an ACKED trim passes pending entries in short runs, and changes the stre
 
 t.test('a long history is read in steps if its group has a policy', SLOW, async t => {
   const f = await allPending(t)
-  const changed = longestRun(t, ConsumerGroup.prototype, 'setPending')
+  const changed = longestRun(t, ConsumerGroup.prototype, 'setAllPending', claims => claims.length)
   const read = () => f.run('XREADGROUP GROUP g ann COUNT 17000 STREAMS s 0')
   const plain = await changed(read)
   t.equal(plain.steps, 0, 'without one it is atomic, as in Redis')
