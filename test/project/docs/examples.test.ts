@@ -82,6 +82,17 @@ t.test('the gateway of the streams guide prints its room', SLOW, async t => {
   t.equal(stdout, '1-0 hello\n2-0 bye\n')
 })
 
+t.test('the guide to a long history limits, replays and erases its room', SLOW, async t => {
+  const guide = 'docs/guides/long-history.md'
+  const [setUp, erasure] = blocksOf(guide, '')
+  redisCli(`DEL room:7\nXADD room:7 ${Date.now() - 2 * 86_400_000} user eve text earlier\n`)
+  t.notMatch(redisCli(setUp), '(error)')
+  t.match(redisCli('XCFGGET room:7\n'), /"maxage"\s+\d+\) \(integer\) 31536000000/)
+  const { stdout } = await runProgramOf(guide, [`redis://127.0.0.1:${server.port}`])
+  t.match(stdout, /^\d+-\d+ user ann text hello\n\d+-\d+ user bob text bye\n$/)
+  t.equal(redisCli(erasure), '(integer) 1\nOK\n')
+})
+
 t.test('the embedded server keeps its data between runs', SLOW, async t => {
   const dir = tempDir(t)
   t.equal((await runProgramOf(`${API}#startserver`, [dir])).stdout, '1\n')
