@@ -42,6 +42,7 @@ t.test('the server starts each of its child processes from a bundle', async t =>
     ...readFileSync(`${cwd}/program.js`, 'utf8').matchAll(/'[./]*([\w/]*\/)?([\w-]+-main\.js)', new URL/g),
   ]
   t.same(started.map(([, folder, name]) => folder + name).sort(), [
+    'bundles/copy-main.js',
     'bundles/import-main.js',
     'bundles/snapshot-main.js',
     'bundles/walk-main.js',
