@@ -51,6 +51,8 @@ async function writeLibraries(outdir) {
     keepNames: true,
     // Names and line breaks stay, so that stack traces are readable.
     minifySyntax: true,
+    // This drops the comments, which the declarations have too. The conversion below breaks the lines again.
+    minifyWhitespace: true,
     preserveSymlinks: true,
     external: ['ioredis'],
     plugins: [inlinedLua],
