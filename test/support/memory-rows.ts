@@ -17,7 +17,6 @@ import { blockKey, decodeRecord } from '../../src/storage/packed/block-format.js
 import { PackedStore } from '../../src/storage/packed/packed-store.js'
 import type { PackedHost } from '../../src/storage/packed/packed-store.js'
 import {
-  getU48,
   idKey,
   isDropped,
   BorrowedImage,
@@ -30,10 +29,12 @@ import {
 import type { Row, StoreObject } from '../../src/storage/row.js'
 import type { BorrowedRow, Rows, RowsView } from '../../src/storage/rows.js'
 import { rowName } from '../../src/storage/lmdb/table-name.js'
+import { MemoryTable } from './memory-table.js'
 
 /** Bytes that belong to no row. */
 const STALE = Buffer.alloc(3, 0xdd)
 const KEY_BYTES_MAX = 511
+const ID_BYTES = idKey(0).length
 const NO_DEAD_RUNS = { keys: () => [] } as unknown as PackedHost['environment']
 const builder = new BlockBuilder(false)
 
@@ -61,10 +62,14 @@ export class MemoryRows implements Rows {
   takesDeltas = true
   #lastId = 0
   #lastBlock = 1 << 30
-  #dirty: Row[] = []
+  #dirty = new Set<Row>()
+  /** A row may not know its key yet when it is marked, so it is indexed at the next read. */
+  readonly #unindexed: Row[] = []
+  /** By table and key, and by table and id. They may hold rows that have since been withdrawn or dropped. */
+  readonly #dirtyByKey = new Map<string, Row[]>()
+  readonly #dirtyById = new Map<string, Row[]>()
   readonly #preparations: (() => void)[] = []
-  /** Keys as latin1 text, which sorts as the bytes do. */
-  readonly #tables: Map<string, Kept>[] = []
+  readonly #tables: MemoryTable<Kept>[] = []
   /** The blocks of packed records, by number. Those of runs are numbered apart. */
   readonly #packedBlocks = new Map<number, Buffer>()
   /** Ids dropped and not yet flushed. */
@@ -74,7 +79,7 @@ export class MemoryRows implements Rows {
   constructor(cacheBytesMax = 64 * 1024 * 1024, packedMaxBytes = 0) {
     this.cache = new ClockCache(cacheBytesMax)
     this.arena = new PageArena(this.cache)
-    for (let i = 0; i < TABLE_COUNT; i++) this.#tables.push(new Map())
+    for (let i = 0; i < TABLE_COUNT; i++) this.#tables.push(new MemoryTable())
     if (packedMaxBytes === 0) return
     this.packed = new PackedStore({
       cache: this.cache,
@@ -98,7 +103,8 @@ export class MemoryRows implements Rows {
     this.misses.disarm()
     if (row.dirtyEpoch === this.epoch) return
     markDirty(row, this.epoch)
-    this.#dirty.push(row)
+    this.#dirty.add(row)
+    this.#unindexed.push(row)
   }
 
   markNew(row: Row): void {
@@ -109,13 +115,13 @@ export class MemoryRows implements Rows {
   withdraw(row: Row): boolean {
     this.misses.disarm()
     if (row.capturedEpoch !== NEVER_STORED || row.dirtyEpoch !== this.epoch) return false
-    this.#dirty.splice(this.#dirty.indexOf(row), 1)
+    this.#dirty.delete(row)
     markClean(row)
     return true
   }
 
   read(table: Table, key: Buffer): Buffer | undefined {
-    const dirty = this.#dirty.find(row => row.table === table && !isDropped(row) && row.rowKey().equals(key))
+    const dirty = this.#dirtyRows(this.#dirtyByKey, table, key)[0]
     if (this.attempt.mayMiss({ table, key })) throw new PageMiss([{ table, key }])
     // A delta's stored runs are read while a later one is dirty.
     assert(dirty === undefined || table === Table.Deltas, `read of ${rowName(table, key)}, which is dirty in memory`)
@@ -126,14 +132,14 @@ export class MemoryRows implements Rows {
   *scan(table: Table, prefix: Buffer, behind?: Buffer): Iterable<{ key: Buffer; value: Buffer }> {
     const start = prefix.toString('latin1')
     const after = behind?.toString('latin1')
-    const wanted = (key: string): boolean =>
-      key.startsWith(start) && (after === undefined || compareLatin1(key, after) > 0)
-    const dirty = this.#dirty.find(
-      row => row.table === table && !isDropped(row) && wanted(row.rowKey().toString('latin1')),
-    )
+    const wanted = (key: string): boolean => key.startsWith(start) && (after === undefined || key > after)
+    const candidates =
+      prefix.length < ID_BYTES
+        ? [...this.#dirty].filter(row => row.table === table && !isDropped(row))
+        : this.#dirtyRows(this.#dirtyById, table, prefix.subarray(0, ID_BYTES))
+    const dirty = candidates.find(row => wanted(row.rowKey().toString('latin1')))
     assert(dirty === undefined, `scan over ${dirty ? rowName(table, dirty.rowKey()) : ''}, which is dirty in memory`)
-    const keys = [...this.#tables[table].keys()].filter(wanted).sort(compareLatin1)
-    for (const key of keys) {
+    for (const key of this.#tables[table].keysWith(start).filter(wanted)) {
       const kept = this.#tables[table].get(key)
       if (kept === undefined) continue
       yield { key: Buffer.from(key, 'latin1'), value: Buffer.from(kept.bytes) }
@@ -186,7 +192,10 @@ export class MemoryRows implements Rows {
   flush(): void {
     for (const prepare of this.#preparations) prepare()
     const list = this.#dirty
-    this.#dirty = []
+    this.#dirty = new Set()
+    this.#unindexed.length = 0
+    this.#dirtyByKey.clear()
+    this.#dirtyById.clear()
     this.epoch++
     for (const row of list) {
       row.capturedEpoch = this.epoch
@@ -229,11 +238,21 @@ export class MemoryRows implements Rows {
 
   /** Rows touched since the last flush. */
   get dirtyCount(): number {
-    return this.#dirty.length
+    return this.#dirty.size
   }
 
   rowCount(table: Table): number {
     return this.#tables[table].size
+  }
+
+  #dirtyRows(index: Map<string, Row[]>, table: Table, key: Buffer): Row[] {
+    for (const row of this.#unindexed.splice(0)) {
+      if (!this.#dirty.has(row) || isDropped(row)) continue
+      const rowKey = row.rowKey()
+      addTo(this.#dirtyByKey, indexKey(row.table, rowKey), row)
+      addTo(this.#dirtyById, indexKey(row.table, rowKey.subarray(0, ID_BYTES)), row)
+    }
+    return (index.get(indexKey(table, key)) ?? []).filter(row => this.#dirty.has(row) && !isDropped(row))
   }
 
   #keep(row: Row, key: Buffer): void {
@@ -291,12 +310,14 @@ export class MemoryRows implements Rows {
   }
 
   #deletePrefix(table: Table, id: number): void {
-    for (const key of this.#tables[table].keys()) {
-      if (getU48(Buffer.from(key.slice(0, 6), 'latin1'), 0) === id) this.#tables[table].delete(key)
-    }
+    for (const key of this.#tables[table].keysWith(idKey(id).toString('latin1'))) this.#tables[table].delete(key)
   }
 }
 
-function compareLatin1(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0
+const indexKey = (table: Table, key: Buffer): string => `${table}:${key.toString('latin1')}`
+
+function addTo(index: Map<string, Row[]>, key: string, row: Row): void {
+  const rows = index.get(key)
+  if (rows === undefined) index.set(key, [row])
+  else rows.push(row)
 }
