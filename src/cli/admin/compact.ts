@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { copyPermissions, makeDirectory, renameDurably, withFile } from '../../base/durable-file.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
+import { using } from '../../base/using.js'
 import { crc32c } from '../../native/crc32c.js'
 import { COMPACTION_NAME, DataDirectory, placesIn, upgradeFormat } from '../../storage/data-directory.js'
 import { ReserveFile } from '../../storage/disk/reserve-file.js'
@@ -45,7 +46,8 @@ async function compact({ path, store }: DataDirectory, output: ToolOutput): Prom
   const reserved = reserve.bytes
   reserve.resize(0)
   try {
-    const needed = await usedBytesOf(store)
+    const space = await using(new Environment(store, 'read'), environment => environment.space())
+    const needed = space.fileBytes - space.freeBytes
     const { freeBytes } = volumeOf(store)
     if (needed > freeBytes) {
       throw new UsageError(
@@ -68,20 +70,9 @@ async function compact({ path, store }: DataDirectory, output: ToolOutput): Prom
   }
 }
 
-async function usedBytesOf(store: string): Promise<number> {
-  const environment = new Environment(store, 'read')
-  try {
-    const space = environment.space()
-    return space.fileBytes - space.freeBytes
-  } finally {
-    await environment.close()
-  }
-}
-
 /** Of all keys and values. @throws CorruptionError at a corrupt row */
-async function digestOf(store: string): Promise<number> {
-  const environment = new Environment(store, 'read')
-  try {
+function digestOf(store: string): Promise<number> {
+  return using(new Environment(store, 'read'), environment => {
     let digest = 0
     for (const table of environment.tables.keys()) {
       for (const { key, value } of environment.scanAll(table)) {
@@ -90,9 +81,7 @@ async function digestOf(store: string): Promise<number> {
       }
     }
     return digest
-  } finally {
-    await environment.close()
-  }
+  })
 }
 
 function install(draft: string, store: string): void {

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { withFile } from '../../base/durable-file.js'
 import { CorruptionError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
+import { using } from '../../base/using.js'
 import { placesIn } from '../../storage/data-directory.js'
 import type { Environment } from '../../storage/lmdb/environment.js'
 import { FreeListCheck } from '../../storage/lmdb/free-list-check.js'
@@ -47,8 +48,7 @@ export async function checkDirectory(folder: string, output: ToolOutput): Promis
   if (!existsSync(join(places.store, DATA_FILE))) {
     return { folder, inUse, store: NO_STORE, journal: checkJournal(places.journal, () => 1, inUse) }
   }
-  const environment = UncachedEnvironment.open(places.store)
-  try {
+  return using(UncachedEnvironment.open(places.store), environment => {
     const progress = new Progress(output, 'checked % pages', environment.countOf(Table.Pages))
     const walked = checkStore(environment, () => progress.step())
     const freeList = checkFreeList(environment, places.store, walked.findings.length === 0)
@@ -58,9 +58,7 @@ export async function checkDirectory(folder: string, output: ToolOutput): Promis
       ? { findings: [], notes: ['The journal was not read: its place is unknown.'], records: 0, segments: 0 }
       : checkJournal(places.journal, () => latestPosition(environment), inUse)
     return { folder, inUse, store, journal }
-  } finally {
-    await environment.close()
-  }
+  })
 }
 
 /** Checking that no page on the free list is in use needs intact trees. Otherwise the list is only read. */

@@ -24,6 +24,7 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { makeDirectory, renameDurably, syncPath, withFile, writeAll } from '../../base/durable-file.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
+import { using } from '../../base/using.js'
 import { EVIDENCE_FILE, readEvidence, writeEvidence } from '../../cluster/evidence/shard-evidence.js'
 import type { ShardEvidence } from '../../cluster/evidence/shard-evidence.js'
 import { IDENTITY_FILE } from '../../cluster/failover/identity.js'
@@ -181,12 +182,7 @@ async function copyStore(from: string, to: string, output: ToolOutput): Promise<
 
 export async function positionOf(store: string): Promise<number> {
   if (!existsSync(join(store, DATA_FILE))) return EMPTY_POSITION.sequence
-  const environment = UncachedEnvironment.open(store, 'paced')
-  try {
-    return latestPosition(environment).sequence
-  } finally {
-    await environment.close()
-  }
+  return using(UncachedEnvironment.open(store, 'paced'), environment => latestPosition(environment).sequence)
 }
 
 /** What else lies in the directory: its format, and files that the configuration keeps there (users). */

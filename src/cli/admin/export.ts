@@ -7,6 +7,7 @@ import { systemClock } from 'millrace-client/shared/clock'
 import { renameDurably, withFile, writeAll } from '../../base/durable-file.js'
 import { UsageError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
+import { using } from '../../base/using.js'
 import { Config } from '../../config/config.js'
 import { VERSION_DEPENDENT } from '../../rdb/listpack.js'
 import { DIALECTS, LOSSLESS, OWN_DIALECT } from '../../rdb/rdb-dialect.js'
@@ -55,8 +56,9 @@ export const exportTool: ToolRun = async (argv, output) => {
   const scratch = mkdtempSync(join(dirname(file), `.${basename(file)}-`))
   try {
     const store = await currentStore(dir, join(scratch, 'copy'), options, output)
-    const report = await write(store, join(scratch, 'incomplete'), options, output)
-    renameDurably(join(scratch, 'incomplete'), file)
+    const draft = join(scratch, 'incomplete')
+    const report = await using(UncachedEnvironment.open(store), opened => write(opened, draft, options, output))
+    renameDurably(draft, file)
     const reader = Object.entries(DIALECTS).find(([, { version }]) => version === report.version)?.[0]
     const format =
       reader === undefined
@@ -96,8 +98,7 @@ async function currentStore(dir: string, copy: string, options: Options, output:
   return placesIn(copy).store
 }
 
-async function write(store: string, file: string, options: Options, output: ToolOutput): Promise<Report> {
-  const environment = UncachedEnvironment.open(store)
+function write(environment: UncachedEnvironment, file: string, options: Options, output: ToolOutput): Report {
   const omitted = new Set<string>()
   const onLoss = (what: string, where: string): void => {
     if (what === VERSION_DEPENDENT) throw new UsageError(`Cannot export ${where} without --target: it has ${what}.`)
@@ -105,31 +106,27 @@ async function write(store: string, file: string, options: Options, output: Tool
     throw new UsageError(`Cannot export ${where}: the target cannot hold ${what}; --allow-loss leaves it out.`)
   }
   let bytes = 0
-  try {
-    let dialect = options.target === undefined ? LOSSLESS : DIALECTS[options.target]
-    for (const { what, where } of lossesIn(environment, dialect, systemClock.nowMs())) {
-      if (options.target !== undefined || options.allowLoss === true) onLoss(what, where)
-      else {
-        dialect = OWN_DIALECT
-        break
-      }
+  let dialect = options.target === undefined ? LOSSLESS : DIALECTS[options.target]
+  for (const { what, where } of lossesIn(environment, dialect, systemClock.nowMs())) {
+    if (options.target !== undefined || options.allowLoss === true) onLoss(what, where)
+    else {
+      dialect = OWN_DIALECT
+      break
     }
-    const progress = new Progress(output, 'exported % keys', countStoredKeys(environment))
-    return withFile(file, 'wx', fd => {
-      const report = exportRdb(environment, {
-        dialect,
-        write(chunk) {
-          writeAll(fd, chunk)
-          bytes += chunk.length
-          progress.update()
-        },
-        onLoss,
-        onKey: () => progress.step(),
-      })
-      fsyncSync(fd)
-      return { ...report, bytes, omitted: [...omitted] }
-    })
-  } finally {
-    await environment.close()
   }
+  const progress = new Progress(output, 'exported % keys', countStoredKeys(environment))
+  return withFile(file, 'wx', fd => {
+    const report = exportRdb(environment, {
+      dialect,
+      write(chunk) {
+        writeAll(fd, chunk)
+        bytes += chunk.length
+        progress.update()
+      },
+      onLoss,
+      onKey: () => progress.step(),
+    })
+    fsyncSync(fd)
+    return { ...report, bytes, omitted: [...omitted] }
+  })
 }

@@ -8,6 +8,7 @@ import { existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { CorruptionError, unlessCorrupt, UsageError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
+import { using } from '../../base/using.js'
 import { readEvidence } from '../../cluster/evidence/shard-evidence.js'
 import { carriedEffects } from '../../recovery/carried-effects.js'
 import { RejectedEffects } from '../../recovery/rejected-effects.js'
@@ -58,8 +59,7 @@ export async function repairDirectory(from: string, to: string, output: ToolOutp
     copyOthers(places.path, draft)
     copyEvidence(readEvidence(places.path), draft, 'repair')
     upgradeFormat(draft)
-    const environment = new Environment(store)
-    try {
+    await using(new Environment(store), environment => {
       if (copied !== undefined) done.push(...lossesOf(copied, environment))
       const report = checkStore(environment, () => undefined)
       const lost = report.findings.find(({ what }) => / of table meta /.test(what) || what.startsWith('meta row'))
@@ -73,9 +73,7 @@ export async function repairDirectory(from: string, to: string, output: ToolOutp
       environment.refresh()
       const left = checkStore(environment, () => undefined).findings.find(({ recoverable }) => recoverable !== true)
       if (left !== undefined) throw new CorruptionError(`After the repair: ${findingText(left)}.`)
-    } finally {
-      await environment.close()
-    }
+    })
     syncPath(join(store, 'data.mdb'))
   })
   return done

@@ -4,6 +4,7 @@ import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { unlessCorrupt, UsageError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
+import { using } from '../../base/using.js'
 import { StoredKeys } from '../../keyspace/stored-keys.js'
 import type { StoredKey } from '../../keyspace/stored-keys.js'
 import { diskBytesOf, largestFirst, SizeTally } from '../../keyspace/stream-sizes.js'
@@ -89,16 +90,13 @@ export async function statsOf(folder: string, top: number, under = ''): Promise<
       returnedBytes: 0,
     }
   }
-  const environment = new Environment(places.store, 'read')
-  try {
+  return using(new Environment(places.store, 'read'), environment => {
     const { fileBytes: storeBytes, freeBytes, tables } = environment.space()
     const named = Object.fromEntries(tables.map((table, i) => [TABLE_NAMES[i], table]))
     const returnedBytes = Math.min(unallocatedBytes(statSync(join(places.store, DATA_FILE))), freeBytes)
     const space = { fileBytes: storeBytes, reclaimableBytes: freeBytes, returnedBytes }
     return { ...rest, ...countKeys(environment, top, under), tables: named, ...space }
-  } finally {
-    await environment.close()
-  }
+  })
 }
 
 function countKeys(

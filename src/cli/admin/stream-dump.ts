@@ -10,6 +10,7 @@ import { CorruptionError, UsageError } from '../../base/errors.js'
 import { compareIds, formatId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
+import { using } from '../../base/using.js'
 import { StoredKeys } from '../../keyspace/stored-keys.js'
 import { dumpWithoutEntries } from '../../rdb/dump-payload.js'
 import { IDEMPOTENT_IDS, ownStateOf } from '../../rdb/losses.js'
@@ -55,8 +56,7 @@ export const dumpStreamTool: ToolRun = async (argv, output) => {
   const name = Buffer.from(key).latin1Slice()
   const places = placesIn(folder)
   if (!existsSync(join(places.store, DATA_FILE))) throw new UsageError(`${folder} has no checkpoint yet.`)
-  const environment = new Environment(places.store, 'read')
-  try {
+  await using(new Environment(places.store, 'read'), environment => {
     if (checkpoint === true) environment.refresh()
     else refuseLaterChanges(places.journal, environment, name)
     const draft = `${file}.new`
@@ -68,9 +68,7 @@ export const dumpStreamTool: ToolRun = async (argv, output) => {
     } finally {
       rmSync(draft, { force: true })
     }
-  } finally {
-    await environment.close()
-  }
+  })
   return 0
 }
 

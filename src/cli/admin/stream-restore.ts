@@ -8,6 +8,7 @@ import { hashSlot } from 'millrace-client/shared/hash-slot'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import { timeText } from '../../base/time-text.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
+import { using } from '../../base/using.js'
 import { readEvidence } from '../../cluster/evidence/shard-evidence.js'
 import { quoted } from '../../integrity/finding-text.js'
 import { addConnectionOptions, serverTarget, wholeNumber } from './tool-connection.js'
@@ -70,14 +71,13 @@ export const restoreStreamTool: ToolRun = async (argv, output) => {
     mkdirSync(dir)
     output.err(`read from the archive: ${await restorePoint(point, dir, options, output)}\n`)
     requireSlot(dir, key)
-    const environment = new Environment(join(dir, 'store'), 'read')
-    try {
-      dumpStream(environment, database, key, file, output)
-    } catch (error) {
-      throw error instanceof UsageError ? new UsageError(`At that time: ${error.message}`) : error
-    } finally {
-      await environment.close()
-    }
+    await using(new Environment(join(dir, 'store'), 'read'), environment => {
+      try {
+        dumpStream(environment, database, key, file, output)
+      } catch (error) {
+        throw error instanceof UsageError ? new UsageError(`At that time: ${error.message}`) : error
+      }
+    })
     output.out(`${quoted(name)}: ${await load(file, target, name, options, output)}\n`)
   } finally {
     rmSync(temporary, { recursive: true, force: true })

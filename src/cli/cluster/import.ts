@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { UsageError } from '../../base/errors.js'
 import { createLog } from '../../base/log.js'
 import type { ToolOutput } from '../../base/tool.js'
+import { using } from '../../base/using.js'
 import { startServer } from '../../index.js'
 import { withRuntimeTuning } from '../../runtime/tuning.js'
 import { serverTarget } from '../admin/tool-connection.js'
@@ -42,20 +43,21 @@ export const importCommand: Subcommand = {
     const { output } = admin
     const origin = command.args.length > 1 ? 'shards' : 'server'
     const run = new ImportRun(command.args.flatMap(sourceFiles), flags, output, origin)
-    const connect = (): Promise<Endpoint> => connectCluster(admin)
-    if (!replace) await using(connect(), refuseData)
+    const withCluster = async <T>(use: (cluster: Endpoint) => Promise<T>): Promise<T> =>
+      using(await connectCluster(admin), use)
+    if (!replace) await withCluster(refuseData)
     const scratch = scratchIn(tempDir)
     try {
       const dir = join(scratch, 'data')
       mkdirSync(dir)
       return await interruptible(async signal => {
         await load(run, dir, output, signal)
-        await using(connect(), cluster => copyKeys(dir, cluster, output, signal)).catch((error: Error) => {
+        await withCluster(cluster => copyKeys(dir, cluster, output, signal)).catch((error: Error) => {
           if (!(error instanceof UsageError)) throw error
           throw new UsageError(`${error.message.replace(/\.$/, '')}. Run the command again with --replace`)
         })
         output.out('Copied all keys; verifying\n')
-        return using(connect(), cluster => {
+        return withCluster(cluster => {
           signal.addEventListener('abort', () => cluster.close())
           return verify(dir, run.values.memoryBudget, cluster, replace, output)
         })
@@ -70,11 +72,6 @@ async function connectCluster(admin: ClusterAdmin): Promise<Endpoint> {
   const topology = await admin.topology()
   const { primary } = topology.shardOfSlot(0)!
   return Endpoint.connect(admin.targetOf(admin.addressOf(topology.nodes.get(primary)!)), true)
-}
-
-async function using<T>(connecting: Promise<Endpoint>, use: (endpoint: Endpoint) => Promise<T>): Promise<T> {
-  const endpoint = await connecting
-  return use(endpoint).finally(() => endpoint.close())
 }
 
 async function refuseData({ nodes }: Endpoint): Promise<void> {
@@ -119,7 +116,7 @@ async function verify(
   const server = await startServer({ dir, bind: [LOOPBACK], port: 0, requirepass: pass, memoryBudget, log })
   try {
     const target = serverTarget({ host: LOOPBACK, port: String(server.port), pass })
-    return await using(Endpoint.connect(target, false), files => {
+    return await using(await Endpoint.connect(target, false), files => {
       const pair = new ServerPair([files, cluster], ['the source', 'the cluster'])
       return new Verification(pair, { retries: '3', secondMayHaveMore }, output).run()
     })

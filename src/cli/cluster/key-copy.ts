@@ -8,6 +8,7 @@ import { GROUP_OPTIONS, policyArguments } from 'millrace-client/shared/policy-op
 import { ReplyError, UsageError } from '../../base/errors.js'
 import { printable } from '../../base/printable.js'
 import type { ToolOutput } from '../../base/tool.js'
+import { using } from '../../base/using.js'
 import { exportValue } from '../../cluster/reshard/snapshot-export.js'
 import { wholeMs } from '../../commands/shared/expire-time.js'
 import { NODE_LIMITS_COMMAND } from '../../commands/stream/write/node-limits.js'
@@ -43,11 +44,7 @@ const RESTORE_BYTES_MAX = 16 * 1024 * 1024
 /** Replaces what exists. Only database 0 is read. @throws UsageError */
 export async function copyKeys(dir: string, cluster: Endpoint, output: ToolOutput, signal: AbortSignal): Promise<void> {
   const environment = new Environment(placesIn(dir).store, 'read')
-  try {
-    await new KeyCopy(environment, join(dir, 'stream'), cluster, output, signal).run()
-  } finally {
-    await environment.close()
-  }
+  await using(environment, () => new KeyCopy(environment, join(dir, 'stream'), cluster, output, signal).run())
 }
 
 class KeyCopy {
