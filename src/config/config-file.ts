@@ -196,14 +196,8 @@ export function rewriteText(
   const added: string[] = []
   for (const [name, next] of wanted) {
     const places = found.get(name) ?? []
-    if (
-      places.length > 0 &&
-      same(
-        name,
-        places.map(place => place.words),
-      )
-    )
-      continue
+    const present = places.map(place => place.words)
+    if (present.length > 0 && same(name, present)) continue
     places.forEach((place, i) => (out[place.at] = next[i]))
     for (const line of next.slice(places.length)) added.push(line)
   }

@@ -33,11 +33,7 @@ const UINT64_MAX = 18446744073709551615n
 /** Numbers beyond 2^53 lose low bits; the two limits that Redis' defaults and users name are printed as they are. */
 function printWhole(value: number): string {
   if (Math.abs(value) <= SAFE_MAX) return String(value)
-  return value >= Number(UINT64_MAX)
-    ? String(UINT64_MAX)
-    : value >= Number(INT64_MAX)
-      ? String(INT64_MAX)
-      : String(BigInt(value))
+  return String([UINT64_MAX, INT64_MAX].find(limit => value >= Number(limit)) ?? BigInt(value))
 }
 
 function parseDecimal(text: string): number | undefined {

@@ -81,17 +81,16 @@ export class Config {
   constructor(given: Partial<ConfigValues> = {}, file?: string) {
     this.file = file
     if (file !== undefined) this.files.add(file)
-    const fields: Record<string, unknown> = {}
     for (const [name, option] of Object.entries(OPTIONS)) {
       this.#addOption(name, option)
-      fields[camelCase(name)] = option.default
       this.#fields.set(name, camelCase(name))
     }
     for (const part of Object.values(INERT_PARTS)) {
       for (const [name, option] of Object.entries(part)) this.#addOption(name, option)
     }
-    // Anew: V8 keeps an object that was filled key by key as a hash table, and commands read this one.
-    this.values = Object.fromEntries(Object.entries(fields)) as unknown as ConfigValues
+    // In one step: V8 keeps an object that was filled key by key as a hash table, and commands read this one.
+    const fields = Array.from(this.#fields, ([name, field]) => [field, this.#all.get(name)])
+    this.values = Object.fromEntries(fields) as ConfigValues
     this.#defaults.set('dir', resolve(OPTIONS.dir.default))
     this.#put('dir', resolve(OPTIONS.dir.default))
     for (const [name, field] of this.#fields) {
@@ -118,9 +117,7 @@ export class Config {
 
   /** Calls `fn` after each change of a directive (not now). What it throws refuses the change with its message. */
   onChange<K extends keyof typeof OPTIONS>(name: K, fn: (value: ValueOf<K>) => void): void {
-    const listeners = this.#listeners.get(name) ?? []
-    listeners.push(fn)
-    this.#listeners.set(name, listeners)
+    this.#listeners.set(name, [...(this.#listeners.get(name) ?? []), fn])
   }
 
   /** As onChange(), and calls `fn` now too. */
@@ -177,11 +174,8 @@ export class Config {
         throw refusal(given, error)
       }
     })
-    const changed = new Set<string>()
-    for (const [name, old] of before) {
-      const option = this.#options.get(name)!
-      if (option.type.format(old) !== this.#text(name)) changed.add(name)
-    }
+    const isChanged = (name: string) => this.#options.get(name)!.type.format(before.get(name)) !== this.#text(name)
+    const changed = new Set(names.filter(isChanged))
     const told = new Set<string>()
     const undo = () => {
       this.#restore(before)
@@ -260,7 +254,7 @@ export class Config {
   /** The text of the main file with the present values, other than credentials. */
   #withValues(text: string, file: string, all: boolean): string {
     const wanted = new Map<string, readonly string[]>()
-    const present = rewriteNames(text, name => this.#names.get(name) ?? name)
+    const present = new Set(linesOf(text).map(line => this.#names.get(line.trim().split(/\s/, 1)[0].toLowerCase())))
     for (const [name, option] of this.#options) {
       const isDefault = option.type.format(this.#defaults.get(name)) === this.#text(name)
       const isWanted = all ? !option.hidden : !isDefault || present.has(name)
@@ -435,10 +429,6 @@ function splitText(text: string): string[] {
 function pieces(text: string, words: number): string[] {
   const all = text.split(' ')
   return Array.from({ length: all.length / words }, (_, i) => all.slice(i * words, (i + 1) * words).join(' '))
-}
-
-function rewriteNames(text: string, canonical: (name: string) => string): Set<string> {
-  return new Set(linesOf(text).map(line => canonical(line.trim().split(/\s/, 1)[0].toLowerCase())))
 }
 
 function refusal(given: string, error: unknown): ReplyError {
