@@ -2,7 +2,7 @@
 
 import { randomInt } from 'node:crypto'
 import { DAY_S, dayOf, MailboxKeys } from '../../client/src/mailbox/index.js'
-import { encodeLane } from '../../client/src/mailbox/lane.js'
+import { encodeLane } from '../../client/test/mailbox/contract/blobs.js'
 import { Client } from '../harness/client.js'
 import { check, payload, saturate } from '../harness/load-generator.js'
 import type { Context } from '../harness/load-generator.js'

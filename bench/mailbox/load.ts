@@ -3,7 +3,7 @@
 import { encodeBody, encodeMember } from '../../client/src/mailbox/event-body.js'
 import { DAY_S } from '../../client/src/mailbox/event-group.js'
 import { MailboxKeys } from '../../client/src/mailbox/mailbox-keys.js'
-import { MailboxScripts } from '../../client/src/mailbox/mailbox-scripts.js'
+import { MAILBOX_SCRIPTS } from '../../client/src/mailbox/mailbox-scripts.js'
 import { formatSeq, mailboxSeq } from '../../client/src/mailbox/mailbox-seq.js'
 import { encode, WireClient } from '../harness/wire-client.js'
 
@@ -34,7 +34,7 @@ export function userOf(n: number): string {
 export class MailboxLoad {
   readonly #keys: MailboxKeys
   readonly #offsets = Array.from({ length: SHARDS }, () => 0)
-  readonly #sha = MailboxScripts.sha1(SCRIPT)
+  readonly #sha = MAILBOX_SCRIPTS.sha1(SCRIPT)
   readonly #day: number
   #made = 0
 
@@ -50,7 +50,7 @@ export class MailboxLoad {
   /** Loads the script and opens the shards. */
   async prepare(port: number): Promise<void> {
     const client = await WireClient.connect(port)
-    await client.send(encode('SCRIPT', 'LOAD', MailboxScripts.text(SCRIPT)), 1)
+    await client.send(encode('SCRIPT', 'LOAD', MAILBOX_SCRIPTS.text(SCRIPT)), 1)
     for (let shard = 0; shard < SHARDS; shard++) {
       const fields = ['wm_layout', 'packed-v2', 'wm_epoch', EPOCH, 'wm_blob', '\0'.repeat(19)]
       await client.send(encode('HSET', this.#keys.watermarks(shard), ...fields), 1)

@@ -8,8 +8,7 @@
 //     13     6  W_recomputed: always W
 // An empty lane (presence 0) is all zero bytes; a present one has W == W_recomputed >= W_floor.
 
-import { CorruptWatermark, Malformed } from './mailbox-error.js'
-import { LOG_OFFSET_MAX } from './mailbox-seq.js'
+import { CorruptWatermark } from './mailbox-error.js'
 
 export const LANES = 64
 export const LANE_BYTES = 19
@@ -27,19 +26,6 @@ export function laneOf(user: string): number {
   let hash = 0x811c9dc5
   for (const byte of Buffer.from(user)) hash = Math.imul(hash ^ byte, 0x01000193)
   return (hash ^ (hash >>> 16) ^ (hash >>> 8)) & (LANES - 1)
-}
-
-export function encodeLane(lane: LaneWatermark | undefined): Buffer {
-  const bytes = Buffer.alloc(LANE_BYTES)
-  if (lane === undefined) return bytes
-  if (lane.w > LOG_OFFSET_MAX || lane.floor > lane.w || lane.floor < 0 || !Number.isSafeInteger(lane.w + lane.floor)) {
-    throw new Malformed(`no lane can hold W ${lane.w} with W_floor ${lane.floor}`)
-  }
-  bytes[AT.PRESENCE] = 1
-  bytes.writeUIntBE(lane.w, AT.W, OFFSET_BYTES)
-  bytes.writeUIntBE(lane.floor, AT.FLOOR, OFFSET_BYTES)
-  bytes.writeUIntBE(lane.w, AT.RECOMPUTED, OFFSET_BYTES)
-  return bytes
 }
 
 /** @throws CorruptWatermark when an invariant of the record does not hold; `where` names the lane */

@@ -43,15 +43,15 @@ const NEVER_RESENT: ReadonlySet<MailboxScript> = new Set([
 /** What a key of another type means: damage of watermarks or of entries. */
 type Damage = new (message: string) => MailboxError
 
-export class MailboxScripts {
-  static readonly #scripts = LuaScripts.from<MailboxScript>(new URL('../../lua/mailbox/', import.meta.url))
+export const MAILBOX_SCRIPTS = LuaScripts.from<MailboxScript>(new URL('../../lua/mailbox/', import.meta.url))
 
+export class MailboxScripts {
   constructor(readonly client: RedisClient) {}
 
   /** @throws MailboxError, or the connection's error */
   async run(call: MailboxCall, place: string, damage: Damage = CorruptEntry): Promise<unknown> {
     try {
-      return await MailboxScripts.#scripts.run(this.client, call.script, call.keys, call.args, isOnce(call))
+      return await MAILBOX_SCRIPTS.run(this.client, call.script, call.keys, call.args, isOnce(call))
     } catch (error) {
       throw errorFromReply(withRights(error), place, damage)
     }
@@ -59,21 +59,9 @@ export class MailboxScripts {
 
   /** Outcomes in the order of the calls; an Error stands where a call was refused. @throws the connection's error */
   async runAll(calls: readonly MailboxCall[], place: string): Promise<unknown[]> {
-    const outcomes = await MailboxScripts.#scripts.runAll(
-      this.client,
-      calls.map(call => ({ ...call, atMostOnce: isOnce(call) })),
-    )
+    const marked = calls.map(call => ({ ...call, atMostOnce: isOnce(call) }))
+    const outcomes = await MAILBOX_SCRIPTS.runAll(this.client, marked)
     return outcomes.map(({ reply, error }) => (error ? errorFromReply(withRights(error), place) : reply))
-  }
-
-  /** The SHA-1 under which a server knows a script. */
-  static sha1(script: MailboxScript): string {
-    return MailboxScripts.#scripts.sha1(script)
-  }
-
-  /** The whole text of a script. */
-  static text(script: MailboxScript): string {
-    return MailboxScripts.#scripts.text(script)
   }
 }
 

@@ -1,7 +1,8 @@
 // Lane records to the byte, and which lane a user has.
 
 import t from 'tap'
-import { decodeLane, encodeLane, LANE_BYTES, laneOf } from '../../src/mailbox/lane.js'
+import { decodeLane, LANE_BYTES, laneOf } from '../../src/mailbox/lane.js'
+import { encodeLane } from './contract/blobs.js'
 
 const VECTORS: readonly (readonly [{ w: number; floor: number } | undefined, string])[] = [
   [undefined, '00000000000000000000000000000000000000'],

@@ -1,10 +1,10 @@
 // Blobs to the byte, in both layouts.
 
 import t from 'tap'
-import { encodeLane, LANES } from '../../src/mailbox/lane.js'
+import { LANES } from '../../src/mailbox/lane.js'
 import { BLOB_BYTES, decodeBlob } from '../../src/mailbox/watermark-blob.js'
 import { SLOW } from '../../../test/support/slow.js'
-import { encodeBlob } from './contract/blobs.js'
+import { encodeBlob, encodeLane } from './contract/blobs.js'
 
 const equal = Array.from({ length: LANES }, () => ({ w: 7, floor: 3 }))
 const diverged = equal.map((lane, i) => (i === 5 ? { w: 9, floor: 3 } : i === 60 ? undefined : lane))

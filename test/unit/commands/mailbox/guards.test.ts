@@ -4,7 +4,7 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { encodeRecipients } from '../../../../client/src/mailbox/dispatch-record.js'
-import { encodeLane } from '../../../../client/src/mailbox/lane.js'
+import { encodeLane } from '../../../../client/test/mailbox/contract/blobs.js'
 import { caughtUp, startNode, until, words } from '../../../server/replication/harness.js'
 
 const DAY_S = 86_400
