@@ -7,6 +7,7 @@ import { isUint8Array } from 'node:util/types'
 import { CREATED_AT_MS_MAX, EVENTS_MAX, MESSAGE_ID_BYTES_MAX, ORDINAL_MAX } from './event-group.js'
 import type { EventGroup } from './event-group.js'
 import { BadGroup, CorruptEntry, TooOld } from './mailbox-error.js'
+import { isWholeUpTo } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
 
 export const USER_BYTES_MAX = 0xffff
@@ -57,7 +58,7 @@ export function checkedDispatch(dispatch: Dispatch): Dispatch {
   if (idBytes === 0 || idBytes > DISPATCH_ID_BYTES_MAX) {
     throw new BadGroup(`a dispatch id has 1 to ${DISPATCH_ID_BYTES_MAX} bytes`)
   }
-  if (!Number.isSafeInteger(committedAtMs) || committedAtMs < 0 || committedAtMs > CREATED_AT_MS_MAX) {
+  if (!isWholeUpTo(committedAtMs, CREATED_AT_MS_MAX)) {
     throw new BadGroup(`dispatch ${dispatchId}: committed_at ${committedAtMs} is no time in milliseconds`)
   }
   for (const { user } of recipients) bytesOf(user, 'a user')
@@ -76,9 +77,7 @@ export function checkedDispatch(dispatch: Dispatch): Dispatch {
     }
     for (const { ordinal, messageId, payload } of events) {
       if (!isUint8Array(payload)) throw new BadGroup(`dispatch ${dispatchId}: a payload must be a Buffer or Uint8Array`)
-      if (!Number.isSafeInteger(ordinal) || ordinal < 0 || ordinal > ORDINAL_MAX) {
-        throw new BadGroup(`dispatch ${dispatchId}: ordinal ${ordinal} is no u32`)
-      }
+      if (!isWholeUpTo(ordinal, ORDINAL_MAX)) throw new BadGroup(`dispatch ${dispatchId}: ordinal ${ordinal} is no u32`)
       if (bytesOf(messageId, 'a message id') > MESSAGE_ID_BYTES_MAX) {
         throw new BadGroup(`dispatch ${dispatchId}: a message id is longer than ${MESSAGE_ID_BYTES_MAX} bytes`)
       }

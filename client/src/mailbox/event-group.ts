@@ -5,6 +5,7 @@
 
 import { isUint8Array } from 'node:util/types'
 import { BadGroup } from './mailbox-error.js'
+import { isWholeUpTo } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
 
 export const DAY_S = 86_400
@@ -71,10 +72,6 @@ function badGroup({ shard, seq, user }: EventGroup, reason: string): BadGroup {
 /** A copy that shares no bytes with the original, whose buffer the caller may reuse. */
 export function copyOfEvent<Event extends { readonly payload: Buffer }>(event: Event): Event {
   return { ...event, payload: Buffer.from(event.payload) }
-}
-
-function isWholeUpTo(value: number, max: number): boolean {
-  return Number.isSafeInteger(value) && value >= 0 && value <= max
 }
 
 /** The start of the first day that has not expired. */

@@ -18,8 +18,8 @@ const HEX = /^[0-9a-f]{16}$/
 
 /** @throws SeqOverflow when a part is not a whole number of its width */
 export function mailboxSeq(epoch: number, logOffset: number): MailboxSeq {
-  if (!isWhole(epoch, SHARD_EPOCH_MAX)) throw new SeqOverflow(`shard epoch ${epoch} does not fit 16 bits`)
-  if (!isWhole(logOffset, LOG_OFFSET_MAX)) throw new SeqOverflow(`log offset ${logOffset} does not fit 48 bits`)
+  if (!isWholeUpTo(epoch, SHARD_EPOCH_MAX)) throw new SeqOverflow(`shard epoch ${epoch} does not fit 16 bits`)
+  if (!isWholeUpTo(logOffset, LOG_OFFSET_MAX)) throw new SeqOverflow(`log offset ${logOffset} does not fit 48 bits`)
   return ((BigInt(epoch) << OFFSET_BITS) | BigInt(logOffset)) as MailboxSeq
 }
 
@@ -78,6 +78,6 @@ export function minSeq(a: MailboxSeq, b: MailboxSeq): MailboxSeq {
   return a < b ? a : b
 }
 
-function isWhole(value: number, max: number): boolean {
+export function isWholeUpTo(value: number, max: number): boolean {
   return Number.isSafeInteger(value) && value >= 0 && value <= max
 }

@@ -22,10 +22,6 @@ export class RedisMailboxStore extends ScriptStore {
     return [encodeMember(seq, event)]
   }
 
-  protected streamKeys(): string[] {
-    return []
-  }
-
   /** All active days, the first to the last: an early day may hold events although a later one exists. */
   protected async read(
     request: RangeRequest,

@@ -4,7 +4,7 @@ import type { RedisClient } from '../common/redis-client.js'
 import { LANE_BYTES, LANES } from './lane.js'
 import { CorruptWatermark, Malformed, WatermarkGap } from './mailbox-error.js'
 import { MailboxKeys } from './mailbox-keys.js'
-import { LOG_OFFSET_MAX } from './mailbox-seq.js'
+import { isWholeUpTo, LOG_OFFSET_MAX } from './mailbox-seq.js'
 import { MailboxScripts, textOf } from './mailbox-scripts.js'
 import type { MailboxScript } from './mailbox-scripts.js'
 import { decodeBlob } from './watermark-blob.js'
@@ -79,14 +79,12 @@ export function isMoves(moves: readonly LaneMove[] | object): moves is readonly 
 }
 
 export function laneNumber(lane: number): number {
-  if (!Number.isSafeInteger(lane) || lane < 0 || lane >= LANES) throw new Malformed(`there is no lane ${lane}`)
+  if (!isWholeUpTo(lane, LANES - 1)) throw new Malformed(`there is no lane ${lane}`)
   return lane
 }
 
 export function offsetNumber(offset: number): number {
-  if (!Number.isSafeInteger(offset) || offset < 0 || offset > LOG_OFFSET_MAX) {
-    throw new Malformed(`${offset} is not a log offset of 48 bits`)
-  }
+  if (!isWholeUpTo(offset, LOG_OFFSET_MAX)) throw new Malformed(`${offset} is not a log offset of 48 bits`)
   return offset
 }
 

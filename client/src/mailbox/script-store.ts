@@ -84,8 +84,6 @@ export abstract class ScriptStore implements MailboxStore {
   protected abstract eventsKey(place: MailboxPlace, day: number): string
   /** The words of one event for _append.lua. */
   protected abstract eventWords(seq: MailboxSeq, event: MailboxEvent): ScriptArgument[]
-  /** The stream as a key of a script, in that layout. */
-  protected abstract streamKeys(place: MailboxPlace): string[]
   /** Reads (afterSeq, upTo] with about `count` events, then runs `second` in the same pipeline. */
   protected abstract read(request: RangeRequest, days: readonly ActiveDay[], count: number): Promise<Slice>
 
@@ -260,7 +258,7 @@ export abstract class ScriptStore implements MailboxStore {
   #identityKeys({ shard, epoch, user }: MailboxPlace): string[] {
     const { keys } = this
     const identity = [keys.meta(shard, epoch, user), keys.days(shard, epoch, user), keys.index(shard, epoch, user)]
-    return [...identity, ...this.streamKeys({ shard, epoch, user })]
+    return this.layout === 'stream' ? [...identity, keys.stream(shard, epoch, user)] : identity
   }
 }
 

@@ -28,10 +28,6 @@ export class StreamsMailboxStore extends ScriptStore {
     return [`${seq}-${event.ordinal}`, encodeBody(event)]
   }
 
-  protected streamKeys(place: MailboxPlace): string[] {
-    return [this.eventsKey(place)]
-  }
-
   protected async read(request: RangeRequest, _days: unknown, count: number): Promise<Slice> {
     const [low, high] = [`${request.afterSeq + 1n}-0`, `${request.upTo}-${ORDINAL_END}`]
     const reply = await this.connection.send('XRANGE', this.eventsKey(request), low, high, 'COUNT', count)
