@@ -11,33 +11,15 @@ import { OUT_OF_MEMORY } from '../commands/shared/room.js'
 import { MASTER_DOWN } from '../commands/table/replication.js'
 import type { Denial } from '../commands/acl/acl-selector.js'
 import { ScriptFlag } from '../commands/table/scripts.js'
-import type { Server } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
 import type { CommandEntry } from '../commands/table/table.js'
-import type { Keyspace } from '../keyspace/keyspace.js'
 import type { Request } from '../resp/request.js'
-import type { Pause } from './clients/pause.js'
 import type { ClientSession } from './clients/session.js'
 import { diskRefusal, storedBytes, transactionDiskRefusal } from './disk-admission.js'
 import { fitsDirectory, newKeyRefusal, transactionNewKeyRefusal } from './key-admission.js'
-import type { OutputAdmission } from './output-admission.js'
-import type { ReplyGate } from './reply-gate.js'
 import { ScriptOverdraft } from './script-overdraft.js'
 import type { ScriptRun } from './script-overdraft.js'
-
-/** What the checks depend on beside the client and the command. */
-export interface AdmissionState {
-  readonly server: Server
-  readonly pause: Pause
-  readonly tick: { readonly gate: ReplyGate | undefined; readonly stableRun: number }
-  readonly keyspace: Keyspace
-  readonly runner: { readonly keyspace: Keyspace; readonly context: { readonly output: OutputAdmission } }
-  /** See Executor. */
-  readonly loading: boolean
-  readonly held: boolean
-  readonly memory: { readonly bytesMax: number; makeRoom(): boolean }
-  readonly passwordRequired: boolean
-}
+import type { Executor } from './executor.js'
 
 const NOT_AUTHENTICATED = 'NOAUTH Authentication required.'
 export const LOADING = 'LOADING Redis is loading the dataset in memory'
@@ -70,13 +52,13 @@ function allowsOom({ flags = 0 }: ScriptRun): boolean {
 
 export class Admission {
   readonly #overdraft = new ScriptOverdraft()
-  readonly #state: AdmissionState
+  readonly #state: Executor
   readonly #exec: CommandEntry | undefined
   /** The Tick.stableRun for which #isOrdinary was found. */
   #checkedRun = 0
   #isOrdinary = false
 
-  constructor(state: AdmissionState, exec: CommandEntry | undefined) {
+  constructor(state: Executor, exec: CommandEntry | undefined) {
     this.#state = state
     this.#exec = exec
   }

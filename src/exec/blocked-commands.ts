@@ -6,55 +6,30 @@ import type { Denial } from '../commands/acl/acl-selector.js'
 import { describeDenial } from '../commands/shared/denial-text.js'
 import { isSetKey } from '../commands/stream/follow/follow-set.js'
 import type { SharedResult, Wait } from '../commands/table/context.js'
-import type { Server } from '../commands/table/server.js'
 import type { Gauges } from '../commands/table/session.js'
 import { Flag } from '../commands/table/spec.js'
 import type { CommandEntry } from '../commands/table/table.js'
 import type { ServerStats } from '../metrics/stats.js'
 import type { Request } from '../resp/request.js'
-import type { Keyspace } from '../keyspace/keyspace.js'
 import { PageMiss } from '../storage/cache/page-misses.js'
-import type { Accounting } from './accounting.js'
-import type { BlockedClients, Served } from './clients/blocked-clients.js'
+import type { Served } from './clients/blocked-clients.js'
 import type { ClientSession } from './clients/session.js'
 import { Waiter } from './clients/wait-queue.js'
 import { WaitingCommand } from './clients/waiting-command.js'
-import type { CommandClock } from './command-clock.js'
 import { NO_REQUEST } from './context.js'
-import type { ExecContext } from './context.js'
-import type { Failures } from './failures.js'
 import { fenceIfTorn } from './quarantine.js'
-import type { ColdWakeups } from './scheduler/cold-wakeups.js'
-import type { Tick } from './tick.js'
+import type { CommandRunner } from './command-runner.js'
 
 const UNBLOCKED = 'UNBLOCKED client unblocked via CLIENT UNBLOCK'
-
-export interface BlockingHost {
-  readonly server: Server
-  readonly blocked: BlockedClients<ClientSession>
-  readonly wakeups: ColdWakeups
-  readonly keyspace: Keyspace
-  readonly context: ExecContext
-  readonly clock: CommandClock
-  readonly tick: Tick
-  readonly accounting: Accounting
-  readonly failures: Failures
-  readonly dead: boolean
-  /** No command that writes may run now. */
-  readonly writesWait: boolean
-  running: boolean
-  bind(session: ClientSession, database: number): void
-  beginTick(): void
-}
 
 export class BlockedCommands {
   /** The wait that the running command has asked for. */
   requested: Wait | undefined = undefined
-  readonly #host: BlockingHost
+  readonly #host: CommandRunner
   readonly #stats: ServerStats
   readonly #shared: SharedResult = { value: undefined }
 
-  constructor(host: BlockingHost, stats: ServerStats) {
+  constructor(host: CommandRunner, stats: ServerStats) {
     this.#host = host
     this.#stats = stats
   }

@@ -16,21 +16,17 @@ import { CommandEnd } from '../storage/cache/command-buffers.js'
 import { PageMiss } from '../storage/cache/page-misses.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import { Accounting } from './accounting.js'
-import type { Admission } from './admission.js'
 import { BlockedClients } from './clients/blocked-clients.js'
 import { ExecContext } from './context.js'
-import type { ContextParts, Preamble } from './context.js'
 import { ColdReads } from './scheduler/cold-reads.js'
 import { ColdWakeups } from './scheduler/cold-wakeups.js'
 import { preloadDeclared, requestRecords } from './scheduler/declared-keys.js'
 import { CommandClock } from './command-clock.js'
-import type { Deadlines } from './scheduler/deadlines.js'
 import type { ExecutorParts } from './executor-parts.js'
 import { Failures } from './failures.js'
 import { keyspaceHooks, keyspaceNotifier } from './clients/keyspace-events.js'
 import type { Monitors } from './clients/monitors.js'
 import type { Pause } from './clients/pause.js'
-import type { PubSub } from './clients/pubsub.js'
 import { fenceIfTorn, refuseQuarantined } from './quarantine.js'
 import { Removals } from './removals.js'
 import type { ReplyStreams } from './scheduler/reply-streams.js'
@@ -42,31 +38,18 @@ import { Transactions } from './transactions.js'
 import type { CommandScheduler } from './scheduler/command-scheduler.js'
 import { WatchedKeys } from './clients/watched-keys.js'
 import { BlockedCommands } from './blocked-commands.js'
+import type { Notifier } from './clients/keyspace-events.js'
+import type { Executor } from './executor.js'
+import type { NodeLimitsJournal } from './node-limits-journal.js'
 
 /** Stands for a command that has ended a step, and runs again as after a yield. */
 const NEXT_STEP = new PageMiss([])
 
-/** What a running command needs of the clients' side of the executor. */
-export interface RunnerServices {
-  readonly admission: Admission
-  readonly tick: Tick
-  readonly deadlines: Deadlines
-  readonly scheduler: CommandScheduler
-  readonly streams: ReplyStreams
-  readonly tracking: Tracking
-  readonly monitors: Monitors
-  readonly pubsub: PubSub
-  readonly pause: Pause
-  readonly held: boolean
-  readonly loading: boolean
-  noteMemory(session: ClientSession): void
-}
-
-export class CommandRunner implements ContextParts {
+export class CommandRunner {
   readonly server: Server
   readonly clock: CommandClock
   readonly tick: Tick
-  readonly preamble: Preamble
+  readonly preamble: NodeLimitsJournal
   readonly scheduler: CommandScheduler
   readonly streams: ReplyStreams
   readonly tracking: Tracking
@@ -83,14 +66,15 @@ export class CommandRunner implements ContextParts {
   keyspace!: Keyspace
   sink!: EffectSink
   context!: ExecContext
-  notifier: ContextParts['notifier']
+  /** Keyspace notifications; undefined while notify-keyspace-events is empty. */
+  notifier: Notifier | undefined
   /** A command is running, so that expired keys join its record. */
   running = false
   /** An invariant is broken, or memory differs from the journal, so nothing more may run. */
   dead = false
 
   readonly #parts: ExecutorParts
-  readonly #services: RunnerServices
+  readonly #services: Executor
   readonly #stats: ServerStats
   readonly #monitors: Monitors
   readonly #pause: Pause
@@ -99,7 +83,7 @@ export class CommandRunner implements ContextParts {
   /** Whose command is running; a script has a session of its own. */
   #client: ClientSession | undefined
 
-  constructor(parts: ExecutorParts, services: RunnerServices) {
+  constructor(parts: ExecutorParts, services: Executor) {
     this.#parts = parts
     this.#services = services
     this.#stats = parts.stats
@@ -321,6 +305,7 @@ export class CommandRunner implements ContextParts {
     this.clock.read()
   }
 
+  /** The running command wrote to a stream with FSYNC ALWAYS. */
   syncBeforeReply(): void {
     if (this.server.config.values.appendfsync !== 'always') this.tick.syncFor(this.#client!)
   }
@@ -330,14 +315,17 @@ export class CommandRunner implements ContextParts {
     return this.#parts.memory.full
   }
 
+  /** The store is being reopened, so nothing may be read. */
   get held(): boolean {
     return this.#services.held
   }
 
+  /** No command that writes may run now. */
   get writesWait(): boolean {
     return this.held || this.#pause.mode !== undefined || this.server.durability.writeFault !== undefined
   }
 
+  /** Takes the running command's wait. */
   park(wait: Wait): void {
     requireEntries(this.blocked.keyCount, wait.keys.length)
     this.waits.request(wait)

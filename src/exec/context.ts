@@ -10,7 +10,6 @@ import { ReplyError } from '../base/errors.js'
 import { settlePrefixes } from '../commands/queue/prefix/settling.js'
 import { queuesOf } from '../commands/queue/queues-of.js'
 import type { KeyspaceQueues } from '../commands/queue/queues-of.js'
-import type { Followers } from '../commands/stream/follow/followers.js'
 import type { CommandContext, Transaction, Wait } from '../commands/table/context.js'
 import type { LongReply } from '../commands/shared/long-reply.js'
 import type { Server } from '../commands/table/server.js'
@@ -22,41 +21,10 @@ import type { UnjournaledChanges } from '../storage/cache/unjournaled-changes.js
 import { verifiesCheckpoints } from '../storage/checkpoint/snapshot-verifier.js'
 import type { EffectArgument, EffectSink } from '../storage/wal/effects.js'
 import type { Database, Keyspace } from '../keyspace/keyspace.js'
-import type { BlockedClients } from './clients/blocked-clients.js'
-import type { Notifier } from './clients/keyspace-events.js'
 import { OutputAdmission } from './output-admission.js'
-import type { ReplyStreams } from './scheduler/reply-streams.js'
 import type { ClientSession } from './clients/session.js'
 import { argumentsOf, journaledForm } from './staged-arguments.js'
-import type { Tracking } from './clients/tracking.js'
-import type { WatchedKeys } from './clients/watched-keys.js'
-
-/** An effect that must precede the next one. Settings can change inside a transaction. */
-export interface Preamble {
-  readonly isDue: boolean
-  /** Afterwards it counts as journaled. */
-  take(): readonly EffectArgument[]
-}
-
-/** What contexts share; made once by the executor. */
-export interface ContextParts {
-  readonly server: Server
-  readonly keyspace: Keyspace
-  readonly sink: EffectSink
-  readonly watched: WatchedKeys
-  readonly tracking: Tracking
-  readonly blocked: BlockedClients<ClientSession>
-  readonly followers: Followers
-  /** Keyspace notifications; undefined while notify-keyspace-events is empty. */
-  notifier: Notifier | undefined
-  readonly streams: ReplyStreams
-  readonly tick: { readonly activity: number; recorded(): void }
-  readonly preamble: Preamble
-  /** Takes the running command's wait. */
-  park(wait: Wait): void
-  /** The running command wrote to a stream with FSYNC ALWAYS. */
-  syncBeforeReply(): void
-}
+import type { CommandRunner } from './command-runner.js'
 
 export class ExecContext implements CommandContext {
   request = NO_REQUEST
@@ -79,7 +47,7 @@ export class ExecContext implements CommandContext {
   caughtErrors = 0
   readonly output: OutputAdmission
 
-  readonly #parts: ContextParts
+  readonly #parts: CommandRunner
   readonly #sink: EffectSink
   readonly #changes: UnjournaledChanges
   readonly #queues: KeyspaceQueues
@@ -94,7 +62,7 @@ export class ExecContext implements CommandContext {
   /** The keys of noteMember(). */
   readonly #members: string[] = []
 
-  constructor(parts: ContextParts, transaction: Transaction) {
+  constructor(parts: CommandRunner, transaction: Transaction) {
     this.#parts = parts
     this.#sink = parts.sink
     this.#changes = parts.keyspace.rows.attempt.changes

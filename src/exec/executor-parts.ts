@@ -16,8 +16,8 @@ import type { ClientSession } from './clients/session.js'
 import type { SessionRegistry } from './clients/session-registry.js'
 import type { SlowlogList } from '../metrics/slowlog.js'
 import type { ServerStats } from '../metrics/stats.js'
-import type { Preamble } from './context.js'
 import type { Commit } from './tick.js'
+import type { NodeLimitsJournal } from './node-limits-journal.js'
 
 export interface ExecutorParts {
   readonly server: Server
@@ -35,7 +35,8 @@ export interface ExecutorParts {
   readonly budget?: { enforce(): void }
   readonly clientMemory: ClientMemory
   readonly replies?: ReplyBudget
-  readonly preamble: Preamble
+  /** An effect that must precede the next one. Settings can change inside a transaction. */
+  readonly preamble: NodeLimitsJournal
   /** An invariant of ours is broken: nothing more may be executed. Logs and stops the process. */
   panic(error: unknown, doing: string): void
   /** A client that reads nothing of a long reply for this long is closed; 0 for never. */

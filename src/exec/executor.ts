@@ -9,7 +9,6 @@ import type { LargeRequest } from '../resp/large-request.js'
 import type { Request } from '../resp/request.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import { Admission } from './admission.js'
-import type { AdmissionState } from './admission.js'
 import { BusyClients } from './clients/busy-clients.js'
 import type { CommandClock } from './command-clock.js'
 import { CommandRunner } from './command-runner.js'
@@ -44,7 +43,7 @@ const COMMANDS_PER_BUDGET_CHECK = 32
 const DISK_BYTES_PER_COMMAND = 128 << 10
 const STEP_POLL_MS = 100
 
-export class Executor implements SessionHost, AdmissionState {
+export class Executor implements SessionHost {
   readonly runner: CommandRunner
   readonly server: Server
   readonly tracking: Tracking

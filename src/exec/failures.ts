@@ -5,23 +5,16 @@ import { isAllocationFailure } from '../base/allocation.js'
 import { CorruptionError, ReplyError, replyErrors, StoreError } from '../base/errors.js'
 import { cutOffText } from '../commands/stream/steps.js'
 import type { Request } from '../resp/request.js'
-import type { Keyspace } from '../keyspace/keyspace.js'
 import type { ExecutorParts } from './executor-parts.js'
 import type { ClientSession } from './clients/session.js'
 import { Flag } from '../commands/table/spec.js'
-
-export interface FailureHost {
-  /** Its rows know whether the running command has changed anything. */
-  readonly keyspace: Keyspace
-  /** An invariant is broken, so nothing more may run. */
-  dead: boolean
-}
+import type { CommandRunner } from './command-runner.js'
 
 export class Failures {
-  readonly #host: FailureHost
+  readonly #host: CommandRunner
   readonly #parts: Pick<ExecutorParts, 'table' | 'stats' | 'corrupt' | 'panic'>
 
-  constructor(host: FailureHost, parts: Pick<ExecutorParts, 'table' | 'stats' | 'corrupt' | 'panic'>) {
+  constructor(host: CommandRunner, parts: Pick<ExecutorParts, 'table' | 'stats' | 'corrupt' | 'panic'>) {
     this.#host = host
     this.#parts = parts
   }

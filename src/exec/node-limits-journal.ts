@@ -4,9 +4,8 @@
 import { journaledLimits, NODE_LIMITS_COMMAND } from '../commands/stream/write/node-limits.js'
 import type { WriteSettings } from '../commands/table/settings.js'
 import type { EffectArgument } from '../storage/wal/effects.js'
-import type { Preamble } from './context.js'
 
-export class NodeLimitsJournal implements Preamble {
+export class NodeLimitsJournal {
   isDue = true
   readonly #values: WriteSettings
   readonly #onTaken: () => void
@@ -22,6 +21,7 @@ export class NodeLimitsJournal implements Preamble {
     this.isDue = true
   }
 
+  /** Afterwards it counts as journaled. */
   take(): readonly EffectArgument[] {
     this.isDue = false
     this.#onTaken()

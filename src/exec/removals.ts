@@ -3,21 +3,14 @@
 
 import { bulkBytesMax } from '../base/bulk.js'
 import type { Database } from '../keyspace/keyspace.js'
-import type { ExecContext } from './context.js'
 import type { ServerStats } from '../metrics/stats.js'
-
-/** What this needs of the executor. */
-export interface RemovalHost {
-  readonly context: ExecContext
-  /** A command is running, whose record takes the effect. */
-  readonly running: boolean
-}
+import type { CommandRunner } from './command-runner.js'
 
 export class Removals {
-  readonly #host: RemovalHost
+  readonly #host: CommandRunner
   readonly #stats: ServerStats
 
-  constructor(host: RemovalHost, stats: ServerStats) {
+  constructor(host: CommandRunner, stats: ServerStats) {
     this.#host = host
     this.#stats = stats
   }

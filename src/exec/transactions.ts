@@ -7,23 +7,11 @@ import { Denied } from '../commands/acl/acl-selector.js'
 import type { Transaction } from '../commands/table/context.js'
 import type { Stats } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
-import type { CommandEntry } from '../commands/table/table.js'
-import type { Request } from '../resp/request.js'
-import type { Keyspace } from '../keyspace/keyspace.js'
 import type { Admission } from './admission.js'
-import type { ExecContext } from './context.js'
 import { TransactionQueue } from './multi.js'
 import type { QueuedCommand } from './multi.js'
 import type { ClientSession } from './clients/session.js'
-import type { WatchedKeys } from './clients/watched-keys.js'
-
-export interface TransactionHost {
-  readonly context: ExecContext
-  readonly keyspace: Keyspace
-  readonly watched: WatchedKeys
-  /** Runs one command inside the running one and writes its reply. */
-  callInside(command: CommandEntry, session: ClientSession, request: Request): void
-}
+import type { CommandRunner } from './command-runner.js'
 
 export const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
 
@@ -37,11 +25,11 @@ const DENIED_AT_EXEC: Record<number, string> = {
 }
 
 export class Transactions implements Transaction {
-  readonly #host: TransactionHost
+  readonly #host: CommandRunner
   readonly #stats: Pick<Stats, 'totalErrorReplies'>
   readonly #admission: Admission
 
-  constructor(host: TransactionHost, stats: Pick<Stats, 'totalErrorReplies'>, admission: Admission) {
+  constructor(host: CommandRunner, stats: Pick<Stats, 'totalErrorReplies'>, admission: Admission) {
     this.#admission = admission
     this.#host = host
     this.#stats = stats

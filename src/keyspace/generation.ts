@@ -22,7 +22,6 @@ import { KeyDirectory } from './key-directory.js'
 import { KeyEntry, KeyRow, PACKED } from './key-entry.js'
 import { hashBytes } from './key-hash.js'
 import { KeyLookup } from './key-lookup.js'
-import type { LookupHost } from './key-lookup.js'
 import { Field, Mark, NO_RECORD } from './key-records.js'
 import type { RecordRef } from './key-records.js'
 import { OpenKeys } from './open-keys.js'
@@ -48,7 +47,7 @@ export class GenerationContext {
   }
 }
 
-export class Generation implements LookupHost {
+export class Generation {
   readonly keys = new KeyLookup(this)
   directory: KeyDirectory
   quarantined: Set<KeyEntry> | undefined = undefined
@@ -113,6 +112,7 @@ export class Generation implements LookupHost {
     return this.directory
   }
 
+  /** The entry of a record; undefined while the key is closed. */
   openEntry(ref: RecordRef): KeyEntry | undefined {
     const { records } = this.directory
     return records.has(ref, Mark.Open) ? this.#context.openKeys.at(records.get(ref, Field.Stamp)) : undefined

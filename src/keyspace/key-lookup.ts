@@ -2,11 +2,10 @@
 // key up when it is parsed, when it runs, and again to create it.
 
 import { latin1Of } from '../base/copy-bytes.js'
-import type { KeyDirectory } from './key-directory.js'
 import type { KeyEntry } from './key-entry.js'
 import { hashBytes, hashName } from './key-hash.js'
 import { NO_RECORD } from './key-records.js'
-import type { RecordRef } from './key-records.js'
+import type { Generation } from './generation.js'
 
 /** A longer name would be kept alive for nothing. */
 const KEPT_LENGTH_MAX = 1024
@@ -18,15 +17,8 @@ export interface KeptName {
   keyHash: number
 }
 
-export interface LookupHost {
-  readonly directory: KeyDirectory
-  /** The entry of a record; undefined while the key is closed. */
-  openEntry(ref: RecordRef): KeyEntry | undefined
-  open(ref: RecordRef, name: string, hash: number): KeyEntry
-}
-
 export class KeyLookup {
-  readonly #host: LookupHost
+  readonly #host: Generation
   /** Compared by Object.is(), which tells the very same string at a glance, where === calls a function. */
   #lastName: string | undefined = undefined
   #lastHash = 0
@@ -34,7 +26,7 @@ export class KeyLookup {
   /** What expect() has found, by the low bits of its hash. */
   #expected: (KeyEntry | undefined)[] | undefined = undefined
 
-  constructor(host: LookupHost) {
+  constructor(host: Generation) {
     this.#host = host
   }
 

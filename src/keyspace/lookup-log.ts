@@ -8,15 +8,10 @@ import { assert } from '../base/assert.js'
 import type { ColdAccess } from '../storage/cache/cold-access.js'
 import type { Database } from './database.js'
 import type { KeyEntry } from './key-entry.js'
+import type { Keyspace } from './keyspace.js'
 
 /** Arrays that grow beyond this length are emptied when the run ends, to free their memory. */
 const KEPT_MAX = 1024
-
-export interface LookupCounts {
-  hits: number
-  misses: number
-  readonly hooks: { onMissed?(db: Database, key: string): void }
-}
 
 /** A state to which the log can return. */
 class Savepoint {
@@ -27,7 +22,7 @@ class Savepoint {
 }
 
 export class LookupLog {
-  readonly #counts: LookupCounts
+  readonly #counts: Keyspace
   readonly #pageMisses: ColdAccess
   readonly #run = new Savepoint()
   readonly #call = new Savepoint()
@@ -38,7 +33,7 @@ export class LookupLog {
   #accesses = 0
   readonly #events: { readonly db: Database; readonly key: string }[] = []
 
-  constructor(counts: LookupCounts, pageMisses: ColdAccess) {
+  constructor(counts: Keyspace, pageMisses: ColdAccess) {
     this.#counts = counts
     this.#pageMisses = pageMisses
   }

@@ -8,9 +8,9 @@
 
 import type { Clock } from 'millrace-client/shared/clock'
 import { Task } from '../base/task.js'
-import type { PageCache } from '../storage/rows.js'
 import type { Database, KeyInfo, Keyspace } from '../keyspace/keyspace.js'
 import type { Eviction } from './eviction.js'
+import type { ClockCache } from '../storage/cache/page-cache.js'
 
 /** The memory of all clients together, and their limit. */
 export interface ClientUsage {
@@ -27,7 +27,7 @@ export interface MemoryHost {
   readonly clients: ClientUsage
   readonly eviction: Eviction
   keyspace(): Keyspace
-  cache(): PageCache
+  cache(): ClockCache
   luaBytes(): number
   /** False while no key may go: loading, a pause, a script that is being waited for, a journal that takes no writes. */
   mayEvict(): boolean

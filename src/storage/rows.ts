@@ -12,6 +12,7 @@ import type { PackedStore } from './packed/packed-store.js'
 import type { Row, StoreObject, Table } from './row.js'
 import type { ReadSnapshot } from './lmdb/read-snapshot.js'
 import type { Windows } from './cache/windows.js'
+import type { ClockCache } from './cache/page-cache.js'
 
 export interface Rows {
   /** Nothing may be changed: markDirty() and its like are not to be called. */
@@ -92,7 +93,7 @@ export interface Rows {
    */
   drop(object: StoreObject, treeIds: readonly number[]): void
   /** Tells the page cache of bytes of clean, evictable memory. */
-  readonly cache: PageCache
+  readonly cache: ClockCache
   readonly arena: PageArena
 }
 
@@ -140,43 +141,4 @@ export interface BorrowedRow {
 export interface PartHolder {
   /** Looks at a few of its parts and unloads the clean ones. False when that ended a pass over all of them. */
   unloadSome(): boolean
-}
-
-export interface PageCache {
-  /** Holders add and remove themselves. */
-  readonly partHolders: Set<PartHolder>
-  /**
-   * Unloads clean parts of values that stay open, and returns the bytes freed. Between commands only. The work is
-   * bounded unless `bytes` is Infinity.
-   */
-  unloadParts(bytes: number): number
-  /** Adds something that was just read or has just become resident. */
-  admit(item: Evictable): void
-  /**
-   * As admit(), of a page that was read, perhaps never to be used again. Its `usedTick` is that of its last use.
-   * @param treeBytes the size of all pages of its tree
-   */
-  admitRead(item: Evictable, treeBytes?: number): void
-  /** Notes a use. Inlined by callers as `item.usedTick = cache.tick`. */
-  readonly tick: number
-  /** Corrects the byte count of an item that grew or shrank by `delta`. */
-  resized(item: Evictable, delta: number): void
-  /** Takes an item out whose memory is gone (its page was removed or its object dropped). */
-  forget(item: Evictable): void
-  readonly bytesUsed: number
-  /**
-   * Memory that the cache cannot evict: the key directory, and the objects of open values. Each owner adds its bytes
-   * here, and subtracts them when it is released.
-   */
-  heldBytes: number
-  /** Pages that only long replies keep in memory. */
-  pinnedBytes: number
-  /**
-   * Evicts until so many bytes are free, or nothing clean is left, whatever the budget is. Between commands only.
-   * Returns the bytes freed.
-   */
-  shed(bytes: number): number
-  bytesMax: number
-  /** The part of `bytesMax` that is left for evictable items. */
-  readonly roomBytes: number
 }

@@ -6,30 +6,20 @@
 // left it; (3) a reply leaves at once only if nothing of its client waits to leave before it.
 
 import { Flag } from '../../commands/table/spec.js'
-import type { CommandTable, CommandEntry } from '../../commands/table/table.js'
+import type { CommandEntry } from '../../commands/table/table.js'
 import type { Request } from '../../resp/request.js'
-import type { CommandRunner } from '../command-runner.js'
 import type { ClientSession } from './session.js'
-import type { Tick } from '../tick.js'
 import { closeIfHttp } from './http-guard.js'
-
-/** What this needs of the executor. */
-export interface BusyHost {
-  readonly runner: Pick<CommandRunner, 'context' | 'keyspace' | 'callInside' | 'server'>
-  readonly table: CommandTable
-  readonly tick: Tick
-  refusal(session: ClientSession, command: CommandEntry, request: Request): string | undefined
-  refuse(session: ClientSession, command: CommandEntry | undefined, text: string): void
-}
+import type { Executor } from '../executor.js'
 
 export class BusyClients {
   /** A script is being waited for. */
   active = false
   /** What clients are answered then. */
   #text = ''
-  readonly #host: BusyHost
+  readonly #host: Executor
 
-  constructor(host: BusyHost) {
+  constructor(host: Executor) {
     this.#host = host
   }
 

@@ -24,7 +24,7 @@ import type { RunningReply } from '../scheduler/reply-streams.js'
 import { DELAYED_INPUT_BYTES_MAX, WAIT_RULES } from './session-wait.js'
 import type { SessionWait, WaitKind } from './session-wait.js'
 import type { ClientHandler, Transport } from './transport.js'
-import type { WatchedKey, Watcher } from './watched-keys.js'
+import type { WatchedKey } from './watched-keys.js'
 import { sizeRefusal, UNCHECKED_REQUEST_BYTES } from '../request-size.js'
 
 /** What a session needs of the executor. */
@@ -83,7 +83,7 @@ export interface SealedOutput {
   readonly starts: RunningReply | undefined
 }
 
-export class ClientSession implements Session, ClientHandler, Watcher {
+export class ClientSession implements Session, ClientHandler {
   name = ''
   libName = ''
   libVersion = ''
@@ -116,6 +116,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   /** CLIENT TRACKING; tracking.ts changes it. */
   tracking: TrackingState | undefined = undefined
   followSet: FollowSet | undefined = undefined
+  /** A watched key changed since WATCH. */
   watchBroken = false
   readonly watchedKeys: WatchedKey[] = []
   /** Names it subscribed to; pubsub.ts changes them. */

@@ -7,23 +7,17 @@
 //
 // Keys are known by name alone, not by database, as in Redis.
 
-import type { Config } from '../../config/config.js'
 import { entriesFit, requireEntries } from '../../base/working-memory.js'
 import type { Tracking as TrackingCommands } from '../../commands/table/server.js'
 import type { Session, TrackingOptions, TrackingState } from '../../commands/table/session.js'
 import { Flag } from '../../commands/table/spec.js'
 import { keysOf } from '../../commands/table/table.js'
-import type { CommandTable, CommandEntry } from '../../commands/table/table.js'
+import type { CommandEntry } from '../../commands/table/table.js'
 import { ReplyWriter } from '../../resp/reply-writer.js'
 import type { Request } from '../../resp/request.js'
 import type { ClientSession } from './session.js'
 import { WAIT_RULES } from './session-wait.js'
-
-export interface TrackingHost {
-  readonly table: CommandTable
-  readonly sessions: { get(id: number): ClientSession | undefined }
-  readonly server: { readonly config: Config }
-}
+import type { ExecutorParts } from '../executor-parts.js'
 
 interface Prefix {
   readonly clients: Set<ClientSession>
@@ -41,7 +35,7 @@ const SCRIPT_RUNNERS = new Set(['eval_ro', 'evalsha_ro', 'fcall_ro'])
 
 export class Tracking implements TrackingCommands {
   active = false
-  readonly #host: TrackingHost
+  readonly #host: ExecutorParts
   readonly #clients = new Set<ClientSession>()
   /** Readers by key; keys in the order in which they were first read. */
   readonly #readers = new Map<string, Set<number>>()
@@ -53,7 +47,7 @@ export class Tracking implements TrackingCommands {
   /** How often in a row too many keys were left. */
   #excesses = 0
 
-  constructor(host: TrackingHost) {
+  constructor(host: ExecutorParts) {
     this.#host = host
   }
 

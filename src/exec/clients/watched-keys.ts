@@ -1,12 +1,7 @@
 // WATCH: which clients watch which keys, in all databases. A change marks every watcher of the key once; EXEC of a
 // marked client runs nothing. Databases are known by index: SWAPDB changes what an index holds, not who watches it.
 
-/** What WATCH keeps at a client. */
-export interface Watcher {
-  /** A watched key changed since WATCH. */
-  watchBroken: boolean
-  readonly watchedKeys: WatchedKey[]
-}
+import type { ClientSession } from './session.js'
 
 export interface WatchedKey {
   readonly database: number
@@ -15,11 +10,11 @@ export interface WatchedKey {
 
 export class WatchedKeys {
   /** With each watcher, whether the key existed when it was watched. */
-  readonly #byDatabase = new Map<number, Map<string, Map<Watcher, boolean>>>()
+  readonly #byDatabase = new Map<number, Map<string, Map<ClientSession, boolean>>>()
   /** Number of watched keys, each counted once. */
   size = 0
 
-  watch(watcher: Watcher, database: number, key: string, existed: boolean): void {
+  watch(watcher: ClientSession, database: number, key: string, existed: boolean): void {
     let keys = this.#byDatabase.get(database)
     if (keys === undefined) {
       keys = new Map()
@@ -37,7 +32,7 @@ export class WatchedKeys {
   }
 
   /** Forgets everything `watcher` watches, and that any of it changed. */
-  unwatch(watcher: Watcher): void {
+  unwatch(watcher: ClientSession): void {
     watcher.watchBroken = false
     for (const { database, key } of watcher.watchedKeys) {
       const keys = this.#byDatabase.get(database)

@@ -14,13 +14,13 @@ import type { PageMiss, RowRef } from '../../storage/cache/page-misses.js'
 import { Retry } from '../../storage/cache/retry.js'
 import { isReadError } from '../../storage/lmdb/row-reader.js'
 import type { StoreObject } from '../../storage/row.js'
-import type { Database, Keyspace } from '../../keyspace/keyspace.js'
+import type { Database } from '../../keyspace/keyspace.js'
 import type { KeyValue } from '../../types/key-value.js'
 import type { ClientSession } from '../clients/session.js'
 import { Convoys } from './convoys.js'
 import type { Convoy } from './convoys.js'
 import { callsOf, DECLARED_MAX } from './declared-keys.js'
-import type { CommandScheduler } from './command-scheduler.js'
+import type { CommandRunner } from '../command-runner.js'
 
 /** A script finds its keys one by one. */
 const SCRIPT_RUNS_MAX = 128
@@ -50,15 +50,8 @@ export interface ColdRead {
   convoy: Convoy | undefined
 }
 
-export interface ColdHost {
-  readonly keyspace: Keyspace
-  readonly scheduler: CommandScheduler
-  /** The store is being reopened, so nothing may be read. */
-  readonly held: boolean
-}
-
 export class ColdReads {
-  readonly #host: ColdHost
+  readonly #host: CommandRunner
   readonly #convoys = new Convoys()
   /** Commands that wait at present. */
   waiting = 0
@@ -66,7 +59,7 @@ export class ColdReads {
   #readingUs = 0
   #lastReaderId = 0
 
-  constructor(host: ColdHost) {
+  constructor(host: CommandRunner) {
     this.#host = host
   }
 
@@ -233,7 +226,7 @@ class Arrival {
   #next = 0
 
   constructor(
-    readonly host: ColdHost,
+    readonly host: CommandRunner,
     readonly session: ClientSession,
     readonly cold: ColdRead,
     readonly refs: readonly RowRef[],

@@ -6,19 +6,12 @@ import type { CommandEntry } from '../../commands/table/table.js'
 import type { Request } from '../../resp/request.js'
 import type { PageMiss } from '../../storage/cache/page-misses.js'
 import { Retry } from '../../storage/cache/retry.js'
-import type { BlockedClients } from '../clients/blocked-clients.js'
 import type { Waiter } from '../clients/wait-queue.js'
 import type { ClientSession } from '../clients/session.js'
 import { namedKeys } from '../named-keys.js'
 import { Pins } from './cold-reads.js'
-import type { ColdHost, ColdReads } from './cold-reads.js'
 import { callsOf } from './declared-keys.js'
-
-export interface WakeupHost extends ColdHost {
-  readonly blocked: BlockedClients<ClientSession>
-  readonly cold: ColdReads
-  background(work: () => void): void
-}
+import type { CommandRunner } from '../command-runner.js'
 
 interface Wakeup {
   readonly database: number
@@ -33,12 +26,12 @@ interface Wakeup {
 }
 
 export class ColdWakeups {
-  readonly #host: WakeupHost
+  readonly #host: CommandRunner
   readonly pending = new Map<string, Wakeup>()
   #lastOrder = 0
   #flushing = false
 
-  constructor(host: WakeupHost) {
+  constructor(host: CommandRunner) {
     this.#host = host
   }
 

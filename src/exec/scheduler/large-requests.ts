@@ -8,36 +8,21 @@
 
 import { ReplyError } from '../../base/errors.js'
 import { STAGE_COMMAND } from '../../commands/server/staged.js'
-import type { CommandTable, CommandEntry } from '../../commands/table/table.js'
+import type { CommandEntry } from '../../commands/table/table.js'
 import type { LargeArgument } from '../../resp/large-argument.js'
 import type { LargeRequest } from '../../resp/large-request.js'
-import type { Request } from '../../resp/request.js'
 import type { Staging } from '../../storage/wal/effects.js'
-import type { CommandRunner } from '../command-runner.js'
 import type { ClientSession } from '../clients/session.js'
-import type { CommandScheduler } from './command-scheduler.js'
+import type { Executor } from '../executor.js'
 
 /** Chunks in a part: half a MiB is some milliseconds of writing. */
 const CHUNKS_PER_PART = 8
 
-export interface LargeHost {
-  readonly runner: Pick<CommandRunner, 'context' | 'sink' | 'dead' | 'background' | 'server'>
-  readonly scheduler: CommandScheduler
-  readonly table: CommandTable
-  readonly busyClients: { readonly active: boolean }
-  readonly monitors: { readonly size: number }
-  execute(session: ClientSession, request: Request): void
-  refusal(session: ClientSession, command: CommandEntry, request: Request): string | undefined
-  mustWait(session: ClientSession, command: CommandEntry, request: Request): boolean
-  refuse(session: ClientSession, command: CommandEntry | undefined, text: string): void
-  enlist(session: ClientSession): void
-}
-
 export class LargeRequests {
-  readonly #host: LargeHost
+  readonly #host: Executor
   #lastId = 0
 
-  constructor(host: LargeHost) {
+  constructor(host: Executor) {
     this.#host = host
   }
 
@@ -71,7 +56,7 @@ class Stage {
   #nextChunk = 0
 
   constructor(
-    readonly host: LargeHost,
+    readonly host: Executor,
     readonly session: ClientSession,
     readonly command: CommandEntry,
     readonly request: LargeRequest,

@@ -2,24 +2,13 @@
 
 import { ReplyError } from '../../base/errors.js'
 import type { Reply } from '../../resp/reply.js'
-import type { ExecContext } from '../context.js'
-import type { Failures } from '../failures.js'
 import type { ClientSession } from '../clients/session.js'
-import type { Tick } from '../tick.js'
-
-/** What this needs of the executor. */
-export interface LaterHost {
-  readonly context: ExecContext
-  readonly tick: Tick
-  readonly dead: boolean
-  background(work: () => void): void
-  readonly failures: Failures
-}
+import type { CommandRunner } from '../command-runner.js'
 
 export class LaterReplies {
-  readonly #host: LaterHost
+  readonly #host: CommandRunner
 
-  constructor(host: LaterHost) {
+  constructor(host: CommandRunner) {
     this.#host = host
   }
 

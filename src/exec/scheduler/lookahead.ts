@@ -10,9 +10,9 @@ import { Retry } from '../../storage/cache/retry.js'
 import { isReadError } from '../../storage/lmdb/row-reader.js'
 import { Table } from '../../storage/row.js'
 import type { ClientSession } from '../clients/session.js'
-import type { ColdHost } from './cold-reads.js'
 import { coldKeys, preloadCalls, readsValue } from './declared-keys.js'
 import type { Call } from './declared-keys.js'
+import type { CommandRunner } from '../command-runner.js'
 
 /** Commands of one client that are looked at before their turn. More gain no speed, and delay others. */
 const COMMANDS_MAX = 32
@@ -20,10 +20,10 @@ const COMMANDS_MAX = 32
 const FETCHES_MAX = 5
 
 export class Lookahead {
-  readonly #host: ColdHost
+  readonly #host: CommandRunner
   readonly #table: CommandTable
 
-  constructor(host: ColdHost, table: CommandTable) {
+  constructor(host: CommandRunner, table: CommandTable) {
     this.#host = host
     this.#table = table
   }

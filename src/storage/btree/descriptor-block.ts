@@ -9,7 +9,7 @@
 import { assert } from '../../base/assert.js'
 import { CorruptionError } from '../../base/errors.js'
 import { numberedKey, Row, Table, type StoreObject } from '../row.js'
-import type { Evictable, PageCache } from '../rows.js'
+import type { Evictable } from '../rows.js'
 import { ByteReader } from '../pages/byte-reader.js'
 import { PAGE_KIND, type Page } from '../pages/page.js'
 import { NODES_INLINE_MAX, NODES_PER_BLOCK_MAX } from './block-body.js'
@@ -17,6 +17,7 @@ import type { BlockBody } from './block-body.js'
 import { compareSeparator, DESCRIPTOR_BYTES_EXPECTED, scanDescriptors } from './encoded-descriptors.js'
 import type { TreeIdentity } from './page-node.js'
 import { decodePageRow, encodePageRow } from '../pages/page-row.js'
+import type { ClockCache } from '../cache/page-cache.js'
 
 /** Number of the inline block; rows begin at 1. */
 export const INLINE_BLOCK_NO = 0
@@ -110,7 +111,7 @@ export class DescriptorBlock<K, P extends Page<K>> extends Row implements Evicta
   }
 
   /** `body` is its body from now on, and in the cache. */
-  admit(body: BlockBody<K, P>, cache: PageCache): void {
+  admit(body: BlockBody<K, P>, cache: ClockCache): void {
     this.body = body
     this.encoded = this.#evicted = undefined
     this.charge(cache)
@@ -118,7 +119,7 @@ export class DescriptorBlock<K, P extends Page<K>> extends Row implements Evicta
   }
 
   /** As admit(), but caches the bytes from decodeRow() instead of a body. */
-  admitEncoded(encoded: Buffer, cache: PageCache): void {
+  admitEncoded(encoded: Buffer, cache: ClockCache): void {
     assert(!this.isLoaded, 'a block is read while it is not in memory')
     this.encoded = encoded
     this.charge(cache)
@@ -126,7 +127,7 @@ export class DescriptorBlock<K, P extends Page<K>> extends Row implements Evicta
   }
 
   /** Reports the block's current memory use to the cache. */
-  charge(cache: PageCache): void {
+  charge(cache: ClockCache): void {
     if (this.inline) return
     const delta = this.memoryBytes - this.cachedBytes
     this.cachedBytes += delta

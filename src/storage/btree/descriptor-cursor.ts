@@ -6,29 +6,21 @@ import type { Requests } from '../cache/requests.js'
 import type { Page } from '../pages/page.js'
 import { Table } from '../row.js'
 import type { BlockBody } from './block-body.js'
-import type { BlockList } from './block-list.js'
-import type { DescriptorBlock } from './descriptor-block.js'
 import type { Descriptor } from './encoded-descriptors.js'
 import type { PageNode } from './page-node.js'
 import { rowsOfPage } from './page-read.js'
-
-/** What a cursor needs of its tree. */
-export interface DescriptorSource<K, P extends Page<K>> {
-  readonly list: BlockList<K, P>
-  /** Reads the block if necessary. The result may be a temporary body, in which no node must be made. */
-  descriptorsOf(block: DescriptorBlock<K, P>): BlockBody<K, P>
-}
+import type { PageTree } from './page-tree.js'
 
 export class DescriptorCursor<K, P extends Page<K>> {
   /** Each successful move sets `body`, `index` and `page`. */
   body!: BlockBody<K, P>
   index = 0
   page!: Readonly<Descriptor>
-  readonly #tree: DescriptorSource<K, P>
+  readonly #tree: PageTree<K, P>
   readonly #requests: Requests
   readonly #numbers: Descriptor = { pageNo: 0, count: 0, bodyBytes: 0, summary: 0, deltaBytes: 0, deltaRuns: 0 }
 
-  constructor(tree: DescriptorSource<K, P>, requests: Requests) {
+  constructor(tree: PageTree<K, P>, requests: Requests) {
     this.#tree = tree
     this.#requests = requests
   }

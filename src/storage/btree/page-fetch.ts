@@ -3,11 +3,10 @@
 import { unlessCorrupt } from '../../base/errors.js'
 import { Requests } from '../cache/requests.js'
 import type { Page } from '../pages/page.js'
-import type { Rows } from '../rows.js'
 import type { BlockBody } from './block-body.js'
 import { DescriptorCursor } from './descriptor-cursor.js'
-import type { DescriptorSource } from './descriptor-cursor.js'
 import type { PageNode } from './page-node.js'
+import type { PageTree } from './page-tree.js'
 
 /** A range that lacks so many pages is a scan. A shorter one is as urgent as other commands. */
 export const SCAN_PAGES_MIN = 16
@@ -47,7 +46,7 @@ export function nodesBeside<K, P extends Page<K>>(
  * @param pagesPerRead, hasWaited see SequentialReads.claim()
  */
 export function readAhead<K, P extends Page<K>>(
-  tree: DescriptorSource<K, P> & { readonly rows: Rows },
+  tree: PageTree<K, P>,
   body: BlockBody<K, P>,
   index: number,
   pagesPerRead: number,

@@ -6,7 +6,7 @@
 import { assert } from '../../base/assert.js'
 import { NO_CHUNK } from '../deltas/stored-chunk.js'
 import { numberedKey, Row, Table, type StoreObject } from '../row.js'
-import type { Evictable, PageCache } from '../rows.js'
+import type { Evictable } from '../rows.js'
 import type { ByteWriter } from '../pages/byte-writer.js'
 import type { BlockBody } from './block-body.js'
 import { writeDescriptor } from './encoded-descriptors.js'
@@ -15,6 +15,7 @@ import type { KeyFilter } from '../pages/key-filter.js'
 import type { DeltaRun } from './page-delta.js'
 import type { PagePin } from './page-pin.js'
 import { newPageRow, PAGE_HEADER, PageImage } from '../pages/page-row.js'
+import type { ClockCache } from '../cache/page-cache.js'
 
 /** What the rows of a tree have in common. The owner changes when the tree is cleared: see OrderedPages.clear(). */
 export interface TreeIdentity<K, P extends Page<K>> {
@@ -95,7 +96,7 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
   }
 
   /** `page` is its page from now on, and in the cache. */
-  admit(page: P, cache: PageCache): void {
+  admit(page: P, cache: ClockCache): void {
     this.resident = page
     this.filter = undefined
     this.cachedBytes = page.memoryBytes
@@ -103,7 +104,7 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
   }
 
   /** Tells the cache what its page, which is resident, takes after a change. */
-  resized(cache: PageCache): void {
+  resized(cache: ClockCache): void {
     const delta = this.resident!.memoryBytes - this.cachedBytes
     if (delta === 0) return
     this.cachedBytes += delta

@@ -4,19 +4,19 @@
 // Invariant: `page` has the state that it had when the pin was made, as long as anybody holds the pin.
 
 import type { Page, PageCodec } from '../pages/page.js'
-import type { PageCache } from '../rows.js'
+import type { ClockCache } from '../cache/page-cache.js'
 
 export class PagePin<P extends Page<unknown>> {
   /** Replies that hold it. */
   holders = 0
-  readonly #cache: PageCache
+  readonly #cache: ClockCache
   /** The memory of a page that its tree has given up, and 0 before that. */
   #ownBytes = 0
 
   /** @param isOwn the tree does not have the page in memory */
   constructor(
     public page: P,
-    cache: PageCache,
+    cache: ClockCache,
     isOwn: boolean,
   ) {
     this.#cache = cache

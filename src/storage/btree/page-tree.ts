@@ -117,7 +117,10 @@ export abstract class PageTree<K, P extends Page<K>> {
     return this.#nodeIn(this.bodyOf(block), index)
   }
 
-  /** See DescriptorSource. @throws CorruptionError */
+  /**
+   * Reads the block if necessary. The result may be a temporary body, in which no node must be made.
+   * @throws CorruptionError
+   */
   descriptorsOf(block: DescriptorBlock<K, P>): BlockBody<K, P> {
     block.usedTick = this.rows.cache.tick
     return block.body ?? new BlockBody(block, this.#encodedOf(block))

@@ -6,6 +6,7 @@
 
 import { assert } from '../../base/assert.js'
 import { Holder, PooledBuffer } from '../../base/buffer-pool.js'
+import type { Windows } from './windows.js'
 
 /** Beyond this limit, a command allocates what it needs. */
 const BYTES_MAX = 2 << 20
@@ -18,17 +19,12 @@ export const enum CommandEnd {
   Abandoned,
 }
 
-/** Keeps other memory for the running command. */
-export interface Lender {
-  commandEnded(end: CommandEnd): void
-}
-
 export class CommandBuffers {
   isOpen = false
   /** The running command only reads. */
   isReadOnly = false
   /** Is told once, when the running command ends. */
-  lender: Lender | undefined = undefined
+  lender: Windows | undefined = undefined
   #buffers: PooledBuffer[] = []
   #bytes = 0
 

@@ -9,7 +9,8 @@
 import { assert } from '../../base/assert.js'
 import { viewOf } from '../../base/copy-bytes.js'
 import { discardMemory } from '../../native/memory-room.js'
-import type { Evictable, PageCache } from '../rows.js'
+import type { Evictable } from '../rows.js'
+import type { ClockCache } from './page-cache.js'
 
 const BLOCK_BYTES_MIN = 256
 /** Up to here the sizes are powers of two, for pages that grow. Larger pages have one entry, and get closer sizes. */
@@ -49,7 +50,7 @@ export class PageArena {
   bytes = 0
   /** Of all slabs that were ever made. */
   madeBytes = 0
-  readonly #cache: PageCache
+  readonly #cache: ClockCache
   /** By the size of their blocks. */
   readonly #withRoom = new Map<number, Slab[]>()
   /** The memory of emptied slabs, by size. Fresh memory costs a fault a page, and brings a full collection nearer. */
@@ -60,7 +61,7 @@ export class PageArena {
   /** Slabs with borrowed blocks; undefined unless a checkpoint is being encoded. */
   #lent: Slab[] | undefined = undefined
 
-  constructor(cache: PageCache) {
+  constructor(cache: ClockCache) {
     this.#cache = cache
   }
 

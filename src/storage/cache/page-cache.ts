@@ -10,7 +10,7 @@
 
 import { assert } from '../../base/assert.js'
 import { LongList } from '../../base/long-list.js'
-import type { Evictable, PageCache, PartHolder } from '../rows.js'
+import type { Evictable, PartHolder } from '../rows.js'
 
 /** A tick admits at least this many items before the first of them can be evicted. */
 const ITEMS_PER_TICK_MIN = 64
@@ -26,11 +26,18 @@ const PROBATION_SHARE_MAX = 1 / 4
 const RESERVED_SHARE_MAX = 1 / 3
 const PART_BATCHES_MAX = 32
 
-export class ClockCache implements PageCache {
+export class ClockCache {
+  /** Notes a use. Inlined by callers as `item.usedTick = cache.tick`. */
   tick = 1
   bytesUsed = 0
+  /**
+   * Memory that the cache cannot evict: the key directory, and the objects of open values. Each owner adds its bytes
+   * here, and subtracts them when it is released.
+   */
   heldBytes = 0
+  /** Pages that only long replies keep in memory. */
   pinnedBytes = 0
+  /** Holders add and remove themselves. */
   readonly partHolders = new Set<PartHolder>()
   #bytesMax: number
   #reservedBytes = 0
@@ -76,6 +83,7 @@ export class ClockCache implements PageCache {
     this.#evict(this.#allSteps)
   }
 
+  /** The part of `bytesMax` that is left for evictable items. */
   get roomBytes(): number {
     return this.#roomBytes
   }
@@ -86,6 +94,7 @@ export class ClockCache implements PageCache {
     this.#roomBytes = this.#bytesMax - Math.min(bytes, Math.floor(this.#bytesMax * RESERVED_SHARE_MAX))
   }
 
+  /** Adds something that was just read or has just become resident. */
   admit(item: Evictable): void {
     item.usedTick = this.tick
     if (item.cacheSlot >= 0) return
@@ -98,6 +107,10 @@ export class ClockCache implements PageCache {
     else if (this.bytesUsed > this.#roomBytes) this.#evict(this.#rest > 0 ? STEPS_AT_REST : STEPS_PER_ADMISSION)
   }
 
+  /**
+   * As admit(), of a page that was read, perhaps never to be used again. Its `usedTick` is that of its last use.
+   * @param treeBytes the size of all pages of its tree
+   */
   admitRead(item: Evictable, treeBytes = 0): void {
     const bytes = item.cachedBytes
     const probationMax = Math.min(PROBATION_BYTES_MAX, this.#roomBytes * PROBATION_SHARE_MAX)
@@ -128,11 +141,12 @@ export class ClockCache implements PageCache {
     reads.nextTick = this.tick
   }
 
+  /** Corrects the byte count of an item that grew or shrank by `delta`. */
   resized(item: Evictable, delta: number): void {
     if (item.cacheSlot >= 0) this.bytesUsed += delta
   }
 
-  /** The item's `cachedBytes` must still be what the cache was last told. */
+  /** Takes out an item whose memory is gone. Its `cachedBytes` must still be what the cache was last told. */
   forget(item: Evictable): void {
     if (item.cacheSlot >= 0) this.#takeOut(item, item.cachedBytes)
   }
@@ -188,6 +202,10 @@ export class ClockCache implements PageCache {
     return freed
   }
 
+  /**
+   * Unloads clean parts of values that stay open, and returns the bytes freed. Between commands only. The work is
+   * bounded unless `bytes` is Infinity.
+   */
   unloadParts(bytes: number): number {
     const holders = this.partHolders
     const before = this.bytesUsed + this.heldBytes

@@ -10,7 +10,6 @@ import { WINDOW_MARGIN_BYTES, WINDOW_PAGES_MAX } from '../../native/row-file.js'
 import type { StoredPage } from '../../native/row-file.js'
 import { NO_CHUNK } from '../deltas/stored-chunk.js'
 import type { ReadSnapshot } from '../lmdb/read-snapshot.js'
-import type { StoredWindow } from '../lmdb/row-reader.js'
 
 /** It fits the processor's cache, and a longer range gives several threads a window each. One page may exceed it. */
 export const WINDOW_BYTES = 256 * 1024
@@ -66,7 +65,7 @@ export class WindowPage implements StoredPage {
   }
 }
 
-export class Window implements StoredWindow {
+export class Window {
   state = WindowState.Queued
   readonly pages: WindowPage[] = []
   /** A reader waits for it, or is about to use it. */

@@ -8,7 +8,7 @@ import { assert } from '../../base/assert.js'
 import { RowStatus } from '../../native/row-file.js'
 import type { Attempt } from './attempt.js'
 import { CommandEnd } from './command-buffers.js'
-import type { CommandBuffers, Lender } from './command-buffers.js'
+import type { CommandBuffers } from './command-buffers.js'
 import type { RowRef } from './page-misses.js'
 import { NO_CHUNK } from '../deltas/stored-chunk.js'
 import type { FetchBudget } from '../lmdb/fetched-rows.js'
@@ -41,7 +41,7 @@ export interface WindowParts {
   readonly cache: FetchBudget
 }
 
-export class Windows implements Lender {
+export class Windows {
   bytes = 0
   /** The part of `bytes` that the running command holds. */
   #heldBytes = 0

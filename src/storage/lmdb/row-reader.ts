@@ -9,7 +9,7 @@ import { allocationFailure, isAllocationFailure } from '../../base/allocation.js
 import { Holder, POOLED_BYTES_MAX, PooledBuffer } from '../../base/buffer-pool.js'
 import { CorruptionError, StoreError } from '../../base/errors.js'
 import { ROW_TABLE_SHIFT, RowFlag, RowStatus } from '../../native/row-file.js'
-import type { RowFile, RowQuery, StoredPage, Tree, WindowQuery } from '../../native/row-file.js'
+import type { RowFile, RowQuery, Tree, WindowQuery } from '../../native/row-file.js'
 import type { RowRef } from '../cache/page-misses.js'
 import { Table } from '../row.js'
 import { ColdReadStats } from './cold-read-stats.js'
@@ -20,6 +20,7 @@ import type { Fetch, FetchBudget } from './fetched-rows.js'
 import { ReadSnapshot } from './read-snapshot.js'
 import { VALUE_CRC_BYTES } from './row-checksum.js'
 import { rowName } from './table-name.js'
+import type { Window } from '../cache/window.js'
 
 /** The slowest source that a read may use. Where that does not have the row, a fetch is begun instead. */
 export const enum Source {
@@ -33,15 +34,6 @@ export const NOT_CACHED = Symbol('not cached')
 
 /** See Rows.read(). */
 export type Ownership = 'own' | 'pooled' | 'borrowed'
-
-/** Pages of one tree that are read together. */
-export interface StoredWindow {
-  readonly treeId: number
-  readonly pages: readonly StoredPage[]
-  readonly bodyBytes: number
-  /** Undefined for the last checkpoint. */
-  readonly snapshot: ReadSnapshot | undefined
-}
 
 export interface ReaderParts {
   readonly environment: Environment
@@ -197,7 +189,7 @@ export class RowReader {
   }
 
   /** As RowFile.readWindow(). @throws CorruptionError, StoreError */
-  readWindow(window: StoredWindow, target: Buffer, mayWait: boolean): number {
+  readWindow(window: Window, target: Buffer, mayWait: boolean): number {
     const query = windowQueryOf(window, window.snapshot ?? this.snapshot)
     const cached = this.#file.readWindow(query, target, false)
     if (cached !== RowStatus.NotCached) this.stats.cached++
@@ -210,7 +202,7 @@ export class RowReader {
   }
 
   /** As RowFile.submitWindow(). @throws CorruptionError, StoreError */
-  submitWindow(window: StoredWindow, target: Buffer, done: (intact: number) => void): void {
+  submitWindow(window: Window, target: Buffer, done: (intact: number) => void): void {
     const snapshot = window.snapshot ?? this.snapshot
     const query = windowQueryOf(window, snapshot)
     this.#use(snapshot)
@@ -378,7 +370,7 @@ function queryOf({ table, key, from }: RowRef, tree: Tree): RowQuery {
   return { tree, key, flags, from: 0 }
 }
 
-function windowQueryOf({ treeId, pages }: StoredWindow, snapshot: ReadSnapshot): WindowQuery {
+function windowQueryOf({ treeId, pages }: Window, snapshot: ReadSnapshot): WindowQuery {
   const treeOf = (table: Table, isNeeded: boolean): Tree | null => (isNeeded ? snapshot.tree(table) : null)
   const hasRows = pages.some(({ chunkId }) => chunkId === 0)
   const hasChunks = pages.some(({ chunkId }) => chunkId !== 0)

@@ -8,21 +8,10 @@ import { assert } from '../../base/assert.js'
 import { readChunk } from '../deltas/stored-chunk.js'
 import type { BlockSource } from '../deltas/stored-delta.js'
 import { byteOf, wordOf } from './cell-arena.js'
-import type { Cell, CellArena } from './cell-arena.js'
+import type { Cell } from './cell-arena.js'
 import { chunkIdIn, Header, HEADER_BYTES, REFERENCED } from './cell-header.js'
 import type { PackedRecord } from './packed-record.js'
-
-/** What the chunks need of PackedStore. */
-interface Cells {
-  readonly arena: CellArena
-  addChunk(id: number, bytes: Buffer, from: number, length: number): Cell
-  markDirty(cell: Cell): void
-  open(cell: Cell, isReuse: boolean): PackedRecord
-  isClean(cell: Cell): boolean
-  isOfThisEpoch(cell: Cell): boolean
-  remove(cell: Cell): void
-  evict(cell: Cell): boolean
-}
+import type { PackedStore } from './packed-store.js'
 
 /** One Map would grow in long pauses, and holds at most 2^24 items. */
 const MAPS = 64
@@ -30,14 +19,14 @@ const MAPS = 64
 const READ_BYTES_PER_TICK = 16 << 20
 
 export class ChunkCells {
-  readonly #store: Cells
+  readonly #store: PackedStore
   readonly #cache: { readonly tick: number }
   readonly #maps = Array.from({ length: MAPS }, () => new Map<number, Cell>())
   #tick = 0
   #readBytes = 0
   #lastReadId = 0
 
-  constructor(store: Cells, cache: { readonly tick: number }) {
+  constructor(store: PackedStore, cache: { readonly tick: number }) {
     this.#store = store
     this.#cache = cache
   }

@@ -9,17 +9,8 @@ import { assert } from '../../base/assert.js'
 import { copyBytes, copyIntoView, viewOf } from '../../base/copy-bytes.js'
 import { crc32c } from '../../native/crc32c.js'
 import { NO_CELL } from './cell-arena.js'
-import type { Cell } from './cell-arena.js'
 import { scratchFor, Slab } from './scratch.js'
-
-/** What a record in a cell needs of the store. */
-export interface CellStore {
-  /** Marks the record dirty. */
-  markDirty(cell: Cell): void
-  /** Sets the length, moving the record to a cell of another size if that fits better. */
-  resize(record: PackedRecord, length: number): void
-  lastStoredBytes(cell: Cell): number
-}
+import type { PackedStore } from './packed-store.js'
 
 /** The key that a record in a cell belongs to. */
 export interface RecordOwner {
@@ -39,7 +30,7 @@ export class PackedRecord {
   length = 0
   capacity = 0
   cell = NO_CELL
-  store: CellStore | undefined = undefined
+  store: PackedStore | undefined = undefined
   owner: RecordOwner | undefined = undefined
   /** It outlives commands, so it must not keep a shared slab alive. */
   #lasting = false

@@ -7,27 +7,16 @@
 import { assert } from '../../base/assert.js'
 import { crc32c } from '../../native/crc32c.js'
 import { verifiesCheckpoints } from '../checkpoint/snapshot-verifier.js'
-import type { DeltaBlocks } from '../deltas/delta-blocks.js'
 import { chunkKey } from '../deltas/stored-chunk.js'
 import { BorrowedImage, Table } from '../row.js'
 import { ListedKey, NO_ROOM } from './block-builder.js'
-import type { BlockBuilder } from './block-builder.js'
 import { blockKey } from './block-format.js'
-import type { BlockTable, PutRow } from './block-table.js'
+import type { PutRow } from './block-table.js'
 import { byteOf, NO_CELL, wordOf } from './cell-arena.js'
-import type { Cell, CellArena } from './cell-arena.js'
+import type { Cell } from './cell-arena.js'
 import { CHUNK_CAPTURED, CHUNK_OWNER, chunkIdIn, Header, HEADER_BYTES, REFERENCED, sizesOf } from './cell-header.js'
 import { IntList } from './int-list.js'
-
-export interface SnapshotParts {
-  readonly arena: CellArena
-  readonly table: BlockTable
-  readonly builder: BlockBuilder
-  readonly deltas: DeltaBlocks
-  readonly blockBytesMax: number
-  readonly padsBlocks: boolean
-  describeKey(cell: Cell, key: ListedKey): void
-}
+import type { PackedStore } from './packed-store.js'
 
 const CELLS_PER_STEP = 16
 const key = new ListedKey()
@@ -36,7 +25,7 @@ export class PackedSnapshot {
   /** Of the records that it has captured: in their cells, and in blocks. */
   cellBytes = 0
   weight = 0
-  readonly #parts: SnapshotParts
+  readonly #parts: PackedStore
   /** Numbers of the blocks that it made. */
   readonly #blocks = new Set<number>()
   /** Rows that were made between two steps. */
@@ -51,7 +40,7 @@ export class PackedSnapshot {
 
   /** @param cells the dirty list of the epoch; NO_CELL where a record has changed again or is gone */
   constructor(
-    parts: SnapshotParts,
+    parts: PackedStore,
     readonly epoch: number,
     readonly cells: IntList,
   ) {

@@ -34,9 +34,7 @@ import { ChunkCells } from './chunk-cells.js'
 import { IntList } from './int-list.js'
 import { PackedBound } from './packed-bound.js'
 import { PackedSnapshot } from './packed-snapshot.js'
-import type { SnapshotParts } from './packed-snapshot.js'
 import { PackedRecord } from './packed-record.js'
-import type { CellStore } from './packed-record.js'
 import { RewriteCost } from './rewrite-cost.js'
 import { RewriteCredit } from './rewrite-credit.js'
 
@@ -73,7 +71,7 @@ const SHRUNK_BYTES_MIN = 512
 /** The next records may not compress at all. */
 const STORED_SHARE_MIN = 0.8
 
-export class PackedStore implements CellStore, SnapshotParts {
+export class PackedStore {
   /** A value that grows beyond it gets rows of its own. */
   readonly bound = new PackedBound()
   readonly rewriteCost = new RewriteCost()
@@ -239,6 +237,7 @@ export class PackedStore implements CellStore, SnapshotParts {
     this.dirtyBytes += size.cellBytes
   }
 
+  /** Sets the length, moving the record to a cell of another size if that fits better. */
   resize(record: PackedRecord, length: number): void {
     const { capacity } = record
     if (length > capacity || (length < capacity * FILL_MIN && capacity > SHRUNK_BYTES_MIN)) this.#move(record, length)

@@ -3,14 +3,9 @@
 import { CorruptionError } from '../../base/errors.js'
 import { itemBytesMax, itemEnd, keyOffset, putItem, valueOffset } from './item-bytes.js'
 import type { Content } from './item-bytes.js'
+import type { ItemPage } from './item-page.js'
 
 export const ITEM_CHANGE = { PUT: 1, REMOVE: 2 } as const
-
-interface Items {
-  reserve(bytes: number): void
-  set(key: Buffer, value: Content): boolean
-  remove(key: Buffer): boolean
-}
 
 export function changeBytesMax(key: Buffer, value: Content): number {
   return 1 + itemBytesMax(key, value)
@@ -30,7 +25,7 @@ export function countChanges(changes: Buffer): number {
 }
 
 /** @throws CorruptionError */
-export function applyItemChanges(page: Items, changes: Buffer): void {
+export function applyItemChanges(page: ItemPage, changes: Buffer): void {
   page.reserve(changes.length)
   for (let at = 0; at < changes.length;) {
     const change = changes[at++]

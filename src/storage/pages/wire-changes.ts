@@ -3,25 +3,15 @@
 
 import { CorruptionError } from '../../base/errors.js'
 import { getId, STREAM_ID_BYTES } from '../../base/stream-id.js'
-import type { StreamId } from '../../base/stream-id.js'
+import type { WirePage } from './wire-page.js'
 
 const WIRE_CHANGE = { APPEND: 1, TRIM: 2 } as const
 const TRIM_BYTES = 1 + STREAM_ID_BYTES
 /** What precedes the entry of an append. */
 const APPEND_HEAD_BYTES = TRIM_BYTES + 2
 
-interface Entries {
-  readonly count: number
-  readonly bodyBytes: number
-  readonly encodedRoom: number
-  reserve(arena: undefined, bytes: number): void
-  lowerBound(id: StreamId): number
-  appendEncoded(entries: Buffer, from: number, to: number, count: number): void
-  removeRange(from: number, to: number): void
-}
-
 /** @throws CorruptionError */
-export function applyWireChanges(page: Entries, changes: Buffer): void {
+export function applyWireChanges(page: WirePage, changes: Buffer): void {
   /** Once an entry is new, so are all behind it. */
   let areNew = false
   for (let at = 0; at < changes.length;) {

@@ -2,13 +2,13 @@ import t from 'tap'
 import { Flag } from '../../../src/commands/table/spec.js'
 import { CommandTable } from '../../../src/commands/table/table.js'
 import { Admission } from '../../../src/exec/admission.js'
-import type { AdmissionState } from '../../../src/exec/admission.js'
 import { TransactionQueue } from '../../../src/exec/multi.js'
 import type { PauseMode } from '../../../src/exec/clients/pause.js'
 import type { ClientSession } from '../../../src/exec/clients/session.js'
 import { requestOf } from '../../../src/resp/request.js'
 import { AMPLE_DISK } from '../../support/ample-disk.js'
 import { command } from './command-fixture.js'
+import type { Executor } from '../../../src/exec/executor.js'
 
 const nothing = () => undefined
 const table = new CommandTable([
@@ -47,7 +47,7 @@ function setUp() {
     patternSubscriptions: 0,
     protocol: 2,
   }
-  const admission = new Admission(state as unknown as AdmissionState, table.byName('exec'))
+  const admission = new Admission(state as unknown as Executor, table.byName('exec'))
   const client = session as unknown as ClientSession
   const refusal = (name: string, argc = Math.abs(table.byName(name)!.spec.arity)) =>
     admission.refusal(client, table.byName(name)!, requestOf(Array.from({ length: argc }, () => name)))?.split(' ')[0]

@@ -6,8 +6,9 @@
 import { idKey } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { WirePage } from '../../../storage/pages/wire-page.js'
-import type { Evictable, PageCache } from '../../../storage/rows.js'
+import type { Evictable } from '../../../storage/rows.js'
 import { EntryRun } from './entry-run.js'
+import type { ClockCache } from '../../../storage/cache/page-cache.js'
 
 /** Estimates of heap memory. */
 const BATCH_BYTES = 400
@@ -53,12 +54,12 @@ class Batch implements Evictable {
 
 export class EntryCache {
   bytes = 0
-  readonly #cache: PageCache
+  readonly #cache: ClockCache
   readonly #byId = new Map<string, Batch>()
   /** The oldest first. */
   readonly #batches = new Set<Batch>()
 
-  constructor(cache: PageCache) {
+  constructor(cache: ClockCache) {
     this.#cache = cache
   }
 
