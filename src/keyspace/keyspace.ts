@@ -253,11 +253,6 @@ export class Keyspace {
     this.extension?.onSwapped(a, b)
   }
 
-  /** As loading(), in one go. */
-  load(): void {
-    for (const keys of this.loading()) void keys
-  }
-
   /**
    * Reads the directory from the store, a few keys in each step; a step gives the number of keys so far.
    * @throws CorruptionError when a row contradicts itself or names a type that this version does not know

@@ -1,7 +1,7 @@
 // The store: everything durable goes through here. Joins the data directory, the LMDB environment, the journal, the
 // checkpoints and the page cache.
 //
-// Life: Store.open() -> rows may be read (the directory is loaded) -> replay() -> commands -> close().
+// Life: Store.open() -> rows may be read (the directory is loaded) -> replaying() -> commands -> close().
 
 import { join } from 'node:path'
 import type { Clock } from 'millrace-client/shared/clock'
@@ -223,15 +223,6 @@ export class Store implements Rows {
     this.checkpoints = this.#coordinator.checkpoints
     this.triggers = this.#coordinator.triggers
     this.spaceReturn = this.#coordinator.spaceReturn
-  }
-
-  /** As replaying(), in one go. Returns the number of records. */
-  replay(apply: (record: JournalRecord) => void): number {
-    const steps = this.replaying(apply)
-    for (;;) {
-      const step = steps.next()
-      if (step.done === true) return step.value
-    }
   }
 
   /** What a start reads: keys and bytes of the key directory, bytes of the journal. */

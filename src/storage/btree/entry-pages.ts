@@ -77,7 +77,7 @@ export function borrowPage(tree: EntryTree, node: Node): WirePage {
   if (recent.isRepeated(treeId, 2 * node.pageNo, node.bodyBytes, rows.cache.bytesMax)) return tree.page(node)
   const body = node.body!
   sequential.passed(treeId, node.pageNo, body.pageNoAfter(node.index))
-  if (isAlone) readAhead(tree, body, node.index, 0, rows.misses.retrying)
+  if (isAlone) readAhead(tree, body, node.index, rows.misses.retrying)
   return peekPage(tree, node)
 }
 

@@ -41,20 +41,16 @@ export function nodesBeside<K, P extends Page<K>>(
   return found
 }
 
-/**
- * Prefetches the pages after page `index` into the kernel's cache, if the tree is being read sequentially.
- * @param pagesPerRead, hasWaited see SequentialReads.claim()
- */
+/** Prefetches the pages after page `index` into the kernel's cache, if the tree is being read sequentially. */
 export function readAhead<K, P extends Page<K>>(
   tree: PageTree<K, P>,
   body: BlockBody<K, P>,
   index: number,
-  pagesPerRead: number,
   hasWaited: boolean,
 ): void {
   const { sequential } = tree.rows.attempt.reads
   const [treeId, nextPageNo] = [body.block.tree.id, body.pageNoAfter(index)]
-  const window = sequential.claim(treeId, nextPageNo, pagesPerRead, hasWaited)
+  const window = sequential.claim(treeId, nextPageNo, hasWaited)
   if (window === undefined) return
   const requests = new Requests(tree.rows, true)
   const cursor = new DescriptorCursor(tree, requests)

@@ -438,7 +438,7 @@ export abstract class PageTree<K, P extends Page<K>> {
     if (miss !== undefined) throw miss
     const page = loadPage(node, this.rows, this.bodyBytes, arena)
     attempt.reads.sequential.passed(this.tree.id, node.pageNo, body.pageNoAfter(node.index))
-    if (buffers.isOpen && items >= 0 && arena === undefined) readAhead(this, body, node.index, 0, false)
+    if (buffers.isOpen && items >= 0 && arena === undefined) readAhead(this, body, node.index, false)
     return page
   }
 
@@ -467,7 +467,7 @@ export abstract class PageTree<K, P extends Page<K>> {
     // Whoever looks it up would read the block anew, and find another node there.
     if (body === undefined || body.block.body !== body) return
     this.#loadPage(node, 0)
-    readAhead(this, body, node.index, 0, true)
+    readAhead(this, body, node.index, true)
   }
 }
 

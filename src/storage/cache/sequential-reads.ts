@@ -48,20 +48,17 @@ export class SequentialReads {
     return this.#marks[this.#find(treeId, to) + MARK.STREAK]
   }
 
-  /**
-   * Call after passed(). Returns the pages to read ahead now; no page is returned twice.
-   * @param pagesPerRead the pages that each read takes if the reader is known to continue, and otherwise 0
-   */
-  claim(treeId: number, nextPageNo: number, pagesPerRead: number, hasWaited: boolean): Window | undefined {
+  /** Call after passed(). Returns the pages to read ahead now; no page is returned twice. */
+  claim(treeId: number, nextPageNo: number, hasWaited: boolean): Window | undefined {
     const marks = this.#marks
     const at = this.#find(treeId, nextPageNo)
     const streak = at < 0 ? 0 : marks[at + MARK.STREAK]
-    if (streak < (pagesPerRead > 0 ? 1 : STREAK_MIN)) return undefined
+    if (streak < STREAK_MIN) return undefined
     const grown = Math.min(marks[at + MARK.WINDOW] * (hasWaited ? 2 : 1), streak)
-    const to = Math.min(Math.max(grown, pagesPerRead || STREAK_MIN), WINDOW_MAX)
+    const to = Math.min(Math.max(grown, STREAK_MIN), WINDOW_MAX)
     const from = marks[at + MARK.AHEAD]
     marks[at + MARK.WINDOW] = to
-    if (from > to / 2 && from >= Math.min(pagesPerRead, to)) return undefined
+    if (from > to / 2) return undefined
     marks[at + MARK.AHEAD] = to
     return { from, to }
   }

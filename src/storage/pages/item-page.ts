@@ -222,11 +222,6 @@ export class ItemPage implements Page<Buffer> {
     if (this.#used + bytes > this.#bytes.length) this.#rewrite(bytes)
   }
 
-  get(key: Buffer): Buffer | undefined {
-    const index = this.indexOf(key)
-    return index === -1 ? undefined : this.valueAt(index)
-  }
-
   /** Adds the item or replaces its value; says whether it is new. */
   set(key: Buffer, value: Content): boolean {
     const index = this.lowerBound(key)

@@ -15,7 +15,7 @@ export class JournalSink implements EffectSink {
   constructor(readonly backlog: { readonly enabled: boolean }) {}
 
   get journal(): Journal {
-    assert(this.opened !== undefined, 'the journal is not open: replay() comes first')
+    assert(this.opened !== undefined, 'the journal is not open: replaying() comes first')
     return this.opened
   }
 

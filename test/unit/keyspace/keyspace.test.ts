@@ -18,7 +18,7 @@ const NOW_MS = 1_700_000_000_000
 
 function open(rows: MemoryRows, databases = 4): Keyspace {
   const keyspace = new Keyspace({ rows, databases, clock: new FakeClock(NOW_MS) })
-  keyspace.load()
+  Array.from(keyspace.loading())
   return keyspace
 }
 

@@ -10,7 +10,7 @@ const NOW_MS = 1_700_000_000_000
 
 function setUp(keys: number, rows = Object.assign(new MemoryRows(), { cleanedCheckpoints: 0 })) {
   const keyspace = new Keyspace({ rows, databases: 100, clock: new FakeClock(NOW_MS) })
-  keyspace.load()
+  Array.from(keyspace.loading())
   const db = keyspace.database(0)
   for (let i = 0; i < keys; i++) db.put(`k${i}`, StringValue.create(rows, `v${i}`))
   const checkpoint = (): void => {

@@ -45,7 +45,7 @@ export function openStore(folder: string, options: Partial<StoreOptions> & { rep
     cacheBytesMax: 1 << 20,
     ...options,
   })
-  if (options.replay !== false) store.replay(() => undefined)
+  if (options.replay !== false) Array.from(store.replaying(() => undefined))
   return store
 }
 

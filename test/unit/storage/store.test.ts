@@ -37,10 +37,7 @@ t.test('a checkpoint makes touched rows readable, after a restart as well, and d
   t.equal(store.figures().changesSinceCheckpoint, 0)
   await store.close()
   const again = openStore(folder, { replay: false })
-  t.equal(
-    again.replay(() => t.fail('nothing to replay')),
-    0,
-  )
+  t.same(again.replaying(() => t.fail('nothing to replay')).next(), { done: true, value: 0 })
   t.equal(numberIn(again.read(Table.Metadata, row.key)), 7)
   t.same(
     [...again.scan(Table.Pages, idKey(2))].map(({ key }) => key),
@@ -65,7 +62,11 @@ t.test('what was recorded after the checkpoint is replayed after a kill', async 
   await store.close()
   const again = openStore(killed, { replay: false })
   const seen: string[] = []
-  again.replay(({ nowMs, effects }) => seen.push(`${nowMs} ${effects[0].database} ${effects[0].bytes.toString()}`))
+  Array.from(
+    again.replaying(({ nowMs, effects }) =>
+      seen.push(`${nowMs} ${effects[0].database} ${effects[0].bytes.toString()}`),
+    ),
+  )
   t.same(seen, ['5 2 *3\r\n$3\r\nSET\r\n$3\r\nkey\r\n$1\r\nb\r\n'])
   await again.close()
 })

@@ -13,6 +13,11 @@ function contentsOf(page: ItemPage): [string, string][] {
   ])
 }
 
+function valueIn(page: ItemPage, key: Buffer): Buffer | undefined {
+  const index = page.indexOf(key)
+  return index === -1 ? undefined : page.valueAt(index)
+}
+
 t.test('a page and a map agree, and views of it never change', SLOW, async t => {
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
@@ -30,7 +35,7 @@ t.test('a page and a map agree, and views of it never change', SLOW, async t => 
     } else {
       t.equal(page.remove(key), model.delete(name))
     }
-    t.equal(page.get(key)?.toString('latin1'), model.get(name))
+    t.equal(valueIn(page, key)?.toString('latin1'), model.get(name))
     if (random.chance(0.05) && page.count > 0) {
       const view = page.valueAt(random.below(page.count))
       views.push({ view, copy: Buffer.from(view) })
@@ -146,7 +151,7 @@ t.test('replacing values in a full page moves it now and then, not each time', a
 t.test('replacing a value again and again does not grow the page', async t => {
   const page = codec.empty()
   for (let i = 0; i < 10_000; i++) page.set(Buffer.from('k'), Buffer.from(String(i)))
-  t.equal(page.get(Buffer.from('k'))?.toString(), '9999')
+  t.equal(valueIn(page, Buffer.from('k'))?.toString(), '9999')
   t.ok(page.memoryBytes < 1_000)
 })
 

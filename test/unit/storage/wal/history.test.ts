@@ -16,7 +16,7 @@ import { committed, openJournal, record, recover } from './journal-fixture.js'
 async function run(folder: string, records: number, checkpoint = false): Promise<History> {
   const store = Store.open({ dir: folder, log: silentLog(), clock: systemClock, fsync: 'no', cacheBytesMax: 1 << 20 })
   try {
-    store.replay(() => undefined)
+    Array.from(store.replaying(() => undefined))
     for (let i = 0; i < records; i++) record(store.sink.journal, 'v')
     await committed(store.sink.journal)
     return store.sink.journal.history
