@@ -8,7 +8,6 @@ import { UsageError } from '../base/errors.js'
 import { NATIVE_BUILD } from './build-directory.js'
 import type { BusErrorAddon } from './bus-error.js'
 import type { FileCacheAddon } from './file-cache.js'
-import type { JournalVerifyAddon } from './journal-verify.js'
 import type { LibmAddon } from './libm.js'
 import type { LmdbPageAddon } from './lmdb-page.js'
 import type { LuaAddon } from './lua.js'
@@ -25,7 +24,6 @@ export interface Addon
   extends
     BusErrorAddon,
     FileCacheAddon,
-    JournalVerifyAddon,
     LibmAddon,
     LmdbPageAddon,
     LuaAddon,
@@ -40,6 +38,12 @@ export interface Addon
   huffmanEncode(source: Buffer, from: number, to: number, block: Buffer, at: number): number
   huffmanDecode(source: Buffer, from: number, to: number, code: Buffer, target: Buffer, length: number): number
   writeRecords(fd: number, bytes: Uint8Array, length: number, offset: number): number
+  /**
+   * The length of the records from `from` on whose checksums hold, whose effects fill them exactly and whose sequence
+   * numbers go up from `firstSequence`. Stops after the record that reaches `wanted` bytes. Not for version 1 segments.
+   * It verifies in bulk because a call for each checksum would dominate startup.
+   */
+  intactRecordBytes(bytes: Buffer, from: number, firstSequence: number, wanted: number): number
   beginWriteBack(fd: number): void
   discardMemory(bytes: Buffer): void
   canMap(bytes: number): boolean
@@ -69,6 +73,7 @@ export interface Addon
   allocatorUsage(): { usedBytes: number; freeBytes: number }
   trimHeapSome(bytesMax: number, usMax: number): number
   trimHeapEnds(freeBytesMax: number, mappedBytesMin: number): number
+  /** Locks exclusively until `fd` is closed or the process ends. 0, or -errno: -EWOULDBLOCK (-11) if it is held. */
   lockFile(fd: number): number
   exchange(host: Buffer, port: number, timeoutMs: number, request: Buffer, lines: number): Buffer
 }

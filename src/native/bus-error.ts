@@ -10,9 +10,13 @@ import { addon } from './addon.js'
 export interface BusErrorAddon {
   installBusErrorHandler(message: Uint8Array, readerTableMessage: Uint8Array): number
   guardMapped(path: Uint8Array): number
+  /** The file is about to be unmapped. */
   unguardMapped(): void
+  /** The number of unreadable pages that were met in guarded files since the process started. */
   readFaults(): number
+  /** Makes the next access to each unreadable page retry the device. Returns their number. */
   restorePages(): number
+  /** Makes the faults of the calling thread fatal in a guarded file too. It is for the one thread that writes. */
   makeBusErrorFatal(): void
 }
 
@@ -26,22 +30,4 @@ export function guardMapped(path: string): boolean {
   return addon.guardMapped(Buffer.from(path)) === 0
 }
 
-/** The file is about to be unmapped. */
-export function unguardMapped(): void {
-  addon.unguardMapped()
-}
-
-/** The number of unreadable pages that were met in guarded files since the process started. */
-export function readFaults(): number {
-  return addon.readFaults()
-}
-
-/** Makes the next access to each unreadable page retry the device. Returns their number. */
-export function restorePages(): number {
-  return addon.restorePages()
-}
-
-/** Makes the faults of the calling thread fatal in a guarded file too. It is for the one thread that writes. */
-export function makeBusErrorFatal(): void {
-  addon.makeBusErrorFatal()
-}
+export const { unguardMapped, readFaults, restorePages, makeBusErrorFatal }: BusErrorAddon = addon

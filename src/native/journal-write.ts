@@ -10,9 +10,7 @@ export const RECORD = { LENGTH: 0, CRC: 4, SEQUENCE: 8, NOW_MS: 16, EFFECTS: 24,
  * Fills in the checksum of each record in `bytes[0, length)` and writes all of them at `offset` of the file.
  * Returns `length`, or -errno; then any part of the bytes may be in the file. -EINVAL when they are not whole records.
  */
-export type WriteRecords = (fd: number, bytes: Buffer, length: number, offset: number) => number
-
-export const writeRecords: WriteRecords = addon.writeRecords
+export const writeRecords = addon.writeRecords
 
 /** Preallocates [offset, offset + bytes), which reads as zeros, and extends the file to cover it. 0, or -errno. */
 export const reserveRoom = addon.reserveRoom

@@ -3,17 +3,12 @@
 import { addon } from './addon.js'
 
 /** Receives into `bytes`; returns how many, 0 at the end of the stream, or -errno (-EAGAIN, -11: no input). */
-export type TryReceive = (fd: number, bytes: Uint8Array) => number
+export const tryReceive = addon.tryReceive
 /** Returns the descriptor of a new connection, or -errno (-EAGAIN, -11: none is pending). */
-export type TryAccept = (fd: number) => number
-
-export const tryReceive: TryReceive = addon.tryReceive
-export const tryAccept: TryAccept = addon.tryAccept
+export const tryAccept = addon.tryAccept
 
 /** Sets TCP_NODELAY, and keep-alive probes after `keepAliveS` idle seconds (0 for none). */
-export function tuneSocket(fd: number, keepAliveS: number): void {
-  addon.tuneSocket(fd, keepAliveS)
-}
+export const tuneSocket = addon.tuneSocket
 
 /** '1.2.3.4:5' or '[::1]:5', of one end of a TCP connection, also after a reset; '?:0' on failure. */
 export function socketAddress(fd: number, end: 'peer' | 'own'): string {

@@ -5,8 +5,8 @@ import { closeSync, existsSync, ftruncateSync, openSync, readdirSync, readFileSy
 import { join } from 'node:path'
 import { FILE_MODE, isOutOfSpace, writeAll } from '../base/durable-file.js'
 import { UsageError } from '../base/errors.js'
-import { lockFile } from '../native/file-lock.js'
 import { systemErrorText } from './system-error.js'
+import { addon } from '../native/addon.js'
 
 export const LOCK_NAME = 'LOCK'
 const EWOULDBLOCK = -11
@@ -34,7 +34,7 @@ export class DirectoryLock {
 
   #lock(dir: string): void {
     const owner = readOwner(this.#path)
-    const result = lockFile(this.#fd)
+    const result = addon.lockFile(this.#fd)
     if (result === EWOULDBLOCK) throw inUse(dir, owner?.pid)
     if (result < 0) throw new UsageError(`The data folder ${dir} cannot be locked: ${systemErrorText(result)}.`)
     if (owner !== undefined && owner.pid !== process.pid && holds(owner, this.#path)) throw inUse(dir, owner.pid)
@@ -55,7 +55,7 @@ export class DirectoryLock {
     const owner = readOwner(path)
     if (owner !== undefined && holds(owner, path)) return true
     const fd = openSync(path, 'r')
-    const result = lockFile(fd)
+    const result = addon.lockFile(fd)
     closeSync(fd)
     return result === EWOULDBLOCK
   }

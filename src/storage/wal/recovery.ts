@@ -8,7 +8,6 @@ import { dirname, join } from 'node:path'
 import { hasCode, isOutOfSpace, rewriteInPlace, syncPath, withFile } from '../../base/durable-file.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import type { Log } from '../../base/log.js'
-import { intactRecordBytes } from '../../native/journal-verify.js'
 import { beginWriteBack, RECORD } from '../../native/journal-write.js'
 import { mappedFile } from '../../native/mapped-file.js'
 import { continues, withEpoch } from './history.js'
@@ -20,6 +19,7 @@ import { RecordReader } from './record-reader.js'
 import type { FoundSegment } from './segment-chain.js'
 import { encodeSyncMark, readSyncMark, SYNC_MARK_NAME } from './sync-mark.js'
 import { lostCheckpoint, readTrimMark } from './trim-mark.js'
+import { addon } from '../../native/addon.js'
 
 export interface Recovered {
   /** Sequence number of the next record. */
@@ -246,7 +246,7 @@ class SegmentReplay {
     while (next < this.#limit) {
       const { at } = reader
       if (at === verifiedTo && header.version === SEGMENT_VERSION) {
-        verifiedTo += intactRecordBytes(bytes, at, next, VERIFIED_BYTES)
+        verifiedTo += addon.intactRecordBytes(bytes, at, next, VERIFIED_BYTES)
         if (effects < IN_PLACE_EFFECTS_MIN) effects += effectCount(bytes, at, verifiedTo)
       }
       const isInPlace = applyInPlace !== undefined && at < verifiedTo && effects >= IN_PLACE_EFFECTS_MIN

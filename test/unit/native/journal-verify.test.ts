@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { crc32c } from '../../../src/native/crc32c.js'
-import { intactRecordBytes } from '../../../src/native/journal-verify.js'
 import { RECORD } from '../../../src/native/journal-write.js'
 import { listSegments, SEGMENT, segmentEnd } from '../../../src/storage/wal/journal-segment.js'
 import { committed, openJournal, temporaryFolder } from '../storage/wal/journal-fixture.js'
+import { addon } from '../../../src/native/addon.js'
 
 t.test('the verified run ends before the first record that is not intact', async t => {
   const folder = temporaryFolder(t)
@@ -17,10 +17,10 @@ t.test('the verified run ends before the first record that is not intact', async
   await committed(journal)
   await journal.close()
   const bytes = readFileSync(listSegments(folder)[0].path)
-  const endOf = (some: Buffer, wanted = 1e6) => SEGMENT.BODY + intactRecordBytes(some, SEGMENT.BODY, 1, wanted)
+  const endOf = (some: Buffer, wanted = 1e6) => SEGMENT.BODY + addon.intactRecordBytes(some, SEGMENT.BODY, 1, wanted)
   t.equal(endOf(bytes), segmentEnd(bytes))
-  t.equal(intactRecordBytes(bytes, SEGMENT.BODY, 2, 1e6), 0, 'another sequence number')
-  t.equal(intactRecordBytes(bytes, bytes.length + 1, 1, 1e6), 0)
+  t.equal(addon.intactRecordBytes(bytes, SEGMENT.BODY, 2, 1e6), 0, 'another sequence number')
+  t.equal(addon.intactRecordBytes(bytes, bytes.length + 1, 1, 1e6), 0)
   for (let at: number = SEGMENT.BODY; at < segmentEnd(bytes);) {
     const [start, end] = [at, at + bytes.readUInt32LE(at)]
     const ends = new Set<number>()

@@ -5,7 +5,6 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { crc32c } from '../../../src/native/crc32c.js'
 import { RECORD, reserveRoom, writeRecords } from '../../../src/native/journal-write.js'
-import type { WriteRecords } from '../../../src/native/journal-write.js'
 
 function record(bodyBytes: number, fill: number): Buffer {
   const bytes = Buffer.alloc(RECORD.BODY + bodyBytes, fill)
@@ -13,7 +12,7 @@ function record(bodyBytes: number, fill: number): Buffer {
   return bytes
 }
 
-function laws(t: Test, write: WriteRecords): void {
+function laws(t: Test, write: typeof writeRecords): void {
   const folder = mkdtempSync(join(tmpdir(), 'millrace-'))
   t.teardown(() => rmSync(folder, { recursive: true }))
   const path = join(folder, 'file')

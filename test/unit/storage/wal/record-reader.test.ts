@@ -2,11 +2,11 @@
 
 import t from 'tap'
 import { crc32c } from '../../../../src/native/crc32c.js'
-import { intactRecordBytes } from '../../../../src/native/journal-verify.js'
 import { requestOf } from '../../../../src/resp/request.js'
 import { RECORD } from '../../../../src/native/journal-write.js'
 import { RecordBuffer } from '../../../../src/storage/wal/journal-record.js'
 import { RecordReader } from '../../../../src/storage/wal/record-reader.js'
+import { addon } from '../../../../src/native/addon.js'
 
 function sealed(bytes: Buffer): Buffer {
   const copy = Buffer.from(bytes)
@@ -46,7 +46,7 @@ t.test('agrees on every truncation and flipped bit, even under a matching checks
   const disagrees = (bytes: Buffer): boolean => {
     const reader = new RecordReader(bytes)
     const length = reader.nextRecord() && reader.sequence === SEQUENCE ? reader.at : 0
-    return length !== intactRecordBytes(bytes, 0, SEQUENCE, 1)
+    return length !== addon.intactRecordBytes(bytes, 0, SEQUENCE, 1)
   }
   t.same(inputs.filter(disagrees), [])
 })
