@@ -4,7 +4,6 @@
 import { assert } from '../base/assert.js'
 import { CorruptionError } from '../base/errors.js'
 import { Row, Table } from '../storage/row.js'
-import type { StoreObject } from '../storage/row.js'
 import type { Rows } from '../storage/rows.js'
 
 const DATABASE_MAP_KEY = Buffer.from('databases')
@@ -17,6 +16,8 @@ const HEAD_BYTES = 13
 const GENERATION_MAX = 0xffffffff
 
 export class DatabaseMap extends Row {
+  readonly table = Table.Server
+  readonly owner = undefined
   readonly #rows: Rows
   readonly #generations: number[] = []
   readonly #dead = new Set<number>()
@@ -108,14 +109,6 @@ export class DatabaseMap extends Row {
   #take(): number {
     assert(this.#nextGeneration <= GENERATION_MAX, 'slot numbers are used up')
     return this.#nextGeneration++
-  }
-
-  override get table(): Table {
-    return Table.Server
-  }
-
-  override get owner(): StoreObject | undefined {
-    return undefined
   }
 
   override rowKey(): Buffer {

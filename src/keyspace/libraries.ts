@@ -3,7 +3,6 @@
 
 import { CorruptionError } from '../base/errors.js'
 import { Row, Table } from '../storage/row.js'
-import type { StoreObject } from '../storage/row.js'
 import type { Rows } from '../storage/rows.js'
 
 const LIBRARIES_KEY = Buffer.from('libraries')
@@ -14,6 +13,8 @@ const HEAD_BYTES = 5
 const ENTRY_HEAD_BYTES = 8
 
 export class Libraries extends Row {
+  readonly table = Table.Server
+  readonly owner = undefined
   readonly #rows: Rows
   readonly #codes = new Map<string, Buffer>()
   #bytes = HEAD_BYTES
@@ -74,14 +75,6 @@ export class Libraries extends Row {
     if (known === undefined) return
     this.#codes.delete(name)
     this.#bytes -= ENTRY_HEAD_BYTES + name.length + known.length
-  }
-
-  override get table(): Table {
-    return Table.Server
-  }
-
-  override get owner(): StoreObject | undefined {
-    return undefined
   }
 
   override rowKey(): Buffer {

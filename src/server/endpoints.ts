@@ -5,6 +5,7 @@ import type { ConfigValues } from '../config/config.js'
 import { plainPort } from '../config/plain-port.js'
 import type { ConnectionPolicy, ListenerOptions, TcpPlace } from '../net/listener.js'
 import type { TlsTerminator } from '../net/tls/tls-terminator.js'
+import { parseBindAddress } from '../net/bind-address.js'
 
 export function tcpPlace({ bind }: ConfigValues, port: number | undefined): TcpPlace {
   return { port: bind.length === 0 ? undefined : port, bind }
@@ -53,7 +54,6 @@ export function connectionPolicy(values: ConfigValues, users: AclUsers): Connect
 /** '127.0.0.1:6379', or the path of the Unix socket when `tcpPort` is 0. */
 export function publicAddress({ bind, unixsocket }: ConfigValues, tcpPort: number): string {
   if (tcpPort === 0) return unixsocket
-  const first = (bind[0] ?? '').replace(/^-/, '')
-  const host = first === '*' ? '0.0.0.0' : first === '::*' ? '::' : first
+  const { host } = parseBindAddress(bind[0] ?? '')
   return `${host.includes(':') ? `[${host}]` : host}:${tcpPort}`
 }

@@ -418,7 +418,7 @@ export class TimerDriver implements PolicyTimers {
     const cached = this.#databases.get(generation)
     if (cached === undefined ? this.#databases.has(generation) : cached.generationNumber === generation) return cached
     if (this.#databases.size >= CACHED_GENERATIONS_MAX) this.#databases.clear()
-    const db = [...keyspace.allDatabases()].find(({ generationNumber }) => generationNumber === generation)
+    const db = keyspace.databaseOf(generation)
     this.#databases.set(generation, db)
     return db
   }

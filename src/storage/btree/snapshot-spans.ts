@@ -200,7 +200,10 @@ export class SnapshotSpans<K, P extends Page<K>> {
   #peekKey(): K | undefined {
     assert(!this.isBackwards, 'a filter is for going forwards')
     const next = this.#pages?.[this.#page]
-    if (next !== undefined) return next.node.firstKey
+    return next === undefined ? this.#nextBlockKey() : next.node.firstKey
+  }
+
+  #nextBlockKey(): K | undefined {
     const block = this.#blocks[this.#block + 1]
     return block === undefined ? undefined : (block.twin ?? block.pages![0].node).firstKey
   }
@@ -220,9 +223,7 @@ export class SnapshotSpans<K, P extends Page<K>> {
   /** True when no page of a block that would have to be read is wanted; then it is counted as passed over. */
   #passes({ twin, count }: BlockRef<K, P>): boolean {
     if (this.#filter === undefined || twin === undefined) return false
-    const next = this.#blocks[this.#block + 1]
-    const nextKey = next === undefined ? undefined : (next.twin ?? next.pages![0].node).firstKey
-    if (this.#filter(twin.firstKey, nextKey)) return false
+    if (this.#filter(twin.firstKey, this.#nextBlockKey())) return false
     const taken = Math.min(count - this.#skip, this.#rest)
     this.#skip = 0
     this.#rest -= taken

@@ -3,31 +3,26 @@
 //
 // Invariant: writes wait only while a checkpoint is being written, so its end releases them.
 
+import type { CheckpointTriggers } from './checkpoint-triggers.js'
+import type { Checkpoints } from './checkpoint.js'
+
 /** Leaves room for what arrives while a checkpoint is written to a slow disk. The running one's rows count too. */
 const FACTOR = 2
 const MIB = 1 << 20
-
-export interface BacklogHost {
-  /** Bytes that start a checkpoint; 0 for never. */
-  readonly dirtyBytesDue: number
-  readonly journalBytesDue: number
-  /** A snapshot was made, and whether its checkpoint succeeds is not known yet. */
-  readonly writing: boolean
-  /** Why the last one failed; undefined when it did not. */
-  readonly failure: string | undefined
-}
 
 export class Backlog {
   /** Writes should wait. */
   congested = false
   /** Why writes that add data are refused, as an error reply. */
   fault: string | undefined = undefined
-  readonly #host: BacklogHost
+  readonly #triggers: CheckpointTriggers
+  readonly #checkpoints: Checkpoints
   readonly #onRelieved: () => void
 
   /** @param onRelieved writes that waited may go on */
-  constructor(host: BacklogHost, onRelieved: () => void) {
-    this.#host = host
+  constructor(triggers: CheckpointTriggers, checkpoints: Checkpoints, onRelieved: () => void) {
+    this.#triggers = triggers
+    this.#checkpoints = checkpoints
     this.#onRelieved = onRelieved
   }
 
@@ -37,7 +32,8 @@ export class Backlog {
    * @param journalBytes of all segments
    */
   check(dirtyBytes: number, journalBytes: number): void {
-    const { dirtyBytesDue, journalBytesDue, writing, failure } = this.#host
+    const { dirtyBytes: dirtyBytesDue, journalBytes: journalBytesDue } = this.#triggers
+    const { writing, failure } = this.#checkpoints
     const tooMuch =
       (dirtyBytesDue > 0 && dirtyBytes >= FACTOR * dirtyBytesDue) ||
       (journalBytesDue > 0 && journalBytes >= FACTOR * journalBytesDue)
@@ -48,18 +44,18 @@ export class Backlog {
 
   /** As check(), for the disk space that the changes need. Call only while the checkpoint thread is writing. */
   checkDisk(costBytes: number, dueBytes: number): void {
-    if (costBytes >= FACTOR * dueBytes && this.#host.failure === undefined) this.congested = true
+    if (costBytes >= FACTOR * dueBytes && this.#checkpoints.failure === undefined) this.congested = true
   }
 
   /** While checkpoints fail, waiting frees no memory. @param ratio of the changes to their memory limit */
   checkMemory(ratio: number, journalBytes: number): void {
-    const { failure } = this.#host
+    const { failure } = this.#checkpoints
     if (failure !== undefined && ratio >= FACTOR) this.fault ??= faultText(failure, journalBytes)
   }
 
   /** A checkpoint is over, one way or the other. */
   over(): void {
-    if (this.#host.failure === undefined) this.fault = undefined
+    if (this.#checkpoints.failure === undefined) this.fault = undefined
     if (!this.congested) return
     this.congested = false
     this.#onRelieved()

@@ -4,7 +4,6 @@ import type { Clock } from 'millrace-client/shared/clock'
 import { CorruptionError, StoreError } from '../../base/errors.js'
 import type { Log } from '../../base/log.js'
 import { Backlog } from './backlog.js'
-import type { BacklogHost } from './backlog.js'
 import { isTriggered } from './checkpoint-triggers.js'
 import type { CheckpointTriggers, DirtySizes } from './checkpoint-triggers.js'
 import { Checkpoints } from './checkpoint.js'
@@ -138,7 +137,7 @@ export class CheckpointCoordinator {
     this.#position = this.#snapshotPosition = position
     this.#snapshotSequence = this.#snapshotCommands = this.#committedCommands = position.sequence
     this.checkpoints = new Checkpoints(this.#checkpointHost(), parts.dirty, parts.writer, parts.clock, parts.log)
-    this.backlog = new Backlog(this.#backlogHost(), parts.onRelieved ?? (() => undefined))
+    this.backlog = new Backlog(this.triggers, this.checkpoints, parts.onRelieved ?? (() => undefined))
     this.memory = new DirtyMemory(parts.dirty, parts.ids, parts.pageBytes, parts.packed)
     this.spaceReturn = new SpaceReturn(this.#spaceReturnHost())
     this.throttle = new WriteThrottle({
@@ -367,24 +366,6 @@ export class CheckpointCoordinator {
       },
       onFatal: reason => this.#parts.onDisabled?.(reason),
       took: (what, us) => took?.(what, us / 1000),
-    }
-  }
-
-  #backlogHost(): BacklogHost {
-    const [triggers, checkpoints] = [this.triggers, this.checkpoints]
-    return {
-      get dirtyBytesDue() {
-        return triggers.dirtyBytes
-      },
-      get journalBytesDue() {
-        return triggers.journalBytes
-      },
-      get writing() {
-        return checkpoints.writing
-      },
-      get failure() {
-        return checkpoints.failure
-      },
     }
   }
 

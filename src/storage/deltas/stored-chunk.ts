@@ -35,19 +35,13 @@ export function readChunk(source: BlockSource, id: number): Buffer {
 /** Deletes the row of a chunk. The checkpoint thread then lists the chunk's record as dead. */
 export class RemovedChunk extends Row {
   override removed = true
+  readonly table = Table.Deltas
+  readonly owner = undefined
   readonly #id: number
 
   constructor(id: number) {
     super()
     this.#id = id
-  }
-
-  get table(): Table {
-    return Table.Deltas
-  }
-
-  get owner(): undefined {
-    return undefined
   }
 
   rowKey(): Buffer {

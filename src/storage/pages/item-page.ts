@@ -250,7 +250,7 @@ export class ItemPage implements Page<Buffer> {
   replace(index: number, value: Content, inPlace = false): void {
     if (inPlace) return void this.#bytes.set(value as Buffer, valueOffset(this.#bytes, this.#offset(index)))
     const key = this.keyAt(index)
-    this.#waste(index)
+    this.#wasted += this.bytesAt(index)
     this.count-- // the item must not be carried along should the bytes move
     this.#places.copyWithin(index * WORDS, (index + 1) * WORDS, (this.count + 1) * WORDS)
     this.insert(index, key, value)
@@ -266,7 +266,7 @@ export class ItemPage implements Page<Buffer> {
   removeRange(from: number, to: number): void {
     assert(from >= 0 && to <= this.count, 'the items to remove are there')
     if (from >= to) return
-    for (let i = from; i < to; i++) this.#waste(i)
+    for (let i = from; i < to; i++) this.#wasted += this.bytesAt(i)
     this.#places.copyWithin(from * WORDS, to * WORDS, this.count * WORDS)
     this.count -= to - from
   }
@@ -295,8 +295,7 @@ export class ItemPage implements Page<Buffer> {
   indexAtBytes(bytes: number): number {
     let rest = bytes
     for (let i = 0; i < this.count; i++) {
-      const at = this.#offset(i)
-      rest -= itemEnd(this.#bytes, at) - at
+      rest -= this.bytesAt(i)
       if (rest < 0) return i
     }
     return this.count
@@ -415,11 +414,6 @@ export class ItemPage implements Page<Buffer> {
     const at = this.#used
     this.#used = putItem(this.#bytes, at, key, value)
     return at
-  }
-
-  #waste(index: number): void {
-    const at = this.#offset(index)
-    this.#wasted += itemEnd(this.#bytes, at) - at
   }
 
   /** Moves the items to a new buffer with room for `bytes` more. */

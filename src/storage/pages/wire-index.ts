@@ -145,16 +145,12 @@ export class WireIndex extends IdSearch {
   /** An index of entries [from, to), whose offsets are moved by `delta`. */
   slice(from: number, to: number, delta: number): WireIndex {
     const part = new WireIndex(to - from)
-    part.#append(this, from, to, delta)
+    part.append(this, delta, from, to)
     return part
   }
 
-  /** Adds all entries of `other`, whose offsets are moved by `delta`. */
-  append(other: WireIndex, delta: number): void {
-    this.#append(other, 0, other.count, delta)
-  }
-
-  #append(other: WireIndex, from: number, to: number, delta: number): void {
+  /** Adds entries [from, to) of `other`, whose offsets are moved by `delta`. */
+  append(other: WireIndex, delta: number, from = 0, to = other.count): void {
     const entries = to - from
     if ((this.#end + entries) * WORDS > this.#slots.length) this.#grow(entries)
     const source = other.#first + from

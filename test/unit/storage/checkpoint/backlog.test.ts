@@ -2,9 +2,9 @@ import t from 'tap'
 import { Backlog } from '../../../../src/storage/checkpoint/backlog.js'
 
 function setUp() {
-  const host = { dirtyBytesDue: 100, journalBytesDue: 1000, writing: false, failure: undefined as string | undefined }
+  const host = { dirtyBytes: 100, journalBytes: 1000, writing: false, failure: undefined as string | undefined }
   let relieved = 0
-  const backlog = new Backlog(host, () => relieved++)
+  const backlog = new Backlog(host as never, host as never, () => relieved++)
   return { host, backlog, relieved: () => relieved }
 }
 
@@ -49,7 +49,7 @@ t.test('writes are refused when the last checkpoint failed and much waits, until
 
 t.test('a trigger that is switched off sets no limit', async t => {
   const { host, backlog } = setUp()
-  host.dirtyBytesDue = host.journalBytesDue = 0
+  host.dirtyBytes = host.journalBytes = 0
   host.writing = true
   backlog.check(2 ** 40, 2 ** 40)
   t.equal(backlog.congested, false)
