@@ -17,22 +17,18 @@ import type { LuaState } from '../native/lua.js'
 import { InternTable } from '../resp/intern-table.js'
 import { Request } from '../resp/request.js'
 import { parseOne } from '../resp/request-parser.js'
-import type { CommandRunner } from '../exec/command-runner.js'
 import type { ClientReply } from '../exec/clients/client-reply.js'
-import type { Admission } from '../exec/admission.js'
 import type { PopHints } from './pop-hints.js'
 import type { ScriptRetry } from './script-retry.js'
 import { flagOf } from './script-shebang.js'
 import type { ScriptRun } from '../exec/script-overdraft.js'
 import type { ClientSession } from '../exec/clients/session.js'
 import { sizeRefusal, UNCHECKED_REQUEST_BYTES } from '../exec/request-size.js'
+import type { Executor } from '../exec/executor.js'
 
 /** What the calls need of the executor. */
 export interface CallHost {
-  readonly executor: {
-    readonly admission: Admission
-    readonly runner: Pick<CommandRunner, 'context' | 'accounting'>
-  }
+  readonly executor: Executor
   readonly retry: ScriptRetry
   readonly hints: PopHints
   readonly table: CommandTable

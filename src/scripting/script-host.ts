@@ -11,17 +11,13 @@ import type { Log } from '../base/log.js'
 import { humanBytes } from '../commands/server/memory-figures.js'
 import { ScriptFlag } from '../commands/table/scripts.js'
 import type { Library, RunningScript, ScriptCaller, Scripts } from '../commands/table/scripts.js'
-import type { Server } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
 import type { CommandTable, CommandEntry } from '../commands/table/table.js'
 import { LuaState, Verdict } from '../native/lua.js'
 import type { LuaFailure } from '../native/lua.js'
 import { BY_REFERENCE_BYTES } from '../resp/output-chunks.js'
 import type { Request } from '../resp/request.js'
-import type { Admission } from '../exec/admission.js'
-import type { CommandRunner } from '../exec/command-runner.js'
 import { requireEntries } from '../base/working-memory.js'
-import type { BusyClients } from '../exec/clients/busy-clients.js'
 import type { ExecContext } from '../exec/context.js'
 import { FunctionLibraries } from './function-libraries.js'
 import { MASTER_DOWN } from '../commands/table/replication.js'
@@ -32,20 +28,13 @@ import { PopHints } from './pop-hints.js'
 import { ScriptRetry } from './script-retry.js'
 import { scriptSession } from './script-session.js'
 import { readScriptHeader } from './script-shebang.js'
-import type { ClientSession, SessionHost } from '../exec/clients/session.js'
+import type { ClientSession } from '../exec/clients/session.js'
 import type { PageMiss } from '../storage/cache/page-misses.js'
 import type { ServerStats } from '../metrics/stats.js'
-
-/** What the host needs of the executor. */
-export interface ScriptExecutor extends SessionHost {
-  readonly server: Server
-  readonly admission: Admission
-  readonly busyClients: BusyClients
-  readonly runner: Pick<CommandRunner, 'context' | 'outOfMemory' | 'accounting' | 'callUntimed' | 'keyspace'>
-}
+import type { Executor } from '../exec/executor.js'
 
 export interface ScriptParts {
-  readonly executor: ScriptExecutor
+  readonly executor: Executor
   readonly table: CommandTable
   readonly stats: ServerStats
   readonly log: Log | undefined

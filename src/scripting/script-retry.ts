@@ -17,12 +17,10 @@ const REPEATED_MS_MAX = 50
 /** Besides data commands, these leave no trace outside the script. */
 const HARMLESS = new Set(['time', 'select', 'ping', 'echo'])
 
-export type RetryRunner = Pick<CommandRunner, 'context' | 'accounting' | 'callUntimed' | 'keyspace'>
-
 export class ScriptRetry {
   /** What the aborted run has missed. */
   miss: PageMiss | undefined = undefined
-  readonly #runner: RetryRunner
+  readonly #runner: CommandRunner
   readonly #clock: Clock
   /** The commands of this run and their times, which are counted once the run can no longer be aborted. */
   readonly #called: CommandEntry[] = []
@@ -32,7 +30,7 @@ export class ScriptRetry {
   /** The client uses tracking, so a read registers the script's keys for invalidation and rules out an abort. */
   #isTracked = false
 
-  constructor(runner: RetryRunner, clock: Clock) {
+  constructor(runner: CommandRunner, clock: Clock) {
     this.#runner = runner
     this.#clock = clock
   }
