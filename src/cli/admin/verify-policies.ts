@@ -1,5 +1,6 @@
 // Compares what only Millrace keeps: prefix definitions, and a stream's policies, schedule and job records.
 
+import { isDeepStrictEqual } from 'node:util'
 import { JOB_STATES } from 'millrace-client/shared/job-limits'
 import { fieldsOfOption, GROUP_OPTIONS, STREAM_OPTIONS } from 'millrace-client/shared/policy-options'
 import type { PolicyOption } from 'millrace-client/shared/policy-options'
@@ -22,10 +23,14 @@ function compareFields(pair: ServerPair, of: string, names: string[], replies: r
   const sides = replies.map(reply => fieldsOf(reply ?? []))
   // The time that is left of a pause passes.
   const valueOf = (side: Fields, name: string): Reply => (name === 'pause' && side[name] ? 'set' : (side[name] ?? null))
-  return pair.listsDiffer(
-    i => `${names[i]} of ${of}`,
-    sides.map(side => names.map(name => valueOf(side, name))),
-  )
+  const valuesOf = (name: string): Reply[] => sides.map(side => valueOf(side, name))
+  return names.map(name => pair.differs(`${name} of ${of}`, valuesOf(name))).find(Boolean)
+}
+
+/** The first difference that one of the comparisons in this file finds. */
+export async function lossOf(checks: Checks): Promise<Finding | undefined> {
+  for await (const finding of checks) if (finding !== undefined) return { ...finding, flag: '--allow-loss' }
+  return undefined
 }
 
 /** In the selected databases. */
@@ -45,6 +50,21 @@ export async function* comparePrefixes(pair: ServerPair, secondMayHaveMore: bool
 
 /** @param infos the replies to XINFO STREAM @param groups which both streams have */
 export async function* comparePolicies(pair: ServerPair, key: string, infos: Fields[], groups: string[]): Checks {
+  const compare = (): Promise<Finding | undefined> => lossOf(compareState(pair, key, infos, groups))
+  const counts = (): Promise<Reply | undefined> =>
+    pair.callIfKnown(pair.primary, ['XCFGGET', key, 'STATE'], /ERR syntax error/)
+  const finding = await compare()
+  if (finding === undefined || !pair.isLive || (await counts()) === undefined) return yield finding
+  // Digests and job records cannot be split into facts, so the whole stream must hold still.
+  const activity = (): Promise<unknown> =>
+    Promise.all([counts(), ...['STREAM', 'GROUPS'].map(part => pair.call(pair.primary, ['XINFO', part, key]))])
+  const before = await activity()
+  await pair.caughtUp()
+  const again = await compare()
+  yield again && !isDeepStrictEqual(before, await activity()) ? { what: 'policy state', changing: true } : again
+}
+
+async function* compareState(pair: ServerPair, key: string, infos: Fields[], groups: string[]): Checks {
   const states = await pair.ifKnown<Reply[]>(['XCFGGET', key, 'STATE'], /ERR syntax error/)
   const hasPolicies = states.includes(undefined) ? await pair.ifKnown(['XCFGGET', key]) : states
   const [a, b] = states.map(state => fieldsOf(state ?? []))

@@ -12,11 +12,12 @@ import { Progress } from './progress.js'
 import { parsed, toolCommand } from './tool-arguments.js'
 import { fieldsOf, isUnknownCommand, ServerPair } from './verify-pair.js'
 import type { Finding, Reply, Tolerance } from './verify-pair.js'
-import { comparePrefixes } from './verify-policies.js'
+import { comparePrefixes, lossOf } from './verify-policies.js'
 import { compareKey } from './verify-values.js'
 
 const KEYS_AT_ONCE = 64
 const LISTED_MAX = 100
+const PARTS_NAMED_MAX = 8
 const RETRY_MS = 200
 /** Of those without keys, so many are searched for prefix definitions. */
 const EMPTY_DATABASES_MAX = 1024
@@ -38,7 +39,7 @@ export const verifyTool: ToolRun = async (argv, output) => {
     .argument('<other-url>')
     .option('--cluster', 'a node of a cluster stands for all its shards')
     .option('--strict', "also fail on stream state that Redis' replication does not keep")
-    .option('--ignore-delivery-counts', 'Redis does not replicate those of history reads')
+    .option('--ignore-delivery-counts', 'Redis does not replicate rereads of pending entries')
     .option('--allow-loss', 'ignore policies, schedules, job records and idempotent IDs')
     .option('--retries <n>', 'how often to recheck a key that differs', '3')
     .option('--json', 'the report as JSON')
@@ -60,6 +61,8 @@ export class Verification {
   keys = 0
   readonly counts = { differences: 0, notes: 0 }
   readonly listed: string[] = []
+  /** A line for each key that could not be compared in full. */
+  readonly changing: string[] = []
 
   constructor(
     readonly pair: ServerPair,
@@ -69,6 +72,7 @@ export class Verification {
 
   /** Compares two databases, or without them everything. Prints the report and resolves with the exit status. */
   async run(first?: number, second = first): Promise<number> {
+    await this.pair.detectReplication()
     const sizes = await Promise.all([this.#sizes(0), this.#sizes(1)])
     if (first !== undefined) await this.#compareDatabase(first, second ?? first, sizes[0].get(first))
     else {
@@ -79,11 +83,12 @@ export class Verification {
       }
       await this.#compareLibraries()
     }
-    const { keys, counts, listed, output } = this
+    const { keys, counts, listed, changing, output } = this
     const notes = counts.notes > 0 ? `, ${counts.notes} notes` : ''
+    const partial = changing.length > 0 ? `, ${changing.length} keys not compared in full` : ''
     if (this.options.json === true)
-      output.out(`${JSON.stringify({ equal: counts.differences === 0, keys, ...counts, listed })}\n`)
-    else output.out(`Compared ${keys} keys: ${counts.differences || 'no'} differences${notes}\n`)
+      output.out(`${JSON.stringify({ equal: counts.differences === 0, keys, ...counts, listed, changing })}\n`)
+    else output.out(`Compared ${keys} keys: ${counts.differences || 'no'} differences${notes}${partial}\n`)
     return counts.differences === 0 ? 0 : 2
   }
 
@@ -127,9 +132,8 @@ export class Verification {
 
   async #comparePrefixes(db: number): Promise<void> {
     if (this.options.allowLoss === true) return
-    for await (const finding of comparePrefixes(this.pair, this.options.secondMayHaveMore === true)) {
-      if (finding !== undefined) return this.#report(`database ${db}`, finding)
-    }
+    const finding = await lossOf(comparePrefixes(this.pair, this.options.secondMayHaveMore === true))
+    if (finding !== undefined) this.#report(`database ${db}`, finding)
   }
 
   async #compareDatabase(first: number, second: number, size = 0): Promise<void> {
@@ -149,30 +153,45 @@ export class Verification {
 
   async #compare(db: number, key: string): Promise<void> {
     this.keys++
+    const subject = `key ${quoted(key)} of database ${db}`
     for (let retries = Number(this.options.retries); ; retries--) {
-      const finding = await this.#worstFinding(key)
-      if (finding === undefined) return
+      const { worst, parts } = await this.#check(key)
       // With so many lasting differences, replication lag is not the cause.
-      if (retries === 0 || finding.minor === true || this.counts.differences >= LISTED_MAX) {
-        return this.#report(`key ${quoted(key)} of database ${db}`, finding)
+      if (worst === undefined || retries === 0 || this.#isNote(worst) || this.counts.differences >= LISTED_MAX) {
+        if (worst !== undefined) this.#report(subject, worst)
+        if (parts.length === 0) return
+        this.changing.push(`${subject}: ${parts.join(', ')}`)
+        if (this.options.json !== true) this.output.out(`kept changing, not compared: ${this.changing.at(-1)}\n`)
+        return
       }
       await sleep(RETRY_MS)
     }
   }
 
-  async #worstFinding(key: string): Promise<Finding | undefined> {
-    let note: Finding | undefined
+  /** A difference that an option accepts must not hide one that none does. `parts` names what kept changing. */
+  async #check(key: string): Promise<{ worst?: Finding; parts: string[] }> {
+    let worst: Finding | undefined
+    const parts = new Set<string>()
     for await (const finding of compareKey(this.pair, key, this.options)) {
-      if (finding !== undefined && (finding.minor !== true || this.options.strict === true))
-        return { what: finding.what }
-      note ??= finding
+      if (finding === undefined) continue
+      if (finding.changing === true) parts.add(parts.size < PARTS_NAMED_MAX ? finding.what || 'the key' : 'and more')
+      else if (finding.minor === true) worst ??= finding
+      else if (finding.flag === undefined) return { worst: finding, parts: [] }
+      else if (worst?.flag === undefined) worst = finding
     }
-    return note
+    return { worst, parts: [...parts] }
   }
 
-  #report(subject: string, { what, minor }: Finding): void {
-    if (++this.counts[minor === true ? 'notes' : 'differences'] > LISTED_MAX) return
-    const line = `${minor === true ? 'note: ' : ''}${subject}: ${what}`
+  #isNote({ minor }: Finding): boolean {
+    return minor === true && this.options.strict !== true
+  }
+
+  #report(subject: string, finding: Finding): void {
+    const isNote = this.#isNote(finding)
+    if (++this.counts[isNote ? 'notes' : 'differences'] > LISTED_MAX) return
+    const remedy = finding.minor === true ? 'omit --strict' : finding.flag && `pass ${finding.flag}`
+    const text = `${subject}: ${finding.what}`
+    const line = isNote ? `note: ${text}` : remedy === undefined ? text : `${text} (to accept this, ${remedy})`
     this.listed.push(line)
     if (this.options.json !== true) this.output.out(`${line}\n`)
   }

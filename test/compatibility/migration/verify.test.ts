@@ -26,16 +26,21 @@ const CHANGES: readonly [string, RegExp][] = [
   ['SET text hellO', /from byte 4/],
   ['LSET queue 299 x', /element 299/],
   ['SREM words a; SADD words c', /member "[ac]" is missing/],
-  ['ZADD scores 1.2 a', /score at rank 1/],
+  ['ZADD scores 1.2 a', /rank 1 is "a,1.[12]"/],
   ['HSET hash b 2', /field "b"/],
   ['HPERSIST hash FIELDS 1 a', /expiry of field "a"/],
-  ['DEL edge; XADD edge 5-18446744073709551615 a 1; XADD edge 18446744073709551615-0 a x', /an entry.*-0,a,x/],
+  [
+    'DEL edge; XADD edge 5-18446744073709551615 a 1; XADD edge 18446744073709551615-0 a x',
+    /entry 18446744073709551615-0 is .*"a,x"/,
+  ],
   ['XSETID s 9', /last-generated-id/],
   ['XGROUP CREATE s h 0', /group "h" is missing/],
   ['XGROUP SETID s g 0', /last-delivered-id/],
-  ['XACK long g 300', /a pending entry/],
+  ['XACK long g 300', /pending entry 300-0 is missing/],
   ['XCLAIM s g bob 0 1-1 JUSTID', /owner of pending entry 1-1/],
-  ['XCLAIM long g c 0 299', /delivery count of pending entry 299-0/],
+  ['XCLAIM long g c 0 299', /delivery count of pending entry 299-0 .*pass --ignore-delivery-counts/],
+  ['XCLAIM long g c 0 1; XACK long g 300', /pending entry 300-0 is missing on [\d.:]+$/],
+  ['XCFGSET s MAXLEN 99', /maxlen of the stream .*pass --allow-loss/],
   ['FUNCTION FLUSH', /function library "sample"/],
 ]
 
@@ -53,7 +58,7 @@ t.test('notes, databases, passwords and the exit status', async t => {
   await b.client.lines(['XGROUP CREATECONSUMER none g new', 'CONFIG SET requirepass secret'])
   const urls = [`redis://127.0.0.1:${a.port}`, `redis://:secret@127.0.0.1:${b.port}`]
   t.match(await runTool(verifyTool, ...urls), { status: 0, out: /note: .*consumer "new".*no differences/s })
-  t.match(await runTool(verifyTool, ...urls, '--strict', '--retries', '0'), { status: 2 })
+  t.match(await runTool(verifyTool, ...urls, '--strict', '--retries', '0'), { status: 2, out: /omit --strict/ })
   t.same(await runTool(verifyTool, `${urls[0]}/9`, urls[1]), { status: 0, out: 'Compared 1 keys: no differences\n' })
   await t.rejects(differences(a, b), /NOAUTH/)
 })
