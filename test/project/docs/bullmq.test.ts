@@ -19,7 +19,7 @@ t.test('finished, waiting and delayed jobs move, also those added during the cop
   t.teardown(() => redis.stop())
   const server = await startServer()
   t.teardown(async () => void (await server.stop()))
-  const [copy, promote] = blocksOf(`${PAGE}#migrate-live`, 'sh')
+  const [copy, compare, promote] = blocksOf(`${PAGE}#migrate-live`, 'sh')
   const shell = async (script: string): Promise<string> => {
     const ported = script.replace(/\b63(79|80)\b/g, port => String(port === '6379' ? redis.port : server.port))
     const text = `millrace() { dist/millrace.js "$@"; }\n${ported}`
@@ -36,7 +36,8 @@ t.test('finished, waiting and delayed jobs move, also those added during the cop
   await shell(copy)
   await before.add('mail', { to: 'cat' }, { priority: 1 })
   await before.close()
-  t.match(await shell(promote), /\nOK\n$/)
+  t.match(await shell(compare), /no differences/)
+  t.match(await shell(promote), /^OK\nOK\n$/)
 
   const command = [process.execPath, '--input-type=module', '-', String(server.port)]
   const worker = startProgram(t, command, blocksOf(PAGE, 'js')[0])
