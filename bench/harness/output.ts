@@ -10,6 +10,11 @@ export function table(head: Cells, rows: readonly Cells[]): string {
   return [head, head.map(() => '---'), ...rows].map(tableRow).join('\n')
 }
 
+/** In decimal units, such as '1.07 GB'. */
+export function formatBytes(bytes: number): string {
+  return bytes >= 999.5e6 ? `${formatNumber(bytes, 1e9)} GB` : `${formatNumber(bytes, 1e6)} MB`
+}
+
 export function formatNumber(value: number, unit = 1): string {
   return Number.isFinite(value) ? THREE_DIGITS.format(value / unit) : '-'
 }

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 
 /** USER_HZ of Linux, the unit of /proc/<pid>/stat. */
-const CLOCK_TICKS_PER_S = 100
+export const CLOCK_TICKS_PER_S = 100
 
 /**
  * Live threads are counted in nanoseconds, but exited ones only in the process total, which is rounded down to ticks.

@@ -6,23 +6,28 @@ import { Client } from '../harness/client.js'
 import type { Figures } from '../harness/figures.js'
 import { check, metered, payload, saturate, scaled } from '../harness/load-generator.js'
 import type { Context } from '../harness/load-generator.js'
+import { formatBytes, formatNumber } from '../harness/output.js'
 import { measureQueueLibrary } from '../libraries/queue.js'
 import { measureMailboxService } from '../mailbox/service.js'
 import { WORKLOADS } from '../workloads/workloads.js'
 import type { Limits } from './limits.js'
-import { measureLog } from './logs.js'
+import { logBytesOf, measureLog } from './logs.js'
 import type { LogShape } from './logs.js'
 
 export interface Column {
   readonly figure: string
   readonly title: string
   readonly isMoreBetter?: boolean
+  /** How the verdict names this figure. Without a topic, it is left out of the verdict. */
+  readonly topic?: string
+  /** The factor within which two values are level, if that is not the usual one. */
+  readonly noise?: number
 }
 
 export interface Case {
   readonly title: string
-  /** The sizes are those of a full run. */
-  readonly description: string
+  /** States the sizes that `run` uses at this scale. */
+  describe(scale: number): string
   readonly columns: readonly Column[]
   readonly isSynced?: boolean
   /** Why Kvrocks does not run the case. */
@@ -34,15 +39,36 @@ export interface Case {
   run(context: Context): Promise<Figures>
 }
 
-const GIB = 2 ** 30
+const GB = 1e9
 const ENTRY_BYTES = 1000
-const SYNCED_SECONDS = 15
-const SYNCED_ENTRIES_MAX = 2_000_000
+const SYNCED_SECONDS = 4
+const SYNCED_ENTRIES_MAX = 1_000_000
 const QUEUE_MESSAGES = 5000
+const PENDING_ENTRIES = 500_000
+const RESTART_ENTRIES = 1_000_000
+const RESTART_STREAMS = 1000
+const MAILBOX_SECONDS = 10
+const LIVE_SECONDS = 6
+/** For how long the workloads of other benchmarks run at a scale of 1. */
+const FULL_SECONDS = { queue: 20, gateway: 10 }
+/** A p99 can vary threefold between runs. */
+const P99_NOISE = 3
 
-const rate = (title: string): Column => ({ figure: 'perS', title, isMoreBetter: true })
+const count = (value: number): string => value.toLocaleString('en')
+const time = (seconds: number): string => `${formatNumber(seconds)} s`
+const pendingAt = (scale: number): number => PENDING_STEP * Math.ceil((PENDING_ENTRIES * scale) / PENDING_STEP)
+const restartEntriesAt = (scale: number): number =>
+  RESTART_STREAMS * Math.ceil((RESTART_ENTRIES * scale) / RESTART_STREAMS)
+const queueShareAt = (scale: number): number => Math.min(1, 10 * scale)
+const queueMessagesAt = (scale: number): number => Math.ceil(QUEUE_MESSAGES * queueShareAt(scale))
+const live = (context: Context, fullSeconds: number): Context => ({
+  ...context,
+  scale: (context.scale * LIVE_SECONDS) / fullSeconds,
+})
+
+const rate = (title: string, topic?: string): Column => ({ figure: 'perS', title, isMoreBetter: true, topic })
 const CPU: Column = { figure: 'cpuUs', title: 'Server CPU for each, µs' }
-const P99: Column = { figure: 'p99Ms', title: 'p99, ms' }
+const P99: Column = { figure: 'p99Ms', title: 'p99, ms', noise: P99_NOISE }
 const OTHERS_P99: Column = { figure: 'p99Ms', title: "Another client's p99, ms" }
 const NO_TRIM = 'Kvrocks lacks XADD with MAXLEN ~.'
 const NO_LIBRARY = 'The library does not support Kvrocks.'
@@ -73,25 +99,33 @@ async function addTogether(context: Context): Promise<Figures> {
 }
 
 async function liveGroup(context: Context): Promise<Figures> {
-  const figures = await WORKLOADS.queue(context)
+  const figures = await WORKLOADS.queue(live(context, FULL_SECONDS.queue))
   check('the share of acknowledged entries', figures.done, 1)
   return figures
 }
 
 function log(entries: string, shape: LogShape): Case {
-  const mib = (figure: string, title: string): Column => ({ figure, title: `${title}, MiB/s`, isMoreBetter: true })
+  const mib = (figure: string, title: string, topic: string): Column => ({
+    figure,
+    title: `${title}, MiB/s`,
+    isMoreBetter: true,
+    topic,
+  })
   return {
     title: `A log of ${entries}`,
-    description:
-      `Two clients add ${shape.bytes / GIB} GiB to ${shape.streams.toLocaleString('en')} streams. After a restart ` +
-      'with a cold file cache, four clients replay it in ranges of up to 1,000 entries or 1 MiB. After another, they ' +
-      'read up to ten entries at random places. Redis and Valkey have loaded everything into memory.',
+    describe: scale =>
+      `Two clients add ${formatBytes(logBytesOf(shape, scale))} to ${count(shape.streams)} streams. After a restart ` +
+      'with a cold file cache, four clients replay it in ranges of up to 1,000 entries or 1 MiB. Then they read up to ' +
+      'ten entries at random places, again cold. Redis and Valkey have loaded everything into memory. ' +
+      "The p99 is another client's.",
     columns: [
-      mib('addMibPerS', 'Adds'),
-      mib('replayMibPerS', 'Replay'),
-      mib('seekMibPerS', 'Seeks'),
-      { figure: 'replayP99Ms', title: 'p99 beside replay, ms' },
-      { figure: 'seekP99Ms', title: 'p99 beside seeks, ms' },
+      mib('addMibPerS', 'Adds', 'bulk adds'),
+      mib('replayMibPerS', 'Replay', 'cold replay'),
+      mib('seekMibPerS', 'Seeks', 'random reads'),
+      { figure: 'replayRamMb', title: 'RAM in replay, MB' },
+      { figure: 'diskPerByte', title: 'Disk, GB per GB' },
+      { figure: 'replayP99Ms', title: 'p99 in replay, ms' },
+      { figure: 'seekP99Ms', title: 'p99 in seeks, ms' },
     ],
     dataBytes: shape.bytes,
     bound: {
@@ -103,26 +137,29 @@ function log(entries: string, shape: LogShape): Case {
 }
 
 async function queueLibrary({ peer, scale }: Context): Promise<Figures> {
-  const share = Math.min(1, 10 * scale)
-  const figures = await measureQueueLibrary(peer, 'work', Math.ceil(QUEUE_MESSAGES * share), share / 4)
+  const figures = await measureQueueLibrary(peer, 'work', queueMessagesAt(scale), queueShareAt(scale) / 4)
   const confirmed = await (await Client.connect(peer.port)).call('ZCARD', '{mq:measured}:q:bench:confirmed')
-  check('the number of confirmed messages', confirmed, Math.ceil(QUEUE_MESSAGES * share))
+  check('the number of confirmed messages', confirmed, queueMessagesAt(scale))
   return { ...figures, cpuUs: figures.serverUs }
 }
 
 export const CASES: Readonly<Record<string, Case>> = {
   'synced-one': {
     title: 'Synced adds, one at a time',
-    description: 'One client adds entries of 1 KB for 15 s. The server syncs each entry before it replies.',
-    columns: [rate('Entries/s'), CPU],
+    describe: scale =>
+      `One client adds entries of 1 KB for up to ${time(SYNCED_SECONDS * scale)}. ` +
+      'The server syncs each entry before it replies, so no two entries share a sync.',
+    columns: [rate('Entries/s', 'single synced adds'), CPU],
     isSynced: true,
     bound: { limit: 'syncs', shareOf: ({ perS }, { syncMs }) => (perS * syncMs) / 1000 },
     run: addOneByOne,
   },
   'synced-many': {
     title: 'Synced adds, 200 at a time',
-    description: 'Four clients add 50 entries of 1 KB at a time, for up to 15 s. Entries may share a sync.',
-    columns: [rate('Entries/s'), CPU],
+    describe: scale =>
+      `Four clients add 50 entries of 1 KB at a time, for up to ${time(SYNCED_SECONDS * scale)}. ` +
+      'Entries may share a sync.',
+    columns: [rate('Entries/s', 'batched synced adds'), CPU],
     isSynced: true,
     dataBytes: SYNCED_ENTRIES_MAX * ENTRY_BYTES,
     bound: { limit: 'sequential writes', shareOf: ({ perS }, limits) => (perS * ENTRY_BYTES) / limits.writeBytesPerS },
@@ -130,67 +167,92 @@ export const CASES: Readonly<Record<string, Case>> = {
   },
   live: {
     title: 'A live consumer group',
-    description: 'Four blocking workers read and acknowledge 10,000 entries a second of 300 bytes, for 20 s.',
-    columns: [rate('Entries/s'), CPU, P99],
+    describe: scale =>
+      'Four blocking workers read and acknowledge 10,000 entries a second of 300 bytes, ' +
+      `for ${time(LIVE_SECONDS * scale)}.`,
+    columns: [
+      rate('Entries/s'),
+      { ...CPU, topic: 'CPU time of a live group' },
+      { ...P99, topic: 'p99 of a live group' },
+    ],
     notOnKvrocks: NO_TRIM,
     run: liveGroup,
   },
-  'log-200': log('events of 200 bytes', { entryBytes: 200, streams: 8, bytes: GIB / 2 }),
-  'log-1k': log('events of 1 KB', { entryBytes: 1000, streams: 8, bytes: GIB }),
-  'log-16k': log('events of 16 KB', { entryBytes: 16_000, streams: 8, bytes: 2 * GIB }),
-  'log-1m': log('events of 1 MB', { entryBytes: 1_000_000, streams: 8, bytes: 2 * GIB }),
-  'log-noise': log('random entries of 4 KB', { entryBytes: 4000, streams: 8, bytes: GIB, isRandom: true }),
-  'log-many': log('events of 1 KB in many streams', { entryBytes: 1000, streams: 20_000, bytes: GIB }),
+  'log-200': log('events of 200 bytes', { entryBytes: 200, streams: 8, bytes: GB / 4 }),
+  'log-1k': log('events of 1 KB', { entryBytes: 1000, streams: 8, bytes: GB }),
+  'log-16k': log('events of 16 KB', { entryBytes: 16_000, streams: 8, bytes: GB / 2 }),
+  'log-1m': log('events of 1 MB', { entryBytes: 1_000_000, streams: 8, bytes: GB / 2 }),
+  'log-noise': log('random entries of 4 KB', { entryBytes: 4000, streams: 8, bytes: GB / 2, isRandom: true }),
+  'log-many': log('events of 1 KB in many streams', { entryBytes: 1000, streams: 20_000, bytes: GB / 2 }),
   'take-over': {
     title: 'The take-over of a long pending list',
-    description:
-      'After a restart with a cold file cache, one worker claims and acknowledges 2,000,000 pending entries.',
-    columns: [rate('Entries/s'), CPU, OTHERS_P99],
-    dataBytes: GIB,
-    run: context => takeOver(context, { pending: PENDING_STEP * scaled(2_000_000 / PENDING_STEP, context) }),
+    describe: scale =>
+      'After a restart with a cold file cache, one worker claims and acknowledges ' +
+      `${count(pendingAt(scale))} pending entries.`,
+    columns: [rate('Entries/s', 'claiming pending entries'), CPU, OTHERS_P99],
+    dataBytes: GB / 4,
+    run: context => takeOver(context, { pending: pendingAt(context.scale) }),
   },
   restart: {
     title: 'A restart',
-    description:
-      'The server holds 5,000,000 entries in 1,000 streams, and the file cache is warm. ' +
+    describe: scale =>
+      `The server holds ${count(restartEntriesAt(scale))} entries in 1,000 streams, and the file cache is warm. ` +
       'A start lasts until PING is answered. The memory is measured after XLEN of all streams.',
     columns: [
       { figure: 'killedMs', title: 'After kill -9, ms' },
       { figure: 'allStreamsMs', title: 'Then all XLENs, ms' },
+      { figure: 'recoveredMs', title: 'Both together, ms', topic: 'restart after a crash' },
       { figure: 'cleanMs', title: 'After a clean stop, ms' },
       { figure: 'restartedMib', title: 'Memory, MiB' },
     ],
     async run(context) {
-      const figures = await restartFigures(context.peer, scaled(5_000_000, context))
-      return { ...figures, restartedMib: figures.rssAnonRestartedBytes / 2 ** 20 }
+      const figures = await restartFigures(context.peer, restartEntriesAt(context.scale))
+      const recoveredMs = figures.killedMs + figures.allStreamsMs
+      return { ...figures, recoveredMs, restartedMib: figures.rssAnonRestartedBytes / 2 ** 20 }
     },
   },
   gateway: {
     title: 'A gateway',
-    description:
-      'Ten connections each follow 1,000 streams, which get 2,000 entries a second in all, for 10 s. ' +
+    describe: scale =>
+      'Ten connections each follow 1,000 streams, which get 2,000 entries a second in all, ' +
+      `for ${time(LIVE_SECONDS * scale)}. ` +
       'Millrace serves XREADFOLLOWED, and the others get all keys with every XREAD.',
-    columns: [CPU, OTHERS_P99],
+    columns: [{ ...CPU, topic: 'CPU time of a gateway' }, OTHERS_P99],
     notOnKvrocks: NO_TRIM,
-    run: context => gatewayFollowed(context, 1000),
+    run: context => gatewayFollowed(live(context, FULL_SECONDS.gateway), 1000),
   },
   mailbox: {
     title: 'Mailboxes, end to end',
-    description:
-      "10,000 messages a second go to 1,000 users for 60 s. Millrace's goal is a p99 of at most 131.8 ms. " +
+    describe: scale =>
+      `10,000 messages a second go to 1,000 users for ${time(MAILBOX_SECONDS * scale)}. ` +
+      "Millrace's goal is a p99 of at most 131.8 ms. " +
       'There is no p99 if more than 1 % of the messages had not arrived at the end.',
-    columns: [{ figure: 'deliveredPercent', title: 'Delivered, %', isMoreBetter: true }, CPU, P99],
+    columns: [
+      {
+        figure: 'deliveredPercent',
+        title: 'Delivered, %',
+        isMoreBetter: true,
+        topic: 'mailbox messages delivered',
+        noise: 1.05,
+      },
+      { ...CPU, topic: 'CPU time of mailboxes' },
+      P99,
+    ],
     notOnKvrocks: NO_LIBRARY,
     async run({ peer, scale }) {
-      const figures = await measureMailboxService(peer, 'end-to-end', { rate: 10_000, seconds: 60 * scale })
+      const figures = await measureMailboxService(peer, 'end-to-end', {
+        rate: 10_000,
+        seconds: MAILBOX_SECONDS * scale,
+      })
       return { ...figures, deliveredPercent: 100 * figures.done }
     },
   },
   'queue-library': {
     title: 'The queue library, end to end',
-    description:
-      "One producer publishes 5,000 messages, one at a time, to 16 handlers. Millrace's goal is 1,500 a second.",
-    columns: [rate('Messages/s'), CPU, P99],
+    describe: scale =>
+      `One producer publishes ${count(queueMessagesAt(scale))} messages, one at a time, to 16 handlers. ` +
+      "Millrace's goal is 1,500 a second.",
+    columns: [rate('Messages/s', 'the queue library'), CPU, P99],
     notOnKvrocks: NO_LIBRARY,
     run: queueLibrary,
   },

@@ -3,8 +3,9 @@
 import { randomInt, randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import net from 'node:net'
+import { Client } from '../harness/client.js'
 import type { Figures } from '../harness/figures.js'
-import { metered, payload, scaled, withProbe } from '../harness/load-generator.js'
+import { metered, payload, withProbe } from '../harness/load-generator.js'
 import type { Context } from '../harness/load-generator.js'
 import type { Peer } from '../harness/peer.js'
 
@@ -70,6 +71,30 @@ async function exchangeAll(peer: Peer, next: () => Exchange | undefined): Promis
   }).finally(() => socket.destroy())
 }
 
+/** The entries of each stream. */
+const lengthOf = ({ bytes, entryBytes, streams }: LogShape, scale: number): number =>
+  Math.ceil((bytes * scale) / entryBytes / streams)
+
+/** The bytes of all values that are added. */
+export const logBytesOf = (shape: LogShape, scale: number): number =>
+  lengthOf(shape, scale) * shape.streams * shape.entryBytes
+
+/** Returns the bytes that the stopped server's files take. */
+async function restartCold(peer: Peer): Promise<number> {
+  await peer.settle()
+  await peer.end('SIGTERM')
+  peer.dropFileCache()
+  const diskBytes = peer.diskBytes()
+  await peer.start()
+  return diskBytes
+}
+
+async function memoryBudgetOf({ name, port }: Peer): Promise<number> {
+  if (name !== 'millrace') return NaN
+  const info = await (await Client.connect(port)).call<string>('INFO', 'memory')
+  return Number(/^memory_budget_effective:(\d+)/m.exec(info)?.[1])
+}
+
 class Log {
   readonly #context: Context
   readonly #shape: LogShape
@@ -78,7 +103,7 @@ class Log {
 
   constructor(context: Context, shape: LogShape) {
     this.#context = context
-    this.#length = Math.ceil(scaled(shape.bytes, context) / shape.entryBytes / shape.streams)
+    this.#length = lengthOf(shape, context.scale)
     this.#shape = shape
   }
 
@@ -122,10 +147,6 @@ class Log {
   /** An operation is a MiB of entries. @param rankOf where a range begins */
   async #read(ranges: number, count: number, rankOf: (range: number) => number): Promise<Figures> {
     const [{ peer }, { entryBytes, streams }] = [this.#context, this.#shape]
-    await peer.settle()
-    await peer.end('SIGTERM')
-    peer.dropFileCache()
-    await peer.start()
     const bytesBesideId = '*2\r\n'.length + command(['event', 'x'.repeat(entryBytes)]).length
     let [started, entries] = [0, 0]
     const next = (): Exchange | undefined => {
@@ -148,11 +169,16 @@ class Log {
 }
 
 export async function measureLog(context: Context, shape: LogShape): Promise<Figures> {
+  const { peer, scale } = context
   const log = new Log(context, shape)
+  const emptyRamBytes = peer.rssAnonBytes()
   const addMibPerS = await log.add()
-  const [replay, seek] = [await log.replay(), await log.seek()]
+  const diskBytes = await restartCold(peer)
+  const [replay, replayRamBytes] = await peer.withPeakMemory(() => log.replay())
   // The other servers have loaded everything into memory.
-  const isOnDisk = context.peer.name === 'millrace' || context.peer.name === 'kvrocks'
+  const isOnDisk = peer.name === 'millrace' || peer.name === 'kvrocks'
+  if (isOnDisk) await restartCold(peer)
+  const seek = await log.seek()
   return {
     addMibPerS,
     replayMibPerS: replay.perS,
@@ -160,5 +186,11 @@ export async function measureLog(context: Context, shape: LogShape): Promise<Fig
     readBytesPerS: isOnDisk ? replay.readBytesPerS : NaN,
     seekMibPerS: seek.perS,
     seekP99Ms: seek.p99Ms,
+    logBytes: logBytesOf(shape, scale),
+    diskBytes,
+    diskPerByte: diskBytes / logBytesOf(shape, scale),
+    emptyRamBytes,
+    replayRamMb: replayRamBytes / 1e6,
+    budgetBytes: await memoryBudgetOf(peer),
   }
 }

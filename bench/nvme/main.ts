@@ -7,27 +7,31 @@ import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { volumeOf } from '../../src/storage/disk/volume.js'
 import { UsageError } from '../harness/benchmark.js'
 import type { Benchmark, Output } from '../harness/benchmark.js'
-import { memInfoMib } from '../harness/memory-holder.js'
+import { flushFileSystem } from '../harness/device.js'
 import { executable, onlyOption, option, positive } from '../harness/options.js'
-import { formatNumber, table } from '../harness/output.js'
+import { table } from '../harness/output.js'
 import { childrenOf, unlessGone } from '../harness/processes.js'
 import { findProgram } from '../harness/programs.js'
 import type { Outcome } from '../suite/results.js'
 import { describeConditions, findServers, isValkey, PEERS } from '../suite/setup.js'
 import type { Server } from '../suite/setup.js'
 import { CASES } from './cases.js'
-import type { Case } from './cases.js'
+import { doubtsAbout } from './doubts.js'
 import { describeHost, deviceWarning, hostRows } from './host.js'
-import { measureLimits } from './limits.js'
-import { cellsOf, limitRows, reportHtml } from './report.js'
-import type { NvmeRun, Result } from './report.js'
+import { limitRows, measureLimits } from './limits.js'
+import { watchLoad } from './load.js'
+import { cellsOf, reportHtml } from './report.js'
+import { readNvmeRun } from './results.js'
+import type { NvmeRun, Result } from './results.js'
+import { fioBytesAt, reasonToSkip, requireSpace } from './room.js'
 import type { StepRequest } from './step.js'
+import { verdictOf, verdictText } from './verdict.js'
 
 interface Options {
   readonly out: string
+  readonly from?: string
   readonly quick?: boolean
   readonly scale?: number
   readonly only: readonly string[]
@@ -37,16 +41,9 @@ interface Options {
 }
 
 const STEP_PROGRAM = new URL('step.ts', import.meta.url)
-const GIB = 2 ** 30
 const QUICK_SCALE = 0.1
 const SCALE_MAX = 100
-const FIO_FILE_BYTES = 8 * GIB
-const FIO_SECONDS = 20
-/** A case's data, with its log and a rewrite of that log. */
-const SPACE_PER_DATA_BYTE = 4
-const DATA_BYTES_MIN = GIB / 4
-/** Millrace refuses writes before a disk is full. */
-const RESERVE_BYTES = 2 * GIB
+const FIO_SECONDS = { min: 0.1, full: 2 }
 const PACKAGES = {
   redis: 'install the package redis-server',
   valkey: 'install the package valkey-server',
@@ -57,16 +54,14 @@ const needsLimits = (names: readonly string[]): boolean => names.some(name => CA
 
 /** @throws UsageError */
 function checkMachine(dir: string, scale: number, { only, fio }: Options): void {
-  const dataBytes = Math.max(...only.map(name => CASES[name].dataBytes ?? DATA_BYTES_MIN))
-  const bytes = Math.max(SPACE_PER_DATA_BYTE * dataBytes, needsLimits(only) ? FIO_FILE_BYTES : 0)
-  const [free, needed] = [volumeOf(dir).freeBytes / GIB, (bytes * scale + RESERVE_BYTES) / GIB]
-  if (free < needed) {
-    throw new UsageError(`${dir} has ${formatNumber(free)} GiB free, and the run needs ${formatNumber(needed)} GiB`)
-  }
+  requireSpace(dir, only, scale)
   if (fio === undefined && needsLimits(only)) {
     throw new UsageError('fio was not found; install the package fio, or name it with --fio')
   }
-  if (findProgram('dd') === undefined) throw new UsageError('dd was not found; install the package coreutils')
+  for (const program of ['dd', 'sync']) {
+    if (findProgram(program) === undefined)
+      throw new UsageError(`${program} was not found; install the package coreutils`)
+  }
 }
 
 function serversOf(options: Options, notes: string[]): Server[] {
@@ -84,13 +79,6 @@ function serversOf(options: Options, notes: string[]): Server[] {
     notes.push(`${PEERS[kind].title} was not found; ${PACKAGES[kind]}, or name its program with --${kind}.`)
   }
   return findServers({ ...programs, peers: Object.keys(programs).filter(kind => programs[kind] !== undefined) })
-}
-
-function reasonToSkip({ notOnKvrocks, dataBytes = 0 }: Case, { kind }: Server, scale: number): string | undefined {
-  if (kind === 'kvrocks') return notOnKvrocks
-  // A rewrite of the log may copy the data.
-  const fits = kind === 'millrace' || 2 * dataBytes * scale <= memInfoMib('MemAvailable') * 2 ** 20
-  return fits ? undefined : 'The data would not fit in memory.'
 }
 
 /** The process is stopped first, so that it starts no further one. */
@@ -128,30 +116,41 @@ function save(run: NvmeRun, out: string): void {
   }
 }
 
-function findLimits(run: NvmeRun, fio: string, output: Output): void {
+async function findLimits(run: NvmeRun, fio: string, output: Output): Promise<void> {
+  const { scale, host } = run
+  const seconds = Math.max(FIO_SECONDS.full * scale, FIO_SECONDS.min)
   try {
-    run.limits = measureLimits(fio, tmpdir(), FIO_FILE_BYTES * run.scale, FIO_SECONDS * run.scale)
-    output.paragraph(table(['fio', 'Result'], limitRows(run.limits)))
+    const plan = { fio, dir: tmpdir(), fileBytes: fioBytesAt(scale), seconds, cores: host.cores }
+    const [limits, load] = await watchLoad(host, () => measureLimits(plan))
+    run.limits.push({ ...limits, load })
+    output.paragraph(table(['fio', 'Result'], limitRows([limits])))
   } catch (error) {
     const { stderr, message } = error as Error & { stderr?: string }
-    run.notes.push(`The limits of the device were not measured: fio failed. ${(stderr ?? message).trim()}`)
+    const what = run.limits.length === 0 ? 'measured' : 'measured again'
+    run.notes.push(`The limits of the device were not ${what}: fio failed. ${(stderr || message).trim()}`)
     output.fail(run.notes.at(-1)!)
   }
 }
 
-async function measure({ scale, limits }: NvmeRun, result: Result, server: Server, output: Output): Promise<void> {
-  const each = CASES[result.name]
-  const { points, error } = await runStep({ name: result.name, server, scale })
+async function measure(run: NvmeRun, result: Result, server: Server, output: Output): Promise<void> {
+  const request = { name: result.name, server, scale: run.scale }
+  const [{ points, error }, load] = await watchLoad(run.host, () => runStep(request))
   if (error !== undefined) {
-    result.reason = `The case failed: ${error}`
+    Object.assign(result, { state: 'failed', reason: `The case failed: ${error}`, load })
     const text = `${server.label} failed with ${result.name}: ${error}`
     return server.kind === 'millrace' ? output.fail(text) : output.paragraph(text)
   }
-  const [figures] = points
-  result.figures = each.bound && limits ? { ...figures, deviceShare: each.bound.shareOf(figures, limits) } : figures
-  result.reason = undefined
-  const cells = cellsOf(each, result.figures).map(cell => cell.join(': '))
-  console.error(`    ${cells.join('; ')}`)
+  Object.assign(result, { state: 'measured', reason: undefined, figures: points[0], load })
+  const cells = cellsOf(run, result).map(cell => cell.join(': '))
+  console.error(`    ${[...cells, ...doubtsAbout(run, result).map(({ text }) => `disturbed: ${text}`)].join('; ')}`)
+}
+
+async function reportAgain(file: string, output: Output): Promise<void> {
+  const run = readNvmeRun(file)
+  const page = join(dirname(resolve(file)), 'report.html')
+  writeFileSync(page, reportHtml(run))
+  output.paragraph(verdictText(verdictOf(run)))
+  output.paragraph(`The report is ${page}.`)
 }
 
 async function measureHost(options: Options, output: Output): Promise<void> {
@@ -163,16 +162,38 @@ async function measureHost(options: Options, output: Output): Promise<void> {
   checkMachine(host.dir, scale, options)
   const notes = [deviceWarning(host) ?? []].flat()
   const servers = serversOf(options, notes)
-  const steps = [...new Set(only)].flatMap(name =>
+  const names = [...new Set(only)]
+  const steps = names.flatMap(name =>
     servers.map(server => {
-      const skip = reasonToSkip(CASES[name], server, scale)
-      const result: Result = { name, server: server.label, kind: server.kind, reason: skip ?? 'The case has not run.' }
+      const skip = reasonToSkip(CASES[name], server.kind, scale, host)
+      const state = skip === undefined ? 'waiting' : 'skipped'
+      const result: Result = {
+        name,
+        server: server.label,
+        kind: server.kind,
+        state,
+        reason: skip ?? 'The case has not run.',
+      }
       return { server, skip, result }
     }),
   )
   const { date, revision, build } = describeConditions(host.dir)
+  const captions = Object.fromEntries(names.map(name => [name, CASES[name].describe(scale)]))
   const results = steps.map(({ result }) => result)
-  const run: NvmeRun = { benchmark: 'nvme', date, revision, build, scale, host, notes, results }
+  const run: NvmeRun = {
+    benchmark: 'nvme',
+    version: 2,
+    date,
+    revision,
+    build,
+    scale,
+    host,
+    notes,
+    captions,
+    limits: [],
+    results,
+    isFinished: false,
+  }
   const out = resolve(options.out)
   try {
     mkdirSync(out, { recursive: true })
@@ -186,28 +207,44 @@ async function measureHost(options: Options, output: Output): Promise<void> {
   const wanted = steps.filter(({ skip }) => skip === undefined)
   const announce = (step: number, title: string): void =>
     console.error(`[${step}/${wanted.length}, ${(process.uptime() / 60).toFixed(1)} min] ${title}`)
+  // What was written before the run would count as another process's.
+  flushFileSystem(host.dir)
   if (needsLimits(only)) {
     announce(0, 'The limits of the device: fio')
-    findLimits(run, fio!, output)
+    await findLimits(run, fio!, output)
   }
   for (const [i, { server, result }] of wanted.entries()) {
     save(run, out)
     announce(i + 1, `${CASES[result.name].title}: ${server.label}`)
     await measure(run, result, server, output)
   }
+  if (run.limits.length > 0) {
+    save(run, out)
+    announce(wanted.length, 'The limits of the device, again: fio')
+    await findLimits(run, fio!, output)
+  }
+  run.isFinished = true
   save(run, out)
+  output.paragraph(verdictText(verdictOf(run)))
   output.paragraph(report)
 }
 
 export const benchmark: Benchmark<Options> = {
   options: [
     option('--out <dir>', 'write report.html and run.json here', undefined, 'bench-results/nvme'),
-    option('--quick', 'a tenth of each size, in about five minutes instead of thirty'),
+    option('--from <run.json>', 'measure nothing, and write the report of this run beside it').conflicts([
+      'out',
+      'quick',
+      'scale',
+      'only',
+    ]),
+    option('--quick', 'a tenth of each size, in about three minutes instead of twelve'),
     option('--scale <x>', 'multiply the full sizes by this', positive).conflicts('quick'),
     onlyOption(Object.keys(CASES)),
     option('--valkey <program>', 'the Valkey server (default: valkey-server on the PATH)', executable),
     option('--kvrocks <program>', 'the Kvrocks server (default: kvrocks on the PATH)', executable),
     option('--fio <program>', 'measures the limits of the device', executable, findProgram('fio')),
   ],
-  run: measureHost,
+  run: (options, output) =>
+    options.from === undefined ? measureHost(options, output) : reportAgain(options.from, output),
 }

@@ -1,46 +1,34 @@
-// The results of the NVMe benchmark, and their report as one page that needs no other file.
+// The report of the NVMe benchmark, as one page that needs no other file.
 
-import type { Figures } from '../harness/figures.js'
 import { formatNumber } from '../harness/output.js'
 import { svg } from '../harness/svg.js'
 import { COLORS } from '../suite/plots.js'
-import type { Conditions, ServerKind } from '../suite/results.js'
 import { CASES } from './cases.js'
 import type { Case } from './cases.js'
+import { deviceShareOf, doubtsAbout, doubtsAboutLimits, MARK } from './doubts.js'
 import { hostRows } from './host.js'
-import type { Host } from './host.js'
-import type { Limits } from './limits.js'
+import { limitRows } from './limits.js'
+import type { NvmeRun, Result } from './results.js'
+import { verdictOf } from './verdict.js'
+import type { Footprint, Standing, Verdict } from './verdict.js'
 
-export interface Result {
-  readonly name: string
-  readonly server: string
-  readonly kind: ServerKind
-  /** A case that the device bounds also has `deviceShare`. */
-  figures?: Figures
-  /** Why there are no figures. */
-  reason?: string
-}
-
-export interface NvmeRun extends Pick<Conditions, 'date' | 'revision' | 'build'> {
-  readonly benchmark: 'nvme'
-  readonly scale: number
-  readonly host: Host
-  readonly notes: string[]
-  limits?: Limits
-  readonly results: Result[]
-}
-
-const WIDTH = 960
+const WIDTH = 1180
 const LABELS_WIDTH = 170
-const STYLE = `body { font: 15px/1.5 system-ui, sans-serif; color: #222; background: #fff; max-width: ${WIDTH}px;
-  margin: 2em auto; padding: 0 1em }
-h2 { margin: 1.8em 0 0.2em } p { margin: 0.4em 0 } svg { max-width: 100%; height: auto }
-table { border-collapse: collapse; width: 100%; margin: 0.6em 0 }
-th, td { border-bottom: 1px solid #ddd; padding: 4px 12px 4px 0; text-align: left }
+const STYLE = `body { font: 14px/1.4 system-ui, sans-serif; color: #222; background: #fff; max-width: ${WIDTH}px;
+  margin: 14px auto; padding: 0 1em; overflow-wrap: anywhere }
+h1 { font-size: 22px; margin: 0 } h2 { font-size: 18px; margin: 1.8em 0 0.2em } h3 { font-size: 15px; margin: 0 }
+p { margin: 0.35em 0 } svg { max-width: 100%; height: auto }
+table { border-collapse: collapse; width: 100%; margin: 0.4em 0; overflow-wrap: normal }
+th, td { border-bottom: 1px solid #ddd; padding: 3px 12px 3px 0; text-align: left }
 .facts td { overflow-wrap: anywhere } .figures td:first-child { white-space: nowrap }
 .figures :is(th, td) + :is(th, td) { text-align: right } .facts td:first-child { width: 45% }
-.note { background: #fff4d6; border-left: 4px solid #e69f00; padding: 6px 12px; overflow-wrap: anywhere }
-.absent { color: #666; white-space: pre-wrap; overflow-wrap: anywhere }`
+.note, .alarm { background: #fff4d6; border-left: 4px solid #e69f00; padding: 4px 10px }
+.alarm { background: #fde7e4; border-color: #c0392b }
+.absent { color: #666; white-space: pre-wrap } .small { color: #555; font-size: 12.5px }
+.lead { font-size: 16px; margin: 0.5em 0 } #verdict h2 { font-size: 16px; margin: 0.6em 0 0.2em }
+.peers { display: grid; grid-template-columns: repeat(auto-fit, minmax(300px, 1fr)); gap: 10px }
+.peers div { border: 1px solid #ddd; border-radius: 6px; padding: 6px 10px; font-size: 13.5px }
+.ahead b { color: #14703c } .behind b { color: #b02a1c } .level b { color: #555 }`
 
 const escaped = (text: string): string => text.replace(/[&<>"']/g, char => `&#${char.charCodeAt(0)};`)
 const element = (tag: string, text: string, className?: string): string =>
@@ -51,22 +39,12 @@ function table(className: string, head: readonly string[], rows: readonly (reado
   return `<table class="${className}">${row('th', head)}${rows.map(cells => row('td', cells)).join('')}</table>`
 }
 
-export function limitRows(limits: Limits): [limit: string, value: string][] {
-  const mib = (bytes: number): string => `${formatNumber(bytes, 2 ** 20)} MiB/s`
-  return [
-    ['Random reads of 8 KiB, 32 at a time', `${formatNumber(limits.readsPerS)}/s, ${mib(limits.readBytesPerS)}`],
-    ['The same reads beside sequential writes', `${formatNumber(limits.readsBesideWritesPerS)}/s`],
-    ['Sequential reads of 1 MiB, 8 at a time', mib(limits.sequentialReadBytesPerS)],
-    ['Sequential writes of 1 MiB, 8 at a time', mib(limits.writeBytesPerS)],
-    ['A write of 4 KiB and its sync', `${formatNumber(limits.syncMs)} ms, ${formatNumber(1000 / limits.syncMs)}/s`],
-  ]
-}
-
-/** One cell for each column, and one for the share of the device's limit if the case has one. */
-export function cellsOf({ columns, bound }: Case, figures: Figures): [title: string, value: string][] {
-  const cells = columns.map(({ title, figure }): [string, string] => [title, formatNumber(figures[figure])])
+/** One cell for each column of a measured result, and one for the share of the device's limit if the case has one. */
+export function cellsOf(run: NvmeRun, result: Result): [title: string, value: string][] {
+  const { columns, bound } = CASES[result.name]
+  const cells = columns.map(({ title, figure }): [string, string] => [title, formatNumber(result.figures![figure])])
   return bound
-    ? [...cells, [`Share of the device's ${bound.limit}, %`, formatNumber(100 * figures.deviceShare)]]
+    ? [...cells, [`Share of the device's ${bound.limit}, %`, formatNumber(100 * deviceShareOf(run, result))]]
     : cells
 }
 
@@ -101,36 +79,78 @@ function plot({ columns }: Case, results: readonly Result[]): string {
   })
 }
 
-function section(each: Case, results: readonly Result[]): string[] {
-  const parts = [element('h2', each.title), element('p', each.description)]
+function section(run: NvmeRun, name: string): string[] {
+  const results = run.results.filter(result => result.name === name)
+  const parts = [element('h2', CASES[name].title), element('p', run.captions[name])]
   const measured = results.filter(({ figures }) => figures !== undefined)
-  const cells = measured.map(({ figures }) => cellsOf(each, figures!))
   if (measured.length > 0) {
-    const rows = measured.map(({ server }, i) => [server, ...cells[i].map(([, value]) => value)])
-    parts.push(plot(each, measured), table('figures', ['Server', ...cells[0].map(([title]) => title)], rows))
+    const rows = measured.map(result => [
+      result.server + (doubtsAbout(run, result).length > 0 ? ` ${MARK}` : ''),
+      ...cellsOf(run, result).map(([, value]) => value),
+    ])
+    const head = ['Server', ...cellsOf(run, measured[0]).map(([title]) => title)]
+    parts.push(plot(CASES[name], measured), table('figures', head, rows))
   }
-  const absent = results.filter(({ figures }) => figures === undefined)
-  return [...parts, ...absent.map(({ server, reason }) => element('p', `${server}: ${reason}`, 'absent'))]
+  for (const result of results) {
+    const doubts = doubtsAbout(run, result).map(({ text }) => text)
+    if (doubts.length > 0) parts.push(element('p', `${MARK} ${result.server}: ${doubts.join('; ')}.`, 'alarm'))
+    else if (deviceShareOf(run, result) > 1) {
+      parts.push(element('p', `${result.server} is at the limit: its share is within the noise of 100 %.`, 'small'))
+    }
+    if (result.figures === undefined) parts.push(element('p', `${result.server}: ${result.reason}`, 'absent'))
+  }
+  return parts
 }
 
-export function reportHtml({ date, revision, scale, host, notes, limits, results }: NvmeRun): string {
-  const resultsOf = (name: string): Result[] => results.filter(result => result.name === name)
-  const names = [...new Set(results.map(({ name }) => name))]
-  const sizes =
-    `The cases describe a full run. This run multiplied most sizes and times by ${scale}, ` +
-    `which changes the weight of warming up.`
+function limitsSection(run: NvmeRun): string[] {
+  if (run.limits.length === 0) return [element('p', 'Not measured.', 'absent')]
+  const head = ['fio', 'Before the cases', 'After the cases'].slice(0, 1 + run.limits.length)
+  return [
+    table('facts', head, limitRows(run.limits)),
+    element('p', 'A share of the device refers to the best value of its limit.', 'small'),
+    ...doubtsAboutLimits(run).map(({ text }) => element('p', `${MARK} Disturbed: ${text}.`, 'alarm')),
+  ]
+}
+
+function card({ title, sentences, gaps }: Standing): string {
+  const lines = sentences.map(
+    ({ side, opening, rest }) => `<p class="${side}">${element('b', opening)} ${escaped(rest)}</p>`,
+  )
+  return `<div>${element('h3', title)}${lines.join('')}${gaps.map(gap => element('p', gap, 'small')).join('')}</div>`
+}
+
+function footprintSection({ head, rows, remark }: Footprint): string[] {
+  return [...(rows.length > 0 ? [table('sizes', head, rows)] : []), element('p', remark, 'small')]
+}
+
+function firstScreen({ subject, alarms, notes, summary, footprint, standings, key }: Verdict): string[] {
+  return [
+    '<section id="verdict">',
+    element('h1', 'Millrace on this host'),
+    element('p', subject, 'small'),
+    ...alarms.map(alarm => element('p', alarm, 'alarm')),
+    ...(notes.length > 0 ? [element('p', notes.join(' '), 'note')] : []),
+    element('p', summary, 'lead'),
+    element('h2', 'RAM and disk for a GB of history'),
+    ...footprintSection(footprint),
+    ...(standings.length > 0
+      ? [element('h2', 'Speed'), `<div class="peers">${standings.map(card).join('')}</div>`, element('p', key, 'small')]
+      : []),
+    '</section>',
+  ]
+}
+
+export function reportHtml(run: NvmeRun): string {
   return [
     '<!doctype html><html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width">',
     `<title>Millrace on this host</title><style>${STYLE}</style>`,
-    element('h1', 'Millrace on this host'),
-    element('p', `Revision ${revision}, measured once on ${date}. The clients ran on the same machine.`),
-    element('p', 'Each server has its default settings. Redis and Valkey have their append-only file on.'),
-    ...[...notes, ...(scale === 1 ? [] : [sizes])].map(note => element('p', note, 'note')),
+    ...firstScreen(verdictOf(run)),
     element('h2', 'The host'),
-    table('facts', ['Fact', 'Value'], hostRows(host)),
+    element('p', 'Each server has its default settings. Redis and Valkey have their append-only file on.'),
+    table('facts', ['Fact', 'Value'], hostRows(run.host)),
     element('h2', 'The limits of the device'),
-    limits ? table('facts', ['fio', 'Result'], limitRows(limits)) : element('p', 'Not measured.', 'absent'),
-    ...names.flatMap(name => section(CASES[name], resultsOf(name))),
+    ...limitsSection(run),
+    ...Object.keys(run.captions).flatMap(name => section(run, name)),
     '</html>\n',
   ].join('\n')
 }
