@@ -115,9 +115,9 @@ function log(entries: string, shape: LogShape): Case {
     title: `A log of ${entries}`,
     describe: scale =>
       `Two clients add ${formatBytes(logBytesOf(shape, scale))} to ${count(shape.streams)} streams. After a restart ` +
-      'with a cold file cache, four clients replay it in ranges of up to 1,000 entries or 1 MiB. Then they read up to ' +
-      'ten entries at random places, again cold. Redis and Valkey have loaded everything into memory. ' +
-      "The p99 is another client's.",
+      'with a cold file cache, four clients replay it in ranges of up to 1,000 entries or 1 MiB. ' +
+      'Then they read up to ten entries at random places, again cold. ' +
+      "Redis and Valkey have loaded everything into memory. The p99 is another client's.",
     columns: [
       mib('addMibPerS', 'Adds', 'bulk adds'),
       mib('replayMibPerS', 'Replay', 'cold replay'),

@@ -25,7 +25,8 @@ const CPU_MAX = { share: 0.1, seconds: 1 }
 const DISK_MAX = { bytesPerS: 20 * MIB, bytes: 128 * MIB }
 /** The file system adds its metadata to what a process writes. */
 const WRITE_AMPLIFICATION = 1.25
-const DRIFT_MAX = 1.5
+/** Short runs of fio on a virtual disk vary widely. */
+const DRIFT_MAX = 2
 const STEADY_LIMITS: Readonly<Record<string, (limits: Limits) => number>> = {
   'random reads': limits => limits.readsPerS,
   'sequential reads': limits => limits.sequentialReadBytesPerS,

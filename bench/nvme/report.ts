@@ -5,7 +5,7 @@ import { svg } from '../harness/svg.js'
 import { COLORS } from '../suite/plots.js'
 import { CASES } from './cases.js'
 import type { Case } from './cases.js'
-import { deviceShareOf, doubtsAbout, doubtsAboutLimits, MARK } from './doubts.js'
+import { deviceShareOf, doubtsAbout, doubtsAboutLimits, MARK, NOISE } from './doubts.js'
 import { hostRows } from './host.js'
 import { limitRows } from './limits.js'
 import type { NvmeRun, Result } from './results.js'
@@ -23,11 +23,12 @@ th, td { border-bottom: 1px solid #ddd; padding: 3px 12px 3px 0; text-align: lef
 .facts td { overflow-wrap: anywhere } .figures td:first-child { white-space: nowrap }
 .figures :is(th, td) + :is(th, td) { text-align: right } .facts td:first-child { width: 45% }
 .note, .alarm { background: #fff4d6; border-left: 4px solid #e69f00; padding: 4px 10px }
-.alarm { background: #fde7e4; border-color: #c0392b }
+.alarm { background: #fde7e4; border-color: #c0392b; white-space: pre-line }
 .absent { color: #666; white-space: pre-wrap } .small { color: #555; font-size: 12.5px }
 .lead { font-size: 16px; margin: 0.5em 0 } #verdict h2 { font-size: 16px; margin: 0.6em 0 0.2em }
 .peers { display: grid; grid-template-columns: repeat(auto-fit, minmax(300px, 1fr)); gap: 10px }
 .peers div { border: 1px solid #ddd; border-radius: 6px; padding: 6px 10px; font-size: 13.5px }
+.peers span { color: #666; font-size: 12px; white-space: nowrap }
 .ahead b { color: #14703c } .behind b { color: #b02a1c } .level b { color: #555 }`
 
 const escaped = (text: string): string => text.replace(/[&<>"']/g, char => `&#${char.charCodeAt(0)};`)
@@ -91,10 +92,14 @@ function section(run: NvmeRun, name: string): string[] {
     const head = ['Server', ...cellsOf(run, measured[0]).map(([title]) => title)]
     parts.push(plot(CASES[name], measured), table('figures', head, rows))
   }
-  for (const result of results) {
+  const remarks = results.flatMap(result => {
     const doubts = doubtsAbout(run, result).map(({ text }) => text)
-    if (doubts.length > 0) parts.push(element('p', `${MARK} ${result.server}: ${doubts.join('; ')}.`, 'alarm'))
-    else if (deviceShareOf(run, result) > 1) {
+    return doubts.length > 0 ? `${MARK} ${result.server}: ${doubts.join('; ')}.` : []
+  })
+  if (remarks.length > 0) parts.push(element('p', remarks.join('\n'), 'alarm'))
+  for (const result of results) {
+    const share = deviceShareOf(run, result)
+    if (share > 1 && share <= NOISE) {
       parts.push(element('p', `${result.server} is at the limit: its share is within the noise of 100 %.`, 'small'))
     }
     if (result.figures === undefined) parts.push(element('p', `${result.server}: ${result.reason}`, 'absent'))
@@ -114,7 +119,8 @@ function limitsSection(run: NvmeRun): string[] {
 
 function card({ title, sentences, gaps }: Standing): string {
   const lines = sentences.map(
-    ({ side, opening, rest }) => `<p class="${side}">${element('b', opening)} ${escaped(rest)}</p>`,
+    ({ side, opening, rest }) =>
+      `<p class="${side}">${element('b', opening)} ${escaped(rest).replace(/\(.*?\)/g, '<span>$&</span>')}</p>`,
   )
   return `<div>${element('h3', title)}${lines.join('')}${gaps.map(gap => element('p', gap, 'small')).join('')}</div>`
 }

@@ -122,11 +122,16 @@ function sizedLogOf({ results }: NvmeRun): Result[] {
   return results.filter(({ name }) => name === chosen?.name)
 }
 
+/** Of a server that holds all in RAM, without what it takes when empty. */
+function ramPerByteOf({ figures }: Result): number {
+  return Math.max(figures!.replayRamMb * 1e6 - figures!.emptyRamBytes, 0) / figures!.logBytes
+}
+
 function ramRuleOf(result: Result): string {
-  const { replayRamMb, emptyRamBytes, logBytes, budgetBytes } = result.figures!
-  if (isOurs(result)) return `Not proportional: at most a fixed budget of ${formatBytes(budgetBytes)}, plus key names`
-  if (!holdsAllInRam(result)) return 'Not proportional: it grows until its caches are full'
-  return `${formatBytes((Math.max(replayRamMb * 1e6 - emptyRamBytes, 0) / logBytes) * GB)}, as it holds all history in RAM`
+  if (holdsAllInRam(result)) return `${formatBytes(ramPerByteOf(result) * GB)}, as it holds all history in RAM`
+  if (!isOurs(result)) return 'Not proportional: it grows until its caches are full'
+  const budget = formatBytes(result.figures!.budgetBytes)
+  return `Not proportional: a fixed budget of ${budget}, plus key names and client buffers`
 }
 
 function footprintOf(run: NvmeRun): Footprint {
@@ -149,36 +154,49 @@ function footprintOf(run: NvmeRun): Footprint {
     head: ['Server', `RAM to replay ${formatBytes(logBytes)}`, 'RAM for each GB', 'Disk for each GB'],
     rows,
     remark:
-      `Measured on ${CASES[measured.name].title.replace('A', 'a')}. RAM is the process's peak in the cold replay, ` +
-      "without the kernel's file cache. Disk is all its files after a clean stop" +
-      (logBytes < GB / 2 ? '; with so small a log, their fixed parts inflate the figure.' : '.'),
+      `Measured on ${CASES[measured.name].title.replace('A', 'a')}, with default settings. ` +
+      "RAM is the peak in the cold replay, without the kernel's file cache. Disk is all files after a clean stop." +
+      (logBytes < GB / 2 ? ' In so small a log, fixed costs inflate both.' : ''),
   }
 }
 
-function memorySentenceOf(run: NvmeRun): string[] {
+/** Where the history outgrows a peer that holds it all in RAM. */
+function reachOf({ host }: NvmeRun, ours: Result, peer: Result | undefined): string[] {
+  if (peer === undefined || !(ramPerByteOf(peer) > 0)) return []
+  const history = (ramBytes: number): string => formatBytes(Number((ramBytes / ramPerByteOf(peer)).toPrecision(2)))
+  return [
+    `${peer.server} would outgrow Millrace's whole memory budget at about ${history(ours.figures!.budgetBytes)} of ` +
+      `history, and this host's memory at about ${history(host.memoryBytes)}.`,
+  ]
+}
+
+function memorySentencesOf(run: NvmeRun): string[] {
   const log = sizedLogOf(run).filter(({ figures }) => figures !== undefined)
   const ours = log.find(isOurs)
   if (ours === undefined) return []
   const ram = ({ figures }: Result): string => formatBytes(figures!.replayRamMb * 1e6)
   const others = log.filter(each => each !== ours).map(each => `${each.server} needed ${ram(each)}`)
   const replayed = `Millrace replayed ${formatBytes(ours.figures!.logBytes)} of history with ${ram(ours)} of RAM`
-  return [`${replayed}${others.length > 0 ? `, where ${LIST.format(others)}` : ''}.`]
+  const where = others.length > 0 ? `, where ${LIST.format(others)}` : ''
+  return [`${replayed}${where}.`, ...reachOf(run, ours, log.find(holdsAllInRam))]
+}
+
+function leaningOf(all: readonly Comparison[]): string {
+  const [ahead, behind, level] = SIDES.map(side => all.filter(each => each.side === side).length)
+  if (2 * ahead > all.length) return 'mostly faster than'
+  if (2 * behind > all.length) return 'mostly slower than'
+  if (2 * level > all.length || ahead + behind === 0) return 'mostly level with'
+  return ahead > 0 && behind > 0
+    ? 'partly faster and partly slower than'
+    : `at times ${ahead > 0 ? 'faster' : 'slower'} than`
 }
 
 function summaryOf(run: NvmeRun): string {
-  const tallies = peersOf(run).flatMap(peer => {
-    const all = compare(run, peer)
-    const [ahead, behind] = SIDES.map(side => all.filter(each => each.side === side).length)
-    return all.length === 0 ? [] : [{ peer, ahead, behind, total: all.length }]
-  })
-  const clauses = tallies.map(({ peer, ahead, behind, total }, i) =>
-    i === 0
-      ? `ahead of ${peer} in ${ahead} of ${total} ${total === 1 ? 'comparison' : 'comparisons'} and behind in ${behind}`
-      : `ahead of ${peer} in ${ahead} of ${total} and behind in ${behind}`,
-  )
-  const speed =
-    clauses.length === 0 ? 'No speed was compared with a peer.' : `In speed, Millrace is ${clauses.join('; ')}.`
-  return [...memorySentenceOf(run), speed].join(' ')
+  const peers = peersOf(run).filter(peer => compare(run, peer).length > 0)
+  const leanings = peers.map(peer => leaningOf(compare(run, peer)))
+  const clauses = unique(leanings).map(each => `${each} ${LIST.format(peers.filter((_, i) => leanings[i] === each))}`)
+  const speed = peers.length === 0 ? 'No speed was compared with a peer.' : `Millrace was ${clauses.join(', and ')}.`
+  return [...memorySentencesOf(run), speed].join(' ')
 }
 
 function alarmsOf(run: NvmeRun): string[] {
@@ -191,9 +209,11 @@ function alarmsOf(run: NvmeRun): string[] {
       .sort()
       .map(sign => doubts.find(doubt => doubt.sign === sign)!.text)
     const marked = ofResults.filter(some => some.length > 0).length
-    const what = marked === 0 ? "the device's limits" : `${marked} of ${measured.length} results`
+    const some = marked === measured.length ? 'its results' : `${marked} of ${measured.length} results`
+    const what = marked === 0 ? "the device's limits" : some
     alarms.push(
-      `This run was disturbed, so do not rely on ${what} (marked ${MARK}). At worst, ${worst.join('; ')}. Repeat it on a quiet machine.`,
+      `This run was disturbed, so do not rely on ${what} (marked ${MARK}). ` +
+        `At worst, ${worst.join('; ')}. Repeat it on a quiet machine.`,
     )
   }
   const failed = run.results.filter(result => isOurs(result) && result.state === 'failed')
@@ -209,7 +229,8 @@ function alarmsOf(run: NvmeRun): string[] {
 export function verdictOf(run: NvmeRun): Verdict {
   const { date, revision, host, scale } = run
   const [chosen, all] = [run.captions, CASES].map(cases => Object.keys(cases).length)
-  const models = unique(host.disks.map(({ name, model }) => model ?? name)).join(', ') || 'an unknown disk'
+  const models =
+    unique(host.disks.map(({ name, model }) => model ?? `the disk ${name}`)).join(', ') || 'an unknown disk'
   return {
     subject:
       `${coresOf(host)}, ${gib(host.memoryBytes)} of memory and ${models}. ` +

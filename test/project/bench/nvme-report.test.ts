@@ -53,7 +53,14 @@ function resultOf(
 
 function runOf(results: Result[], rest?: Partial<NvmeRun>): NvmeRun {
   const captions = Object.fromEntries(results.map(({ name }) => [name, CASES[name].describe(1)]))
-  const conditions = { date: '2030-01-01', revision: 'r', build: '0', scale: 1, host: describeHost('.'), notes: [] }
+  const conditions = {
+    date: '2030-01-01',
+    revision: 'r',
+    build: '0',
+    scale: 1,
+    host: { ...describeHost('.'), memoryBytes: 12e9 },
+    notes: [],
+  }
   return {
     benchmark: 'nvme',
     version: 2,
@@ -83,7 +90,8 @@ t.test('the verdict says where Millrace is ahead, behind and level, and what a G
   t.equal(
     summary,
     'Millrace replayed 2 GB of history with 200 MB of RAM, where Redis 8 needed 2.41 GB. ' +
-      'In speed, Millrace is ahead of Redis 8 in 2 of 8 comparisons and behind in 2.',
+      "Redis 8 would outgrow Millrace's whole memory budget at about 830 MB of history, and this host's memory at " +
+      'about 10 GB. Millrace was partly faster and partly slower than Redis 8.',
   )
   t.same(
     standings[0].sentences.map(({ opening, rest }) => `${opening} ${rest}`),
@@ -139,14 +147,17 @@ t.test('each sign of a disturbance is on the first screen, and beside its figure
     'other processes used the disk at 50 MiB/s': runOf(synced(900, { readBytes: 1e9 + 500 * 2 ** 20 })),
     'other processes used the disk at 100 MiB/s': runOf([log]),
     'a share of 382 % of the device': runOf(synced(3820)),
-    'syncs were 2.0 times slower after the cases': runOf(synced(900), { limits: [LIMITS, { ...LIMITS, syncMs: 2 }] }),
+    'syncs were 2.5 times slower after the cases': runOf(synced(900), { limits: [LIMITS, { ...LIMITS, syncMs: 2.5 }] }),
   }
   for (const [sign, run] of Object.entries(runs)) {
     const [firstScreen, details] = reportHtml(run).split('</section>')
     t.match(firstScreen, new RegExp(`This run was disturbed.*${sign}`))
     t.match(details, new RegExp(`<td>Millrace, Node 24 †</td>.*\\n.*† Millrace, Node 24: .*${sign}`))
   }
-  t.match(textOf(runOf(synced(900, { userSeconds: 20 }))), /1 of 2 results[^]*single synced adds† \(2.3×\)/)
+  t.match(
+    textOf(runOf(synced(900, { userSeconds: 20 }))),
+    /1 of 2 results[^]*mostly faster than Redis 8[^]*single synced adds† \(2.3×\)/,
+  )
   const ownJournal = runOf(synced(1100, { writtenBytes: 20e9 }))
   t.same(verdictOf(ownJournal).alarms, [])
   t.match(reportHtml(ownJournal), 'within the noise of 100 %')
