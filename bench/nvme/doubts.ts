@@ -22,6 +22,8 @@ export const NOISE = 1.2
 const MIB = 2 ** 20
 /** Each threshold has an absolute part, which keeps the counters' coarseness out of short steps. */
 const CPU_MAX = { share: 0.1, seconds: 1 }
+/** Serving the benchmark's own I/O makes a hypervisor steal some time. */
+const STEAL_SHARE_MAX = 0.2
 const DISK_MAX = { bytesPerS: 20 * MIB, bytes: 128 * MIB }
 /** The file system adds its metadata to what a process writes. */
 const WRITE_AMPLIFICATION = 1.25
@@ -39,13 +41,13 @@ const percent = (share: number): string => `${formatNumber(Math.round(100 * shar
 function doubtsAboutLoad(load: Load | undefined, isSynced: boolean): Doubt[] {
   if (load === undefined) return []
   const doubts: Doubt[] = []
-  const taken = (sign: Doubt['sign'], who: string, seconds: number): void => {
+  const taken = (sign: Doubt['sign'], who: string, seconds: number, shareMax: number): void => {
     const size = Math.min(seconds / load.seconds / load.cores, 1)
-    if (size <= CPU_MAX.share || seconds <= CPU_MAX.seconds) return
+    if (size <= shareMax || seconds <= CPU_MAX.seconds) return
     doubts.push({ sign, size, text: `${who} took ${percent(size)} of the CPU` })
   }
-  taken('cpu', 'other processes', load.userSeconds - load.ownUserSeconds)
-  taken('steal', 'the hypervisor', load.stolenSeconds)
+  taken('cpu', 'other processes', load.userSeconds - load.ownUserSeconds, CPU_MAX.share)
+  taken('steal', 'the hypervisor', load.stolenSeconds, STEAL_SHARE_MAX)
   const written = isSynced ? 0 : load.writtenBytes - WRITE_AMPLIFICATION * load.ownWrittenBytes
   const bytes = Math.max(load.readBytes - load.ownReadBytes, 0) + Math.max(written, 0)
   const size = bytes / load.seconds
@@ -66,8 +68,9 @@ function driftOf({ limits: [before, after] }: NvmeRun, names = Object.keys(STEAD
 }
 
 export function doubtsAboutLimits(run: NvmeRun): Doubt[] {
+  // fio saturates a virtual disk, which alone can cause any amount of steal time.
   const during = run.limits.flatMap(({ load }, i) =>
-    doubtsAboutLoad(load, true).map(doubt => ({
+    doubtsAboutLoad(load && { ...load, stolenSeconds: 0 }, true).map(doubt => ({
       ...doubt,
       text: `${doubt.text} in fio's ${i === 0 ? 'first' : 'last'} run`,
     })),

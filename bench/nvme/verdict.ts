@@ -155,7 +155,8 @@ function footprintOf(run: NvmeRun): Footprint {
     rows,
     remark:
       `Measured on ${CASES[measured.name].title.replace('A', 'a')}, with default settings. ` +
-      "RAM is the peak in the cold replay, without the kernel's file cache. Disk is all files after a clean stop." +
+      "RAM is the peak in the cold replay, without the kernel's file cache. " +
+      'Disk is all files after a clean stop, including journals.' +
       (logBytes < GB / 2 ? ' In so small a log, fixed costs inflate both.' : ''),
   }
 }

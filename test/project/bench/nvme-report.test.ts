@@ -158,6 +158,8 @@ t.test('each sign of a disturbance is on the first screen, and beside its figure
     textOf(runOf(synced(900, { userSeconds: 20 }))),
     /1 of 2 results[^]*mostly faster than Redis 8[^]*single synced adds† \(2.3×\)/,
   )
+  const ownSteal = { limits: [{ ...LIMITS, load: { ...QUIET, stolenSeconds: 8 } }] }
+  t.same(verdictOf(runOf(synced(900, { stolenSeconds: 3 }), ownSteal)).alarms, [])
   const ownJournal = runOf(synced(1100, { writtenBytes: 20e9 }))
   t.same(verdictOf(ownJournal).alarms, [])
   t.match(reportHtml(ownJournal), 'within the noise of 100 %')
