@@ -1,13 +1,21 @@
 #!/usr/bin/env bash
 # bash scripts/build-release.sh COMMIT DIRECTORY
 # Builds a release from 1.0.0 on for the upgrade tests, with the packages of its own lock file and its own patches to
-# LMDB. The program is DIRECTORY/dist/cli/main.js. To save time, nothing is optimized, type-checked or bundled.
+# LMDB. The program is DIRECTORY/dist/cli/main.js. To save time, the server is not optimized, type-checked
+# or bundled.
 set -euo pipefail
 [[ $# == 2 ]] || { echo "usage: bash scripts/build-release.sh COMMIT DIRECTORY" >&2; exit 2; }
 root=$(realpath "$(dirname "$0")/..")
 mkdir -p "$2" && cd "$2"
-git -C "$root" archive "$1" package.json package-lock.json tsconfig.json lua native scripts/install src | tar x
-npm ci --omit=dev --ignore-scripts --prefer-offline --no-audit --no-fund
+# A release has either lua/ or, from 2.0.0 on, the workspace client/, whose build the server imports.
+libraries=$(git -C "$root" ls-tree --name-only "$1" client lua)
+git -C "$root" archive "$1" package.json package-lock.json tsconfig.json native scripts/install src $libraries | tar x
+install_packages() { npm ci --ignore-scripts --prefer-offline --no-audit --no-fund "$@"; }
+if [[ -d client ]]; then
+  install_packages --workspace client
+  npm run build --workspace client
+fi
+install_packages --omit=dev
 
 CFLAGS='-O0 -fno-lto -w' CXXFLAGS='-O0 -fno-lto -w' node --input-type=module --eval "
   import { addonTarget, lmdbTarget } from './scripts/install/native.mjs'
