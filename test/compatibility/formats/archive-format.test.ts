@@ -1,4 +1,4 @@
-// An archive of version 1 restores as its writer answered, and the format page has the code's offsets.
+// An archive restores as its writer answered, and the format page has the code's offsets.
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,12 +8,12 @@ import { askAt, history } from '../../server/archive/support.js'
 import { SLOW } from '../../support/slow.js'
 import { textOf } from '../../support/sources.js'
 import { tempDir } from '../../support/temp-dir.js'
-import { unpack } from './archive.js'
+import { fixturesOf, unpack } from './archive.js'
 
-for (let version = 1; version <= ARCHIVE_VERSION; version++) {
-  t.test(`archive version ${version}`, SLOW, async t => {
+for (const fixture of fixturesOf('archive', ARCHIVE_VERSION)) {
+  t.test(fixture, SLOW, async t => {
     const root = tempDir(t)
-    unpack(`archive-${version}.tar.br`, root)
+    unpack(fixture, root)
     const archive = join(root, 'archive')
     const { questions, states } = JSON.parse(readFileSync(join(root, 'expected.json'), 'utf8'))
     t.equal(states.length, 6)

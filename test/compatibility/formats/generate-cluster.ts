@@ -35,7 +35,9 @@ await withTeardown(async t => {
     'XREADGROUP GROUP g c COUNT 200 STREAMS {b}stream >',
     'XDEL {b}stream 7',
     'XDELEX {b}stream DELREF IDS 1 9',
+    'XPREFIXSET inbox: GROUP all',
   )
+  const prefixes = await run(client, 'XPREFIXLIST')
   const stream = await streamOf(client, '{b}stream', true)
   const policies = await policiesOf(client, '{b}policies')
   client.disconnect()
@@ -47,6 +49,7 @@ await withTeardown(async t => {
   const { revision, changed } = await store.etcd.range('/millrace/', 0)
   const records = changed.filter(({ key }) => !key.includes('/presence/'))
   for (const { name, dir } of nodes) cpSync(dir, join(root, name), { recursive: true })
-  writeFileSync(join(root, 'expected.json'), JSON.stringify({ stream, policies, records, revision, nowMs: Date.now() }))
+  const expected = { stream, policies, prefixes, records, revision, nowMs: Date.now() }
+  writeFileSync(join(root, 'expected.json'), JSON.stringify(expected))
   pack(root, archive)
 })
