@@ -39,6 +39,8 @@ function stateOf(reader: StreamReader): Health {
       ? { state: 'disk-full', message: 'The disk or its quota is full, and new data is refused.' }
       : { state: 'write-fault', message: 'Writes are refused; see write_fault in INFO storage.' }
   }
+  if (link.master_link_halted === 1)
+    return { state: 'syncing', message: 'The replica has halted to keep its data, and waits for REPLICAOF.' }
   if (link.master_link_status === 'down')
     return { state: 'syncing', message: 'The replica is connecting to its primary.' }
   if (cluster?.hasJoined === false)

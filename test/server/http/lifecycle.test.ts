@@ -13,6 +13,7 @@ import { startInProcess } from '../../support/in-process.js'
 import { RespClient } from '../../support/resp-client.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
+import { Proxy, startNode } from '../replication/harness.js'
 import { eventually, Http, metric, onFreePort, startHttp } from './fixture.js'
 
 t.test('an embedded server', SLOW, async t => {
@@ -75,6 +76,18 @@ t.test('an embedded server', SLOW, async t => {
     const lag = `replication_lag_records{replica="127.0.0.1:${server.port}"}`
     await eventually(async () => metric(await primary.http.text('/metrics'), lag) === 0)
     t.has((await http.get('/api/cluster')).shards[0].nodes, [{ role: 'primary' }, { role: 'replica', self: true }])
+  })
+
+  await t.test('a halted replica says what it waits for', async t => {
+    const [primary, emptied] = [await startNode(t), await startNode(t)]
+    const proxy = await Proxy.start(t, primary.port)
+    await primary.say('SET k v')
+    await client.text('REPLICAOF', '127.0.0.1', proxy.port)
+    await eventually(async () => (await client.text('EXISTS', 'k')) === ':1\r\n')
+    proxy.cut(emptied.port)
+    await eventually(async () => (await client.text('INFO', 'replication')).includes('master_link_halted:1'))
+    await eventually(async () => /"syncing".*waits for REPLICAOF/.test((await http.send('/readyz')).text))
+    t.equal(await http.status('/readyz'), 503)
   })
 
   await t.rejects(startServer({ args: ['--http-port', String(http.port)], dir: tempDir(t) }), /exited with 1/)
