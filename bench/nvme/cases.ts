@@ -41,14 +41,13 @@ export interface Case {
 
 const GB = 1e9
 const ENTRY_BYTES = 1000
-const SYNCED_SECONDS = 4
-const SYNCED_ENTRIES_MAX = 1_000_000
+const SYNCED_SECONDS = 15
+const SYNCED_ENTRIES_MAX = 2_000_000
 const QUEUE_MESSAGES = 5000
-const PENDING_ENTRIES = 500_000
-const RESTART_ENTRIES = 1_000_000
+const PENDING_ENTRIES = 2_000_000
+const RESTART_ENTRIES = 5_000_000
 const RESTART_STREAMS = 1000
-const MAILBOX_SECONDS = 10
-const LIVE_SECONDS = 6
+const MAILBOX_SECONDS = 60
 /** For how long the workloads of other benchmarks run at a scale of 1. */
 const FULL_SECONDS = { queue: 20, gateway: 10 }
 /** A p99 can vary threefold between runs. */
@@ -61,10 +60,6 @@ const restartEntriesAt = (scale: number): number =>
   RESTART_STREAMS * Math.ceil((RESTART_ENTRIES * scale) / RESTART_STREAMS)
 const queueShareAt = (scale: number): number => Math.min(1, 10 * scale)
 const queueMessagesAt = (scale: number): number => Math.ceil(QUEUE_MESSAGES * queueShareAt(scale))
-const live = (context: Context, fullSeconds: number): Context => ({
-  ...context,
-  scale: (context.scale * LIVE_SECONDS) / fullSeconds,
-})
 
 const rate = (title: string, topic?: string): Column => ({ figure: 'perS', title, isMoreBetter: true, topic })
 const CPU: Column = { figure: 'cpuUs', title: 'Server CPU for each, µs' }
@@ -99,7 +94,7 @@ async function addTogether(context: Context): Promise<Figures> {
 }
 
 async function liveGroup(context: Context): Promise<Figures> {
-  const figures = await WORKLOADS.queue(live(context, FULL_SECONDS.queue))
+  const figures = await WORKLOADS.queue(context)
   check('the share of acknowledged entries', figures.done, 1)
   return figures
 }
@@ -169,7 +164,7 @@ export const CASES: Readonly<Record<string, Case>> = {
     title: 'A live consumer group',
     describe: scale =>
       'Four blocking workers read and acknowledge 10,000 entries a second of 300 bytes, ' +
-      `for ${time(LIVE_SECONDS * scale)}.`,
+      `for ${time(FULL_SECONDS.queue * scale)}.`,
     columns: [
       rate('Entries/s'),
       { ...CPU, topic: 'CPU time of a live group' },
@@ -178,19 +173,19 @@ export const CASES: Readonly<Record<string, Case>> = {
     notOnKvrocks: NO_TRIM,
     run: liveGroup,
   },
-  'log-200': log('events of 200 bytes', { entryBytes: 200, streams: 8, bytes: GB / 4 }),
+  'log-200': log('events of 200 bytes', { entryBytes: 200, streams: 8, bytes: GB / 2 }),
   'log-1k': log('events of 1 KB', { entryBytes: 1000, streams: 8, bytes: GB }),
-  'log-16k': log('events of 16 KB', { entryBytes: 16_000, streams: 8, bytes: GB / 2 }),
-  'log-1m': log('events of 1 MB', { entryBytes: 1_000_000, streams: 8, bytes: GB / 2 }),
-  'log-noise': log('random entries of 4 KB', { entryBytes: 4000, streams: 8, bytes: GB / 2, isRandom: true }),
-  'log-many': log('events of 1 KB in many streams', { entryBytes: 1000, streams: 20_000, bytes: GB / 2 }),
+  'log-16k': log('events of 16 KB', { entryBytes: 16_000, streams: 8, bytes: 2 * GB }),
+  'log-1m': log('events of 1 MB', { entryBytes: 1_000_000, streams: 8, bytes: 2 * GB }),
+  'log-noise': log('random entries of 4 KB', { entryBytes: 4000, streams: 8, bytes: GB, isRandom: true }),
+  'log-many': log('events of 1 KB in many streams', { entryBytes: 1000, streams: 20_000, bytes: GB }),
   'take-over': {
     title: 'The take-over of a long pending list',
     describe: scale =>
       'After a restart with a cold file cache, one worker claims and acknowledges ' +
       `${count(pendingAt(scale))} pending entries.`,
     columns: [rate('Entries/s', 'claiming pending entries'), CPU, OTHERS_P99],
-    dataBytes: GB / 4,
+    dataBytes: GB,
     run: context => takeOver(context, { pending: pendingAt(context.scale) }),
   },
   restart: {
@@ -215,11 +210,11 @@ export const CASES: Readonly<Record<string, Case>> = {
     title: 'A gateway',
     describe: scale =>
       'Ten connections each follow 1,000 streams, which get 2,000 entries a second in all, ' +
-      `for ${time(LIVE_SECONDS * scale)}. ` +
+      `for ${time(FULL_SECONDS.gateway * scale)}. ` +
       'Millrace serves XREADFOLLOWED, and the others get all keys with every XREAD.',
     columns: [{ ...CPU, topic: 'CPU time of a gateway' }, OTHERS_P99],
     notOnKvrocks: NO_TRIM,
-    run: context => gatewayFollowed(live(context, FULL_SECONDS.gateway), 1000),
+    run: context => gatewayFollowed(context, 1000),
   },
   mailbox: {
     title: 'Mailboxes, end to end',

@@ -246,7 +246,7 @@ const skip = volumeOf(tmpdir()).freeBytes > 370 * 2 ** 30 && 'the disk may have 
 t.test('too little free space is refused before anything is measured', { ...SLOW, skip }, async t => {
   const [dir, out] = [tempDir(t), tempDir(t)]
   const { status, stderr } = spawnSync(process.execPath, command(dir, out, '--scale 100'), { encoding: 'utf8' })
-  t.match({ status, stderr }, { status: 1, stderr: /^error: .* GiB free, and the run needs 375 GiB\n$/ })
+  t.match({ status, stderr }, { status: 1, stderr: /^error: .* GiB free, and the run needs 747 GiB\n$/ })
   t.same([readdirSync(dir), readdirSync(out)], [[], []])
 })
 
