@@ -18,14 +18,14 @@ import type { CommandContext } from '../table/context.js'
 import { innerRequest } from '../shared/inner-request.js'
 import { defineContainer } from '../shared/container.js'
 import type { Session } from '../table/session.js'
-import { defineCommand, Flag } from '../table/spec.js'
+import { Flag, withDefaults } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { subcommandSyntax } from '../stream/arguments.js'
 
 const ALL_NODES = ['request_policy:all_nodes', 'response_policy:all_succeeded']
 const OPEN = Flag.NoScript | Flag.Loading | Flag.Stale
 const ADMIN = OPEN | Flag.Admin
-const COMMON = { keys: [], group: 'server' } as const
+const defineAclCommand = withDefaults({ flags: ADMIN, group: 'server', since: '6.0.0' })
 
 const NO_FILE =
   'ERR This Redis instance is not configured to use an ACL file. You may want to specify users via the ACL SETUSER ' +
@@ -38,8 +38,6 @@ const BAD_BITS =
 const BITS_MAX = 4096
 const BITS_DEFAULT = 256
 const LOGGED_DEFAULT = 10
-
-const nothing = (): undefined => undefined
 
 // --- users
 
@@ -247,12 +245,10 @@ function generatedPassword(bits: number): string {
 }
 
 const subcommands: readonly CommandSpec<never>[] = [
-  defineCommand({
-    ...COMMON,
+  defineAclCommand({
     name: 'acl|cat',
     arity: -2,
     flags: OPEN,
-    since: '6.0.0',
     summary: 'The categories of commands, or the commands of one.',
     complexity: 'O(1), or O(N) in the number of commands of the category',
     parse(args) {
@@ -261,35 +257,27 @@ const subcommands: readonly CommandSpec<never>[] = [
     },
     run: listCategories,
   }),
-  defineCommand({
-    ...COMMON,
+  defineAclCommand({
     name: 'acl|deluser',
     tips: ALL_NODES,
     arity: -3,
-    flags: ADMIN,
-    since: '6.0.0',
     summary: 'Removes users and closes their clients.',
     complexity: 'O(N) in the number of clients',
     parse: (args: Args) => args.texts(),
     run: deleteUsers,
   }),
-  defineCommand({
-    ...COMMON,
+  defineAclCommand({
     name: 'acl|dryrun',
     arity: -4,
-    flags: ADMIN,
     since: '7.0.0',
     summary: 'Whether a user may run a command, which is not run.',
     complexity: 'O(N) in the number of keys and patterns',
-    parse: nothing,
     run: dryRun,
   }),
-  defineCommand({
-    ...COMMON,
+  defineAclCommand({
     name: 'acl|genpass',
     arity: -2,
     flags: OPEN,
-    since: '6.0.0',
     summary: 'A password drawn at random, in hexadecimal.',
     complexity: 'O(1)',
     parse(args) {
@@ -300,103 +288,75 @@ const subcommands: readonly CommandSpec<never>[] = [
     },
     run: ({ reply }, bits) => reply.latin1(generatedPassword(bits)),
   }),
-  defineCommand({
-    ...COMMON,
+  defineAclCommand({
     name: 'acl|getuser',
     arity: 3,
-    flags: ADMIN,
-    since: '6.0.0',
     summary: 'Flags, password hashes and rules of a user.',
     complexity: 'O(N) in the number of rules',
     parse: args => args.text(),
     run: getUser,
   }),
-  defineCommand({
-    ...COMMON,
+  defineAclCommand({
     name: 'acl|list',
     arity: 2,
-    flags: ADMIN,
-    since: '6.0.0',
     summary: 'All users, each as a line of an aclfile.',
     complexity: 'O(N) in the number of users',
-    parse: nothing,
     run({ reply, server }) {
       const { all } = server.users
       reply.array(all.length)
       for (const user of all) reply.latin1(user.line())
     },
   }),
-  defineCommand({
-    ...COMMON,
+  defineAclCommand({
     name: 'acl|load',
     arity: 2,
-    flags: ADMIN,
-    since: '6.0.0',
     summary: 'Reads the aclfile again: its users replace all there are, or nothing changes.',
     complexity: 'O(N) in the number of users',
-    parse: nothing,
     run: load,
   }),
-  defineCommand({
-    ...COMMON,
+  defineAclCommand({
     name: 'acl|log',
     arity: -2,
-    flags: ADMIN,
-    since: '6.0.0',
     summary: 'What users were denied lately; RESET forgets it.',
     complexity: 'O(N) in the number of entries shown',
     parse: parseLog,
     run: showLog,
   }),
-  defineCommand({
-    ...COMMON,
+  defineAclCommand({
     name: 'acl|save',
     tips: ALL_NODES,
     arity: 2,
-    flags: ADMIN,
-    since: '6.0.0',
     summary: 'Writes all users into the aclfile.',
     complexity: 'O(N) in the number of users',
-    parse: nothing,
     run: save,
   }),
-  defineCommand({
-    ...COMMON,
+  defineAclCommand({
     name: 'acl|setuser',
     tips: ALL_NODES,
     arity: -3,
-    flags: ADMIN,
-    since: '6.0.0',
     summary: 'Makes a user, or changes its rules: all as given, or none.',
     complexity: 'O(N) in the number of rules',
     parse: (args: Args) => args.texts(),
     secrets: request => Array.from({ length: request.argc - 2 }, (_, i) => i + 2),
     run: setUser,
   }),
-  defineCommand({
-    ...COMMON,
+  defineAclCommand({
     name: 'acl|users',
     arity: 2,
-    flags: ADMIN,
-    since: '6.0.0',
     summary: 'The names of all users.',
     complexity: 'O(N) in the number of users',
-    parse: nothing,
     run({ reply, server }) {
       const { all } = server.users
       reply.array(all.length)
       for (const user of all) reply.latin1(user.name)
     },
   }),
-  defineCommand({
-    ...COMMON,
+  defineAclCommand({
     name: 'acl|whoami',
     arity: 2,
     flags: OPEN,
-    since: '6.0.0',
     summary: 'The user of this connection.',
     complexity: 'O(1)',
-    parse: nothing,
     run: ({ reply, session }) => reply.latin1(session.account.name),
   }),
 ]

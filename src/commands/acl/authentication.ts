@@ -8,7 +8,7 @@ import { clientLine } from '../connection/client-line.js'
 import type { CommandContext } from '../table/context.js'
 import type { Server } from '../table/server.js'
 import type { Session } from '../table/session.js'
-import { defineCommand, Flag } from '../table/spec.js'
+import { defineConnectionCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { writeMap } from '../shared/reply-fields.js'
 
@@ -122,13 +122,10 @@ function hello(ctx: CommandContext, { protocol, credentials, name }: Hello): voi
 }
 
 export const authenticationCommands: readonly CommandSpec<never>[] = [
-  defineCommand({
+  defineConnectionCommand({
     name: 'auth',
     arity: -2,
     flags: FLAGS,
-    keys: [],
-    group: 'connection',
-    since: '1.0.0',
     summary: 'Authenticates the connection.',
     complexity: 'O(1)',
     parse(args): Credentials {
@@ -143,12 +140,10 @@ export const authenticationCommands: readonly CommandSpec<never>[] = [
       ctx.reply.ok()
     },
   }),
-  defineCommand({
+  defineConnectionCommand({
     name: 'hello',
     arity: -1,
     flags: FLAGS,
-    keys: [],
-    group: 'connection',
     since: '6.0.0',
     summary: 'Chooses the protocol and describes the server; may authenticate and name the connection as well.',
     complexity: 'O(1)',
@@ -156,16 +151,13 @@ export const authenticationCommands: readonly CommandSpec<never>[] = [
     secrets: helloSecrets,
     run: hello,
   }),
-  defineCommand({
+  defineConnectionCommand({
     name: 'reset',
     arity: 1,
     flags: FLAGS,
-    keys: [],
-    group: 'connection',
     since: '6.2.0',
     summary: 'Brings the connection back to the state of a new one.',
     complexity: 'O(1)',
-    parse: () => undefined,
     run(ctx) {
       ctx.session.reset()
       ctx.reply.status('RESET')

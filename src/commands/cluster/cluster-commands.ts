@@ -37,7 +37,6 @@ function command(name: string, arity: number, summary: string, run: Handler, det
     arity,
     summary,
     flags: ALWAYS,
-    keys: [],
     group: 'cluster',
     since: '3.0.0',
     complexity: 'O(1)',

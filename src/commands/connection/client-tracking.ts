@@ -166,14 +166,12 @@ export const clientTrackingRows: readonly CommandSpec<never>[] = [
     arity: 2,
     since: '6.2.0',
     summary: 'How this connection tracks keys.',
-    parse: () => undefined,
     run: info,
   }),
   clientRow('getredir', {
     arity: 2,
     since: '6.0.0',
     summary: 'The connection that receives the invalidations: 0 for none, -1 when this one does not track.',
-    parse: () => undefined,
     run: ({ session, reply }) => reply.integer(redirectionOf(session)),
   }),
 ]

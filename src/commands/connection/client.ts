@@ -16,8 +16,6 @@ import { subcommandSyntax } from '../stream/arguments.js'
 
 const ALL_NODES = ['request_policy:all_nodes', 'response_policy:all_succeeded']
 
-const nothing = (): undefined => undefined
-
 function onOff(args: Args): boolean {
   if (args.take('ON')) return true
   if (args.take('OFF')) return false
@@ -107,7 +105,6 @@ const rows: readonly CommandSpec<never>[] = [
     arity: 2,
     since: '5.0.0',
     summary: 'The ID of the connection.',
-    parse: nothing,
     run: ({ reply, session }) => reply.integer(session.id),
   }),
   clientRow('info', {
@@ -115,7 +112,6 @@ const rows: readonly CommandSpec<never>[] = [
     since: '6.2.0',
     summary: 'Describes the connection in the line of CLIENT LIST.',
     tips: ['nondeterministic_output'],
-    parse: nothing,
     run: ctx => ctx.reply.verbatim('txt', clientLine(ctx.server, ctx.session, sizeOf(ctx.request)) + '\n'),
   }),
   clientRow('list', {
@@ -141,7 +137,6 @@ const rows: readonly CommandSpec<never>[] = [
     arity: 2,
     since: '2.6.9',
     summary: 'The name of the connection.',
-    parse: nothing,
     run: ({ reply, session }) => (session.name === '' ? reply.nullBulk() : reply.latin1(session.name)),
   }),
   clientRow('setname', {
@@ -216,7 +211,6 @@ const rows: readonly CommandSpec<never>[] = [
     flags: ADMIN,
     summary: 'Ends CLIENT PAUSE.',
     complexity: 'O(N) in the number of paused connections',
-    parse: nothing,
     run({ reply, server }) {
       server.unpause()
       reply.ok()

@@ -4,18 +4,15 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import { authenticationCommands } from '../acl/authentication.js'
 import { clientCommand } from './client.js'
 import { commandCommand } from '../server/command.js'
-import { defineCommand, Flag } from '../table/spec.js'
+import { defineConnectionCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { forbidInCluster } from '../cluster/restrictions.js'
 import { parseInt32 } from '../keys/keys-move.js'
 
-const ping = defineCommand({
+const ping = defineConnectionCommand({
   name: 'ping',
   arity: -1,
   flags: Flag.Fast,
-  keys: [],
-  group: 'connection',
-  since: '1.0.0',
   summary: 'Returns PONG, or the given text.',
   complexity: 'O(1)',
   tips: ['request_policy:all_shards', 'response_policy:all_succeeded'],
@@ -38,26 +35,20 @@ const ping = defineCommand({
   },
 })
 
-const echo = defineCommand({
+const echo = defineConnectionCommand({
   name: 'echo',
   arity: 2,
   flags: Flag.Loading | Flag.Stale | Flag.Fast,
-  keys: [],
-  group: 'connection',
-  since: '1.0.0',
   summary: 'Returns the given text.',
   complexity: 'O(1)',
   parse: args => args.bytes(),
   run: ({ reply }, text) => reply.bulk(text),
 })
 
-const select = defineCommand({
+const select = defineConnectionCommand({
   name: 'select',
   arity: 2,
   flags: Flag.Loading | Flag.Stale | Flag.Fast,
-  keys: [],
-  group: 'connection',
-  since: '1.0.0',
   summary: 'Selects the database of the connection.',
   complexity: 'O(1)',
   parse: parseInt32,
@@ -69,16 +60,12 @@ const select = defineCommand({
   },
 })
 
-const quit = defineCommand({
+const quit = defineConnectionCommand({
   name: 'quit',
   arity: -1,
   flags: Flag.NoScript | Flag.Loading | Flag.Stale | Flag.Fast | Flag.NoAuth | Flag.AllowBusy,
-  keys: [],
-  group: 'connection',
-  since: '1.0.0',
   summary: 'Closes the connection after the replies to all earlier commands.',
   complexity: 'O(1)',
-  parse: () => undefined,
   run({ session, reply }) {
     reply.ok()
     session.close('after-reply')

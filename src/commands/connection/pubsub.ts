@@ -8,8 +8,8 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineContainer } from '../shared/container.js'
 import type { SubscriptionKind } from '../table/session.js'
-import { defineCommand, Flag } from '../table/spec.js'
-import type { CommandSpec, KeySpec, SubcommandRow } from '../table/spec.js'
+import { defineCommand, Flag, withDefaults } from '../table/spec.js'
+import type { CommandSpec, KeySpec } from '../table/spec.js'
 import { subcommandSyntax } from '../stream/arguments.js'
 
 const COMMON = Flag.PubSub | Flag.Loading | Flag.Stale
@@ -116,15 +116,12 @@ function listCounts({ reply, server }: CommandContext, kind: SubscriptionKind, w
   }
 }
 
-function question<O>(row: SubcommandRow<O, 'name' | 'since' | 'complexity'>): CommandSpec<never> {
-  return defineCommand<O>({ ...row, flags: COMMON, keys: [], group: 'pubsub' })
-}
+const question = withDefaults({ flags: COMMON, group: 'pubsub', since: '2.8.0' })
 
 const questions: readonly CommandSpec<never>[] = [
   question({
     name: 'pubsub|channels',
     arity: -2,
-    since: '2.8.0',
     summary: 'Channels with a subscriber.',
     complexity: 'O(N) in the number of channels',
     parse: parsePattern,
@@ -133,7 +130,6 @@ const questions: readonly CommandSpec<never>[] = [
   question({
     name: 'pubsub|numsub',
     arity: -2,
-    since: '2.8.0',
     summary: 'How many subscribers channels have, those by pattern not counted.',
     complexity: 'O(1) for every channel',
     parse: (args: Args) => args.texts(),
@@ -142,10 +138,8 @@ const questions: readonly CommandSpec<never>[] = [
   question({
     name: 'pubsub|numpat',
     arity: 2,
-    since: '2.8.0',
     summary: 'How many patterns have a subscriber.',
     complexity: 'O(1)',
-    parse: () => undefined,
     run: ({ reply, server }) => reply.integer(server.pubsub.count('pattern')),
   }),
   question({

@@ -8,13 +8,13 @@ import { tryParse, unwrap } from '../stream/arguments.js'
 import { replyContent } from '../string/string-store.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { Flag, keysAt, withDefaults } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { fieldExpiryMs, parseAccess, parseFields } from './hash-field-options.js'
 import { createHash, hashToWrite, listpackLimits } from './hash-store.js'
 import { requireEntries } from '../../base/working-memory.js'
 
-const COMMON = { group: 'hash', since: '8.0.0', complexity: 'O(log N) for each field' } as const
+const defineAccessCommand = withDefaults({ group: 'hash', since: '8.0.0', complexity: 'O(log N) for each field' })
 /** An HPEXPIREAT effect, apart from its key and fields. */
 const EXPIRY_EFFECT_BYTES = 128
 
@@ -69,8 +69,7 @@ function expireFields(
   ctx.notify('h', 'hexpire', key, ctx.db, fields)
 }
 
-const hgetdel = defineCommand({
-  ...COMMON,
+const hgetdel = defineAccessCommand({
   name: 'hgetdel',
   arity: -5,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
@@ -85,8 +84,7 @@ const hgetdel = defineCommand({
   },
 })
 
-const hgetex = defineCommand({
-  ...COMMON,
+const hgetex = defineAccessCommand({
   name: 'hgetex',
   arity: -5,
   flags: Flag.Write | Flag.Fast,
@@ -110,8 +108,7 @@ const hgetex = defineCommand({
   },
 })
 
-const hsetex = defineCommand({
-  ...COMMON,
+const hsetex = defineAccessCommand({
   name: 'hsetex',
   arity: -6,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,

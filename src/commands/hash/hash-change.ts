@@ -10,7 +10,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { preloadMembers, readMembersFirst, settleRemoval } from '../shared/fields-store.js'
 import { createHash, hashToWrite, listpackLimits } from './hash-store.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineHashCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { addInt64 } from '../string/string-change.js'
 import { contentOf } from '../string/string-store.js'
@@ -57,13 +57,11 @@ function setFields(ctx: CommandContext, { key, fields, values }: SetOptions): nu
   return added
 }
 
-const hset = defineCommand({
+const hset = defineHashCommand({
   name: 'hset',
   arity: -4,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
   keys: keysAt(['RW', 'update'], 1),
-  group: 'hash',
-  since: '2.0.0',
   summary: 'Sets fields of a hash, which is created if needed, and returns how many were new.',
   complexity: 'O(log N) for each field',
   parse: (args: Args) => parseSet(args, 'hset'),
@@ -71,13 +69,11 @@ const hset = defineCommand({
   run: (ctx, options) => ctx.reply.integer(setFields(ctx, options)),
 })
 
-const hmset = defineCommand({
+const hmset = defineHashCommand({
   name: 'hmset',
   arity: -4,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
   keys: keysAt(['RW', 'update'], 1),
-  group: 'hash',
-  since: '2.0.0',
   summary: 'Sets fields of a hash; HSET with another reply.',
   complexity: 'O(log N) for each field',
   parse: (args: Args) => parseSet(args, 'hmset'),
@@ -87,13 +83,11 @@ const hmset = defineCommand({
   },
 })
 
-const hsetnx = defineCommand({
+const hsetnx = defineHashCommand({
   name: 'hsetnx',
   arity: 4,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
   keys: keysAt(['RW', 'insert'], 1),
-  group: 'hash',
-  since: '2.0.0',
   summary: 'Sets a field of a hash unless the hash has it.',
   complexity: 'O(log N)',
   parse: (args: Args) => ({ key: args.key(), field: args.text(), value: contentOf(args) }),
@@ -109,13 +103,11 @@ const hsetnx = defineCommand({
   },
 })
 
-const hdel = defineCommand({
+const hdel = defineHashCommand({
   name: 'hdel',
   arity: -3,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
   keys: keysAt(['RW', 'delete'], 1),
-  group: 'hash',
-  since: '2.0.0',
   summary: 'Removes fields from a hash and returns how many there were.',
   complexity: 'O(log N) for each field',
   parse(args: Args) {
@@ -139,13 +131,11 @@ function textOf(content: Content): string {
   return typeof content === 'string' ? content : content.latin1Slice()
 }
 
-const hincrby = defineCommand({
+const hincrby = defineHashCommand({
   name: 'hincrby',
   arity: 4,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
   keys: keysAt(['RW', 'access', 'update'], 1),
-  group: 'hash',
-  since: '2.0.0',
   summary: 'Adds to the integer that a field of a hash holds.',
   complexity: 'O(log N)',
   parse: (args: Args) => ({ key: args.key(), field: args.text(), delta: args.int64() }),
@@ -164,12 +154,11 @@ const hincrby = defineCommand({
   },
 })
 
-const hincrbyfloat = defineCommand({
+const hincrbyfloat = defineHashCommand({
   name: 'hincrbyfloat',
   arity: 4,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
   keys: keysAt(['RW', 'access', 'update'], 1),
-  group: 'hash',
   since: '2.6.0',
   summary: 'Adds a decimal number to the one that a field of a hash holds.',
   complexity: 'O(log N)',

@@ -9,7 +9,7 @@ import type { CommandContext } from '../table/context.js'
 import { fieldExpiryMs, parseExpire, parseFields } from './hash-field-options.js'
 import type { Condition, ExpireOptions } from './hash-field-options.js'
 import { hashAt, hashToWrite } from './hash-store.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineHashCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { tryParse, unwrap } from '../stream/arguments.js'
 import { settleRemoval } from '../shared/fields-store.js'
@@ -77,13 +77,12 @@ function expireField(
 }
 
 function expireCommand(name: string, unit: 's' | 'ms', absolute: boolean, summary: string): CommandSpec<never> {
-  return defineCommand({
+  return defineHashCommand({
     name,
     arity: -6,
     flags: Flag.Write | Flag.Fast,
     indexCopies: 2,
     keys: keysAt(['RW', 'update'], 1),
-    group: 'hash',
     since: '7.4.0',
     summary,
     complexity: 'O(log N) for each field',
@@ -104,12 +103,11 @@ function expireCommand(name: string, unit: 's' | 'ms', absolute: boolean, summar
 type Reading = (expireAtMs: number, nowMs: number) => number
 
 function ttlCommand(name: string, summary: string, read: Reading): CommandSpec<never> {
-  return defineCommand({
+  return defineHashCommand({
     name,
     arity: -5,
     flags: Flag.ReadOnly | Flag.Fast,
     keys: keysAt(['RO', 'access'], 1),
-    group: 'hash',
     since: '7.4.0',
     summary,
     complexity: 'O(log N) for each field',
@@ -132,12 +130,11 @@ function ttlCommand(name: string, summary: string, read: Reading): CommandSpec<n
   })
 }
 
-const hpersist = defineCommand({
+const hpersist = defineHashCommand({
   name: 'hpersist',
   arity: -5,
   flags: Flag.Write | Flag.Fast,
   keys: keysAt(['RW', 'update'], 1),
-  group: 'hash',
   since: '7.4.0',
   summary: 'Removes the expiry from fields of a hash.',
   complexity: 'O(log N) for each field',

@@ -3,7 +3,7 @@
 import { randomBelow } from '../../base/random.js'
 import type { HashValue } from '../../types/hash/hash-value.js'
 import type { CommandContext } from '../table/context.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineHashCommand, Flag, keysAt } from '../table/spec.js'
 import { replyContent } from '../string/string-store.js'
 import { sampleRanks, parseRandom } from '../shared/random-sample.js'
 
@@ -27,12 +27,11 @@ function replyFields(ctx: CommandContext, hash: HashValue, count: number, withVa
   }
 }
 
-export const hrandfield = defineCommand({
+export const hrandfield = defineHashCommand({
   name: 'hrandfield',
   arity: -2,
   flags: Flag.ReadOnly,
   keys: keysAt(['RO', 'access'], 1),
-  group: 'hash',
   since: '6.2.0',
   summary: 'Random fields of a hash, with their values if asked.',
   complexity: 'O(log N) for each field',

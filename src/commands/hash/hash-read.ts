@@ -9,7 +9,7 @@ import { replyScan, parseFieldsScan } from '../shared/fields-scan.js'
 import { hashAt } from './hash-store.js'
 import { LONG_REPLY_BYTES, ReadReply } from '../shared/long-reply.js'
 import { preloadMembers } from '../shared/fields-store.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineHashCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { replyContent } from '../string/string-store.js'
 
@@ -43,12 +43,11 @@ function ofField(
   summary: string,
   run: (ctx: CommandContext, options: KeyAndField) => void,
 ): CommandSpec<never> {
-  return defineCommand({
+  return defineHashCommand({
     name,
     arity: 3,
     flags: Flag.ReadOnly | Flag.Fast,
     keys: keysAt(access, 1),
-    group: 'hash',
     since,
     summary,
     complexity: 'O(log N)',
@@ -60,13 +59,11 @@ function ofField(
 
 /** A command that answers with all fields. */
 function ofAll(name: string, summary: string, run: (ctx: CommandContext, key: string) => void): CommandSpec<never> {
-  return defineCommand({
+  return defineHashCommand({
     name,
     arity: 2,
     flags: Flag.ReadOnly,
     keys: keysAt(['RO', 'access'], 1),
-    group: 'hash',
-    since: '2.0.0',
     summary,
     complexity: 'O(N)',
     tips: ['nondeterministic_output_order'],
@@ -75,13 +72,11 @@ function ofAll(name: string, summary: string, run: (ctx: CommandContext, key: st
   })
 }
 
-const hmget = defineCommand({
+const hmget = defineHashCommand({
   name: 'hmget',
   arity: -3,
   flags: Flag.ReadOnly | Flag.Fast,
   keys: keysAt(['RO', 'access'], 1),
-  group: 'hash',
-  since: '2.0.0',
   summary: 'Values of several fields of a hash.',
   complexity: 'O(log N) for each field',
   parse(args: Args) {
@@ -96,25 +91,22 @@ const hmget = defineCommand({
   },
 })
 
-const hlen = defineCommand({
+const hlen = defineHashCommand({
   name: 'hlen',
   arity: 2,
   flags: Flag.ReadOnly | Flag.Fast,
   keys: keysAt(['RO'], 1),
-  group: 'hash',
-  since: '2.0.0',
   summary: 'Number of fields of a hash.',
   complexity: 'O(1)',
   parse: (args: Args) => args.key(),
   run: (ctx, key) => ctx.reply.integer(hashAt(ctx, key)?.count ?? 0),
 })
 
-const hscan = defineCommand({
+const hscan = defineHashCommand({
   name: 'hscan',
   arity: -3,
   flags: Flag.ReadOnly,
   keys: keysAt(['RO', 'access'], 1),
-  group: 'hash',
   since: '2.8.0',
   summary: 'Iterates over the fields of a hash, and with them their values, a few at a time.',
   complexity: 'O(log N) for each call, O(N) for a whole pass',

@@ -8,7 +8,7 @@ import { assessSome } from '../stream/follow/followers.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { DATABASE_OUT_OF_RANGE } from './keys-move.js'
-import { defineCommand, Flag } from '../table/spec.js'
+import { defineServerCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { forbidInCluster } from '../cluster/restrictions.js'
 
@@ -53,14 +53,11 @@ function flush(ctx: CommandContext, databases: readonly Database[]): void {
 
 const TIPS = ['request_policy:all_shards', 'response_policy:all_succeeded'] as const
 
-const flushdb = defineCommand({
+const flushdb = defineServerCommand({
   name: 'flushdb',
   arity: -1,
   flags: Flag.Write | Flag.Frees,
   categories: ['keyspace', 'dangerous'],
-  keys: [],
-  group: 'server',
-  since: '1.0.0',
   summary: 'Removes all keys of the selected database.',
   complexity: 'O(1); space is reclaimed in the background',
   tips: TIPS,
@@ -68,14 +65,11 @@ const flushdb = defineCommand({
   run: ctx => flush(ctx, [ctx.db]),
 })
 
-const flushall = defineCommand({
+const flushall = defineServerCommand({
   name: 'flushall',
   arity: -1,
   flags: Flag.Write | Flag.Frees,
   categories: ['keyspace', 'dangerous'],
-  keys: [],
-  group: 'server',
-  since: '1.0.0',
   summary: 'Removes all keys of all databases.',
   complexity: 'O(1); space is reclaimed in the background',
   tips: TIPS,
@@ -90,13 +84,11 @@ function parseIndex(args: Args, which: 'first' | 'second'): number {
   return value
 }
 
-const swapdb = defineCommand({
+const swapdb = defineServerCommand({
   name: 'swapdb',
   arity: 3,
   flags: Flag.Write | Flag.Fast,
   categories: ['keyspace', 'dangerous'],
-  keys: [],
-  group: 'server',
   since: '4.0.0',
   summary: 'Exchanges the keys of two databases.',
   complexity: 'O(1), and O(N) in the number of watched, awaited or followed keys of the two',

@@ -5,14 +5,13 @@ import { lossesOf } from '../../rdb/losses.js'
 import { backLengthsFor, LOSSLESS, OWN_DIALECT } from '../../rdb/rdb-dialect.js'
 import type { BackLengths } from '../../rdb/rdb-dialect.js'
 import type { Args } from '../table/args.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineKeyCommand, Flag, keysAt } from '../table/spec.js'
 
-export const dump = defineCommand({
+export const dump = defineKeyCommand({
   name: 'dump',
   arity: 2,
   flags: Flag.ReadOnly,
   keys: keysAt(['RO', 'access'], 1),
-  group: 'generic',
   since: '2.6.0',
   summary: 'Gives the value of a key in the serialization that RESTORE takes.',
   complexity: 'O(N) in the bytes of the value',

@@ -7,7 +7,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { expireAtMsOf, wholeMs } from '../shared/expire-time.js'
 import type { ExpireTime } from '../shared/expire-time.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineKeyCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { removeKey } from './keys.js'
 
@@ -78,12 +78,11 @@ function expireCommand(
   since: string,
   summary: string,
 ): CommandSpec<never> {
-  return defineCommand({
+  return defineKeyCommand({
     name,
     arity: -3,
     flags: Flag.Write | Flag.Fast | Flag.Frees,
     keys: keysAt(['RW', 'update'], 1),
-    group: 'generic',
     since,
     summary,
     complexity: 'O(1); O(log N) in the number of keys with an expiry',
@@ -97,12 +96,11 @@ type Reading = (expireAtMs: number, nowMs: number) => number
 const wholeSeconds = (ms: number): number => Math.floor((ms + 500) / 1000)
 
 function ttlCommand(name: string, since: string, summary: string, read: Reading): CommandSpec<never> {
-  return defineCommand({
+  return defineKeyCommand({
     name,
     arity: 2,
     flags: Flag.ReadOnly | Flag.Fast,
     keys: keysAt(['RO', 'access'], 1),
-    group: 'generic',
     since,
     summary,
     complexity: 'O(1)',
@@ -117,12 +115,11 @@ function ttlCommand(name: string, since: string, summary: string, read: Reading)
   })
 }
 
-const persist = defineCommand({
+const persist = defineKeyCommand({
   name: 'persist',
   arity: 2,
   flags: Flag.Write | Flag.Fast,
   keys: keysAt(['RW', 'update'], 1),
-  group: 'generic',
   since: '2.2.0',
   summary: 'Removes the expiry from a key.',
   complexity: 'O(1); O(log N) in the number of keys with an expiry',

@@ -12,7 +12,7 @@ import { queuesOf } from '../queue/queues-of.js'
 import type { Args } from '../table/args.js'
 import { notifyOverwrite } from '../shared/overwrite-events.js'
 import type { CommandContext } from '../table/context.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineKeyCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { forbidInCluster } from '../cluster/restrictions.js'
 
@@ -57,13 +57,11 @@ function rename(ctx: CommandContext, from: string, to: string): void {
   if (entry.type === 'stream') noteRenamedQueue(ctx, to, entry.value as StreamValue)
 }
 
-const renameRow = defineCommand({
+const renameRow = defineKeyCommand({
   name: 'rename',
   arity: 3,
   flags: Flag.Write,
   keys: [...keysAt(['RW', 'access', 'delete'], 1), ...keysAt(['OW', 'update'], 2)],
-  group: 'generic',
-  since: '1.0.0',
   summary: 'Gives a key another name; a key of that name is replaced.',
   complexity: 'O(1)',
   parse: parseTwoKeys,
@@ -74,13 +72,11 @@ const renameRow = defineCommand({
   },
 })
 
-const renamenx = defineCommand({
+const renamenx = defineKeyCommand({
   name: 'renamenx',
   arity: 3,
   flags: Flag.Write | Flag.Fast,
   keys: [...keysAt(['RW', 'access', 'delete'], 1), ...keysAt(['OW', 'insert'], 2)],
-  group: 'generic',
-  since: '1.0.0',
   summary: 'Gives a key another name if no key has it.',
   complexity: 'O(1)',
   parse: parseTwoKeys,
@@ -99,13 +95,11 @@ function parseMove(args: Args): { key: string; database: number; replace: boolea
   return { key: args.key(), database: parseInt32(args), replace }
 }
 
-const move = defineCommand({
+const move = defineKeyCommand({
   name: 'move',
   arity: -3,
   flags: Flag.Write | Flag.Fast,
   keys: keysAt(['RW', 'access', 'update'], 1),
-  group: 'generic',
-  since: '1.0.0',
   summary: 'Moves a key to another database if that has no key of its name, or with REPLACE in any case.',
   complexity: 'O(1)',
   parse: parseMove,
@@ -160,12 +154,11 @@ function requireDefaultLetterAccess(ctx: CommandContext, from: string, to: strin
   }
 }
 
-const copy = defineCommand({
+const copy = defineKeyCommand({
   name: 'copy',
   arity: -3,
   flags: Flag.Write | Flag.DenyOom,
   keys: [...keysAt(['RO', 'access'], 1), ...keysAt(['OW', 'update'], 2)],
-  group: 'generic',
   since: '6.2.0',
   summary: 'Copies the value of a key to another key.',
   complexity: 'O(N) in the bytes of a collection, O(1) for a string',

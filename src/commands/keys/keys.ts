@@ -6,7 +6,7 @@ import type { Database } from '../../keyspace/keyspace.js'
 import type { Request } from '../../resp/request.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineKeyCommand, defineServerCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { visibleKeyCount } from '../cluster/slot-keys.js'
 
@@ -52,13 +52,11 @@ export function removeKey(ctx: CommandContext, key: string): void {
 
 const SHARDED = ['request_policy:multi_shard', 'response_policy:agg_sum'] as const
 
-const del = defineCommand({
+const del = defineKeyCommand({
   name: 'del',
   arity: -2,
   flags: Flag.Write | Flag.Frees,
   keys: keysAt(['RM', 'delete'], 1, -1),
-  group: 'generic',
-  since: '1.0.0',
   summary: 'Removes keys.',
   complexity: 'O(1) for each key; space is reclaimed in the background',
   tips: SHARDED,
@@ -66,12 +64,11 @@ const del = defineCommand({
   run: removeKeys,
 })
 
-const unlink = defineCommand({
+const unlink = defineKeyCommand({
   name: 'unlink',
   arity: -2,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
   keys: keysAt(['RM', 'delete'], 1, -1),
-  group: 'generic',
   since: '4.0.0',
   summary: 'Removes keys; the same as DEL, which never waits for space either.',
   complexity: 'O(1) for each key; space is reclaimed in the background',
@@ -80,13 +77,11 @@ const unlink = defineCommand({
   run: removeKeys,
 })
 
-const exists = defineCommand({
+const exists = defineKeyCommand({
   name: 'exists',
   arity: -2,
   flags: Flag.ReadOnly | Flag.Fast,
   keys: keysAt(['RO'], 1, -1),
-  group: 'generic',
-  since: '1.0.0',
   summary: 'Counts how many of the named keys exist; a key named twice counts twice.',
   complexity: 'O(N) in the number of keys',
   tips: SHARDED,
@@ -98,25 +93,22 @@ const exists = defineCommand({
   },
 })
 
-const type = defineCommand({
+const type = defineKeyCommand({
   name: 'type',
   arity: 2,
   flags: Flag.ReadOnly | Flag.Fast,
   keys: keysAt(['RO'], 1),
-  group: 'generic',
-  since: '1.0.0',
   summary: 'Names the type of the value of a key.',
   complexity: 'O(1)',
   parse: (args: Args) => args.key(),
   run: (ctx, key) => ctx.reply.status(ctx.db.findToInspect(key)?.type ?? 'none'),
 })
 
-const touch = defineCommand({
+const touch = defineKeyCommand({
   name: 'touch',
   arity: -2,
   flags: Flag.ReadOnly | Flag.Fast,
   keys: keysAt(['RO'], 1, -1),
-  group: 'generic',
   since: '3.2.1',
   summary: 'Notes an access to keys and counts those that exist.',
   complexity: 'O(N) in the number of keys',
@@ -135,32 +127,24 @@ const touch = defineCommand({
   },
 })
 
-const dbsize = defineCommand({
+const dbsize = defineServerCommand({
   name: 'dbsize',
   arity: 1,
   flags: Flag.ReadOnly | Flag.Fast,
   categories: ['keyspace'],
-  keys: [],
-  group: 'server',
-  since: '1.0.0',
   summary: 'Number of keys in the selected database.',
   complexity: 'O(1)',
   tips: ['request_policy:all_shards', 'response_policy:agg_sum'],
-  parse: () => undefined,
   run: ctx => ctx.reply.integer(visibleKeyCount(ctx.db, ctx.server.cluster)),
 })
 
-const randomkey = defineCommand({
+const randomkey = defineKeyCommand({
   name: 'randomkey',
   arity: 1,
   flags: Flag.ReadOnly,
-  keys: [],
-  group: 'generic',
-  since: '1.0.0',
   summary: 'A key of the selected database, each with the same chance.',
   complexity: 'O(1)',
   tips: ['request_policy:all_shards', 'response_policy:special', 'nondeterministic_output'],
-  parse: () => undefined,
   run(ctx) {
     const entry = ctx.db.scanner.random(() => randomInt(RANDOM_RANGE) / RANDOM_RANGE)
     if (entry === undefined) ctx.reply.nullBulk()

@@ -11,7 +11,7 @@ import { backLengthsFor, backLengthsOfServer, LOSSLESS, OWN_DIALECT } from '../.
 import type { BackLengths } from '../../rdb/rdb-dialect.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineKeyCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import type { ExchangeResult } from '../table/server.js'
 
@@ -194,7 +194,7 @@ function leave(ctx: CommandContext, moved: readonly Leaving[]): void {
   )
 }
 
-const migrate = defineCommand({
+const migrate = defineKeyCommand({
   name: 'migrate',
   arity: -6,
   flags: Flag.Write | Flag.MovableKeys | Flag.Frees,
@@ -208,7 +208,6 @@ const migrate = defineCommand({
       locate: listedKeys,
     },
   ],
-  group: 'generic',
   since: '2.6.0',
   summary: 'Moves keys to another server atomically.',
   complexity: 'O(N) in the bytes of the values, which are dumped, sent, restored and removed',

@@ -5,7 +5,7 @@ import type { StringValue } from '../../types/string/string-value.js'
 import type { KeyEntry } from '../../keyspace/keyspace.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineKeyCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { defineContainer } from '../shared/container.js'
 
@@ -44,12 +44,11 @@ function about(
   summary: string,
   answer: (ctx: CommandContext, entry: KeyEntry) => void,
 ): CommandSpec<never> {
-  return defineCommand({
+  return defineKeyCommand({
     name: `object|${name}`,
     arity: 3,
     flags: Flag.ReadOnly,
     keys: keysAt(['RO'], 2),
-    group: 'generic',
     since,
     summary,
     complexity: 'O(1)',
@@ -73,16 +72,13 @@ function refcountOf({ server }: CommandContext, entry: KeyEntry): number {
   return integer >= 0 && integer < SHARED_INTEGERS ? SHARED_REFCOUNT : 1
 }
 
-const help = defineCommand({
+const help = defineKeyCommand({
   name: 'object|help',
   arity: 2,
   flags: Flag.Loading | Flag.Stale,
-  keys: [],
-  group: 'generic',
   since: '6.2.0',
   summary: 'Lists the subcommands of OBJECT.',
   complexity: 'O(1)',
-  parse: () => undefined,
   run(ctx) {
     ctx.reply.array(HELP.length)
     for (const line of HELP) ctx.reply.status(line)

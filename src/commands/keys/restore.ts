@@ -17,7 +17,7 @@ import type { CommandContext } from '../table/context.js'
 import { wholeMs } from '../shared/expire-time.js'
 import { listpackLimits } from '../hash/hash-store.js'
 import { integersMax } from '../set/set-store.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineKeyCommand, Flag, keysAt } from '../table/spec.js'
 import { zsetLimits } from '../zset/zset-store.js'
 import { tryParse } from '../stream/arguments.js'
 
@@ -123,13 +123,12 @@ function admitted(ctx: CommandContext, key: string, given: Buffer, hasExpired: b
   }
 }
 
-export const restore = defineCommand({
+export const restore = defineKeyCommand({
   name: 'restore',
   arity: -4,
   flags: Flag.Write | Flag.DenyOom,
   categories: ['keyspace', 'dangerous'],
   keys: keysAt(['OW', 'update'], 1),
-  group: 'generic',
   since: '2.6.0',
   summary: 'Makes a key out of the serialization that DUMP gave.',
   complexity: 'O(N) in the bytes of the value, O(log N) for each entry of a collection',

@@ -5,7 +5,7 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import { globMatch, isLiteral } from '../../base/glob.js'
 import type { Args } from '../table/args.js'
 import { NameList } from './name-list.js'
-import { defineCommand, Flag } from '../table/spec.js'
+import { defineKeyCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
 const COUNT_DEFAULT = 10
@@ -62,12 +62,10 @@ export function parseScanOptions(args: Args, own?: OwnOption): ScanOptions {
   return { count, pattern, type, fieldsOnly }
 }
 
-const scan = defineCommand({
+const scan = defineKeyCommand({
   name: 'scan',
   arity: -2,
   flags: Flag.ReadOnly,
-  keys: [],
-  group: 'generic',
   since: '2.8.0',
   summary: 'Iterates over the keys of the selected database a few at a time.',
   complexity: 'O(1) for each call, O(N) for a whole pass',
@@ -94,14 +92,11 @@ const scan = defineCommand({
   },
 })
 
-const keys = defineCommand({
+const keys = defineKeyCommand({
   name: 'keys',
   arity: 2,
   flags: Flag.ReadOnly,
   categories: ['keyspace', 'dangerous'],
-  keys: [],
-  group: 'generic',
-  since: '1.0.0',
   summary: 'All keys whose names match a pattern.',
   complexity: 'O(N) in the number of keys of the database',
   tips: ['request_policy:all_shards', 'nondeterministic_output_order'],

@@ -15,7 +15,7 @@ import type { Move } from './list-move.js'
 import { popFirstOf, popMany, popOne } from './list-pop.js'
 import { listToWrite, takeEnd } from './list-store.js'
 import type { End } from './list-store.js'
-import { defineCommand, Flag, countedKeys, keysAt } from '../table/spec.js'
+import { countedKeys, defineListCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { tryParse, unwrap } from '../stream/arguments.js'
 
@@ -54,12 +54,11 @@ function runWaitingPop(ctx: CommandContext, { keys, timeoutMs }: WaitingPop, end
 }
 
 function waitingPopCommand(name: string, summary: string, end: End): CommandSpec<never> {
-  return defineCommand({
+  return defineListCommand({
     name,
     arity: -3,
     flags: Flag.Write | Flag.Blocking | Flag.Frees,
     keys: keysAt(['RW', 'access', 'delete'], 1, -2),
-    group: 'list',
     since: '2.0.0',
     summary,
     complexity: 'O(K) for K keys',
@@ -68,12 +67,11 @@ function waitingPopCommand(name: string, summary: string, end: End): CommandSpec
   })
 }
 
-const blmpop = defineCommand({
+const blmpop = defineListCommand({
   name: 'blmpop',
   arity: -5,
   flags: Flag.Write | Flag.Blocking | Flag.MovableKeys | Flag.Frees,
   keys: countedKeys(['RW', 'access', 'delete'], 2),
-  group: 'list',
   since: '7.0.0',
   summary: 'Pops elements from the first of several lists that has any, or waits for one.',
   complexity: 'O(K + N) for K keys and N elements taken',
@@ -115,12 +113,11 @@ function runWaitingMove(ctx: CommandContext, { move, timeoutMs }: WaitingMove): 
   else ctx.reply.nullBulk()
 }
 
-const blmove = defineCommand<WaitingMove>({
+const blmove = defineListCommand<WaitingMove>({
   name: 'blmove',
   arity: 6,
   flags: Flag.Write | Flag.DenyOom | Flag.Blocking | Flag.UsesReserve,
   keys: MOVE_KEYS,
-  group: 'list',
   since: '6.2.0',
   summary: 'Moves an element from an end of one list to an end of another, or waits for one to move.',
   complexity: 'O(1)',
@@ -128,12 +125,11 @@ const blmove = defineCommand<WaitingMove>({
   run: runWaitingMove,
 })
 
-const brpoplpush = defineCommand<WaitingMove>({
+const brpoplpush = defineListCommand<WaitingMove>({
   name: 'brpoplpush',
   arity: 4,
   flags: Flag.Write | Flag.DenyOom | Flag.Blocking | Flag.UsesReserve,
   keys: MOVE_KEYS,
-  group: 'list',
   since: '2.2.0',
   summary: 'Moves an element from the tail of one list to the head of another, or waits for one to move.',
   complexity: 'O(1)',

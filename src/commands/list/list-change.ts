@@ -4,17 +4,15 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { Args } from '../table/args.js'
 import { absolute, listToWrite, removeElements, settleRemoval } from './list-store.js'
 import { takeIndex } from './list-read.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineListCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { tryParse, unwrap } from '../stream/arguments.js'
 
-const lset = defineCommand({
+const lset = defineListCommand({
   name: 'lset',
   arity: 4,
   flags: Flag.Write | Flag.DenyOom,
   keys: keysAt(['RW', 'update'], 1),
-  group: 'list',
-  since: '1.0.0',
   summary: 'Replaces the element at an index of a list.',
   complexity: 'O(log N)',
   // Redis looks at the key before it complains about the index.
@@ -34,13 +32,11 @@ const lset = defineCommand({
 
 const LSET_VALUE = 3
 
-const ltrim = defineCommand({
+const ltrim = defineListCommand({
   name: 'ltrim',
   arity: 4,
   flags: Flag.Write | Flag.Frees,
   keys: keysAt(['RW', 'delete'], 1),
-  group: 'list',
-  since: '1.0.0',
   summary: 'Keeps the elements between two indexes of a list, both included, and removes all others.',
   complexity: 'O(log N), and O(1) for each page of elements removed',
   parse: (args: Args) => ({ key: args.key(), start: args.integer(), stop: args.integer() }),
@@ -62,13 +58,11 @@ const ltrim = defineCommand({
   },
 })
 
-const lrem = defineCommand({
+const lrem = defineListCommand({
   name: 'lrem',
   arity: 4,
   flags: Flag.Write | Flag.Frees,
   keys: keysAt(['RW', 'delete'], 1),
-  group: 'list',
-  since: '1.0.0',
   summary: 'Removes elements from a list by value: the first ones, the last ones or all.',
   complexity: 'O(N + M log N) for N elements and M runs of equal ones removed',
   parse(args: Args) {
@@ -89,12 +83,11 @@ const lrem = defineCommand({
   },
 })
 
-const linsert = defineCommand({
+const linsert = defineListCommand({
   name: 'linsert',
   arity: 5,
   flags: Flag.Write | Flag.DenyOom,
   keys: keysAt(['RW', 'insert'], 1),
-  group: 'list',
   since: '2.2.0',
   summary: 'Inserts an element before or after the first one that has a given value.',
   complexity: 'O(N) for N elements before the one looked for',

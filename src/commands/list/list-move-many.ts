@@ -13,7 +13,7 @@ import { CollectionWait } from '../shared/collection-wait.js'
 import { takePositive } from '../shared/pop-arguments.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { defineCommand, Flag } from '../table/spec.js'
+import { defineListCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { MOVE_KEYS, takeMove } from './list-move.js'
 import type { Move } from './list-move.js'
@@ -129,12 +129,11 @@ function tryMove(ctx: CommandContext, move: ManyMove): boolean {
   return true
 }
 
-const lmovem = defineCommand({
+const lmovem = defineListCommand({
   name: 'lmovem',
   arity: -5,
   flags: Flag.Write | Flag.DenyOom | Flag.UsesReserve,
   keys: MOVE_KEYS,
-  group: 'list',
   since: '8.10.0',
   summary: 'Moves up to, or exactly, a number of elements from one list to another, and returns them.',
   complexity: 'O(N) in the elements moved',
@@ -144,12 +143,11 @@ const lmovem = defineCommand({
   },
 })
 
-const blmovem = defineCommand({
+const blmovem = defineListCommand({
   name: 'blmovem',
   arity: -6,
   flags: Flag.Write | Flag.DenyOom | Flag.Blocking | Flag.UsesReserve,
   keys: MOVE_KEYS,
-  group: 'list',
   since: '8.10.0',
   summary: 'As LMOVEM, and waits until the source has an element, or with EXACTLY all of them.',
   complexity: 'O(N) in the elements moved',

@@ -6,7 +6,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { createList, listToWrite, popEvent, push, settleRemoval, takeEnd } from './list-store.js'
 import type { End } from './list-store.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineListCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
 export interface Move {
@@ -66,12 +66,11 @@ function runMove(ctx: CommandContext, move: Move): void {
 /** Of all commands that move an element. */
 export const MOVE_KEYS = [...keysAt(['RW', 'access', 'delete'], 1), ...keysAt(['RW', 'insert'], 2)]
 
-const lmove = defineCommand<Move>({
+const lmove = defineListCommand<Move>({
   name: 'lmove',
   arity: 5,
   flags: Flag.Write | Flag.DenyOom | Flag.UsesReserve,
   keys: MOVE_KEYS,
-  group: 'list',
   since: '6.2.0',
   summary: 'Moves an element from an end of one list to an end of another, or of the same, and returns it.',
   complexity: 'O(1)',
@@ -79,12 +78,11 @@ const lmove = defineCommand<Move>({
   run: runMove,
 })
 
-const rpoplpush = defineCommand<Move>({
+const rpoplpush = defineListCommand<Move>({
   name: 'rpoplpush',
   arity: 3,
   flags: Flag.Write | Flag.DenyOom | Flag.UsesReserve,
   keys: MOVE_KEYS,
-  group: 'list',
   since: '1.2.0',
   summary: 'Moves an element from the tail of one list to the head of another, and returns it.',
   complexity: 'O(1)',

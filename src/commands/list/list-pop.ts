@@ -11,7 +11,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { listToWrite, popEvent, removeElements, takeEnd } from './list-store.js'
 import type { End } from './list-store.js'
-import { defineCommand, Flag, keysAt, countedKeys } from '../table/spec.js'
+import { countedKeys, defineListCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
 /** Takes the element at one end of a list that has one, and answers it. The caller journals. */
@@ -57,13 +57,11 @@ function runPop(ctx: CommandContext, { key, count }: PopOptions, end: End): void
 
 function popCommand(name: string, summary: string, end: End): CommandSpec<never> {
   const surplus = replyErrors.wrongArity(name)
-  return defineCommand({
+  return defineListCommand({
     name,
     arity: -2,
     flags: Flag.Write | Flag.Fast | Flag.Frees,
     keys: keysAt(['RW', 'access', 'delete'], 1),
-    group: 'list',
-    since: '1.0.0',
     summary,
     complexity: 'O(1) for each element taken',
     parse: (args: Args) => parsePop(args, surplus),
@@ -89,12 +87,11 @@ export function popFirstOf(ctx: CommandContext, options: ManyPop<End>): boolean 
   return false
 }
 
-const lmpop = defineCommand<ManyPop<End>>({
+const lmpop = defineListCommand<ManyPop<End>>({
   name: 'lmpop',
   arity: -4,
   flags: Flag.Write | Flag.MovableKeys | Flag.Frees,
   keys: countedKeys(['RW', 'access', 'delete'], 1),
-  group: 'list',
   since: '7.0.0',
   summary: 'Pops elements from the first of several lists that exists.',
   complexity: 'O(K + N) for K keys and N elements taken',

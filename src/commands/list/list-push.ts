@@ -4,7 +4,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { createList, listToWrite, push } from './list-store.js'
 import type { End } from './list-store.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineListCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
 interface PushOptions {
@@ -30,12 +30,11 @@ function runPush(ctx: CommandContext, { key, from }: PushOptions, end: End, crea
 }
 
 function pushCommand(name: string, since: string, summary: string, end: End, create: boolean): CommandSpec<never> {
-  return defineCommand({
+  return defineListCommand({
     name,
     arity: -3,
     flags: Flag.Write | Flag.DenyOom | Flag.Fast,
     keys: keysAt(['RW', 'insert'], 1),
-    group: 'list',
     since,
     summary,
     complexity: 'O(1) for each element',

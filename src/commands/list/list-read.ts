@@ -7,30 +7,26 @@ import type { Args } from '../table/args.js'
 import { absolute, listAt } from './list-store.js'
 import { writeRange } from './list-pop.js'
 import { LONG_REPLY_BYTES, ReadReply } from '../shared/long-reply.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineListCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { tryParse, unwrap } from '../stream/arguments.js'
 
-const llen = defineCommand({
+const llen = defineListCommand({
   name: 'llen',
   arity: 2,
   flags: Flag.ReadOnly | Flag.Fast,
   keys: keysAt(['RO'], 1),
-  group: 'list',
-  since: '1.0.0',
   summary: 'Number of elements in a list.',
   complexity: 'O(1)',
   parse: (args: Args) => args.key(),
   run: (ctx, key) => ctx.reply.integer(listAt(ctx, key)?.count ?? 0),
 })
 
-const lindex = defineCommand({
+const lindex = defineListCommand({
   name: 'lindex',
   arity: 3,
   flags: Flag.ReadOnly,
   keys: keysAt(['RO', 'access'], 1),
-  group: 'list',
-  since: '1.0.0',
   summary: 'The element at an index of a list; negative ones count from the tail.',
   complexity: 'O(log N)',
   // Redis looks at the key before it complains about the index.
@@ -48,13 +44,11 @@ export function takeIndex(args: Args): number {
   return args.integer()
 }
 
-const lrange = defineCommand({
+const lrange = defineListCommand({
   name: 'lrange',
   arity: 4,
   flags: Flag.ReadOnly,
   keys: keysAt(['RO', 'access'], 1),
-  group: 'list',
-  since: '1.0.0',
   summary: 'Elements between two indexes of a list, both included; negative ones count from the tail.',
   complexity: 'O(log N) to find the start, then O(1) for each element',
   parse: (args: Args) => ({ key: args.key(), start: args.integer(), stop: args.integer() }),
@@ -154,12 +148,11 @@ function positionsIn(list: ListValue, { value, skip, backwards, count, lengthMax
   return found
 }
 
-const lpos = defineCommand<PositionOptions>({
+const lpos = defineListCommand<PositionOptions>({
   name: 'lpos',
   arity: -3,
   flags: Flag.ReadOnly,
   keys: keysAt(['RO', 'access'], 1),
-  group: 'list',
   since: '6.0.6',
   summary: 'Indexes at which a list has an element.',
   complexity: 'O(N) for N elements looked at',

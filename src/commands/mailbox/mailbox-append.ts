@@ -7,14 +7,14 @@ import type { Database } from '../../keyspace/keyspace.js'
 import type { Reply } from '../../resp/reply.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { defineCommand, Flag } from '../table/spec.js'
+import { Flag } from '../table/spec.js'
 import type { CommandSpec, KeySpec } from '../table/spec.js'
 import { addEntries, dayOfGroup, isStored, promoteInSteps, replaceGroup } from './group-entries.js'
 import type { EventEntry } from './group-entries.js'
 import {
   checkAhead,
-  COMMON,
   DAY_S,
+  defineMailboxCommand,
   eventId,
   OFFSET_MAX,
   takeAhead,
@@ -232,8 +232,7 @@ function runAppend(ctx: CommandContext, append: Append): void {
 }
 
 function appendCommand(name: string, flags: number): CommandSpec<never> {
-  return defineCommand<Append>({
-    ...COMMON,
+  return defineMailboxCommand<Append>({
     name: name.toLowerCase(),
     arity: -12,
     flags: Flag.Write | Flag.DenyOom | Flag.MovableKeys | flags,

@@ -6,8 +6,9 @@ import type { StreamId } from '../../base/stream-id.js'
 import { isLocal } from '../shared/local-client.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
+import { withDefaults } from '../table/spec.js'
 
-export const COMMON = { group: 'stream', since: '8.8.0' } as const
+export const defineMailboxCommand = withDefaults({ group: 'stream', since: '8.8.0' })
 /** In place of a log offset: before the first. */
 export const NO_OFFSET = -1
 export const OFFSET_MAX = 2 ** 48 - 1

@@ -14,7 +14,7 @@ import { streamAt, streamIfAny } from '../stream/lookup.js'
 import { takeTimeoutMs } from '../stream/read/options.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { Flag, keysAt } from '../table/spec.js'
 import { DispatchIds } from './dispatch-ids.js'
 import { promoteInSteps } from './group-entries.js'
 import { LANES } from './lane-watermark.js'
@@ -22,7 +22,15 @@ import { decodeRecord } from './log-record.js'
 import type { LogRecord, Mailboxes } from './log-record.js'
 import { EFFECT_FRAMING_BYTES, GROUPS_MAX, preloadGroups, takeRetention, writeGroup } from './mailbox-append.js'
 import type { Group, Groups } from './mailbox-append.js'
-import { checkAhead, COMMON, OFFSET_MAX, takeAhead, takeBetween, takeEpoch, takeOffset } from './mailbox-arguments.js'
+import {
+  checkAhead,
+  defineMailboxCommand,
+  OFFSET_MAX,
+  takeAhead,
+  takeBetween,
+  takeEpoch,
+  takeOffset,
+} from './mailbox-arguments.js'
 import { fencedWatermarks, ownerKeysOf, SHARD_KEYS } from './mailbox-materialize.js'
 import type { Owner } from './mailbox-materialize.js'
 import { setShardFields } from './shard-fields.js'
@@ -185,8 +193,7 @@ function drainInto(counts: Counts, ctx: CommandContext, drain: Drain): Stop {
   return counts.records < records.length ? 'stuck' : stop
 }
 
-export const mbdrain = defineCommand<Drain>({
-  ...COMMON,
+export const mbdrain = defineMailboxCommand<Drain>({
   name: 'mbdrain',
   arity: -13,
   flags: Flag.Write | Flag.DenyOom,
@@ -208,8 +215,7 @@ export const mbdrain = defineCommand<Drain>({
   },
 })
 
-export const mbwait = defineCommand<{ logKey: string; after: number; timeoutMs: number }>({
-  ...COMMON,
+export const mbwait = defineMailboxCommand<{ logKey: string; after: number; timeoutMs: number }>({
   name: 'mbwait',
   arity: 4,
   flags: Flag.ReadOnly | Flag.Blocking,

@@ -19,12 +19,12 @@ import type { ReadBudget } from '../stream/read/budget.js'
 import { writeEntries } from '../stream/read/replies.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { defineCommand, Flag } from '../table/spec.js'
+import { Flag } from '../table/spec.js'
 import { LANES, Watermarks } from './lane-watermark.js'
 import { COUNTED_KEYS, takeKeys } from './mailbox-append.js'
 import {
   checkAhead,
-  COMMON,
+  defineMailboxCommand,
   eventId,
   lastIdOf,
   NO_OFFSET,
@@ -254,8 +254,7 @@ function run(ctx: CommandContext, { watermarksKey, epoch, clientId, aheadS, posi
   ctx.reply.integer(set.size)
 }
 
-export const mbfollow = defineCommand<Request>({
-  ...COMMON,
+export const mbfollow = defineMailboxCommand<Request>({
   name: 'mbfollow',
   arity: -9,
   flags: Flag.ReadOnly | Flag.MovableKeys | Flag.NoScript,

@@ -7,7 +7,7 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import { hashToWrite } from '../hash/hash-store.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { defineCommand, Flag } from '../table/spec.js'
+import { Flag } from '../table/spec.js'
 import { DispatchIds } from './dispatch-ids.js'
 import type { DispatchKeys } from './dispatch-ids.js'
 import { promoteInSteps } from './group-entries.js'
@@ -23,7 +23,7 @@ import {
   writeOutcomes,
 } from './mailbox-append.js'
 import type { Group, Groups } from './mailbox-append.js'
-import { checkAhead, COMMON, NO_OFFSET, takeAhead, takeEpoch, takeOffset } from './mailbox-arguments.js'
+import { checkAhead, defineMailboxCommand, NO_OFFSET, takeAhead, takeEpoch, takeOffset } from './mailbox-arguments.js'
 import { setShardFields } from './shard-fields.js'
 
 export const SHARD_KEYS = 6
@@ -118,8 +118,7 @@ function run(ctx: CommandContext, batch: Batch): void {
   writeOutcomes(ctx.reply, outcomes)
 }
 
-export const mbmaterialize = defineCommand<Batch>({
-  ...COMMON,
+export const mbmaterialize = defineMailboxCommand<Batch>({
   name: 'mbmaterialize',
   arity: -20,
   flags: Flag.Write | Flag.DenyOom | Flag.MovableKeys,

@@ -12,11 +12,11 @@ import { rangeOf, replyRange } from '../stream/read/read.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext, Wait } from '../table/context.js'
 import type { Gauges, Threshold } from '../table/session.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { Flag, keysAt } from '../table/spec.js'
 import { LANES, Watermarks } from './lane-watermark.js'
 import {
   checkAhead,
-  COMMON,
+  defineMailboxCommand,
   eventId,
   lastIdOf,
   offsetOf,
@@ -93,8 +93,7 @@ function writePage(ctx: CommandContext, mailbox: Mailbox | undefined, { place, a
   )
 }
 
-export const mbrange = defineCommand<Scan & { readonly upTo: number }>({
-  ...COMMON,
+export const mbrange = defineMailboxCommand<Scan & { readonly upTo: number }>({
   name: 'mbrange',
   arity: -6,
   flags: Flag.ReadOnly,
@@ -209,8 +208,7 @@ class LaneRead implements Wait {
   }
 }
 
-export const mbread = defineCommand<Read>({
-  ...COMMON,
+export const mbread = defineMailboxCommand<Read>({
   name: 'mbread',
   arity: -8,
   flags: Flag.ReadOnly | Flag.Blocking,

@@ -1,8 +1,8 @@
 // MBTRIM and MBINFO: removing a mailbox's old events, and asking what it has lost and holds.
 
 import type { Args } from '../table/args.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
-import { checkAhead, COMMON, OFFSET_MAX, takeAhead, takeBetween, takePlace } from './mailbox-arguments.js'
+import { Flag, keysAt } from '../table/spec.js'
+import { checkAhead, defineMailboxCommand, OFFSET_MAX, takeAhead, takeBetween, takePlace } from './mailbox-arguments.js'
 import type { Place } from './mailbox-arguments.js'
 import { Mailbox, preloadMailbox } from './mailbox.js'
 
@@ -32,8 +32,7 @@ function writeRetention(mailbox: Mailbox): void {
   for (const day of days.toSorted((a, b) => a - b)) reply.integer(day)
 }
 
-export const mbtrim = defineCommand<Options>({
-  ...COMMON,
+export const mbtrim = defineMailboxCommand<Options>({
   name: 'mbtrim',
   arity: -4,
   flags: Flag.Write | Flag.Frees,
@@ -59,8 +58,7 @@ export const mbtrim = defineCommand<Options>({
   },
 })
 
-export const mbinfo = defineCommand<Options>({
-  ...COMMON,
+export const mbinfo = defineMailboxCommand<Options>({
   name: 'mbinfo',
   arity: -4,
   flags: Flag.ReadOnly | Flag.Fast,

@@ -3,16 +3,16 @@
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { KeptName } from '../../keyspace/key-lookup.js'
 import type { Args } from '../table/args.js'
-import { Flag, countedKeys } from '../table/spec.js'
+import { countedKeys, Flag, withDefaults } from '../table/spec.js'
 
-export const COMMON = {
+export const defineMessageCommand = withDefaults({
   flags: Flag.Write | Flag.DenyOom | Flag.MovableKeys,
   keys: countedKeys(['RW', 'access', 'update'], 1),
   categories: ['hash', 'sortedset'],
   group: 'hash',
   since: '8.8.0',
   complexity: 'O(log N) for each message',
-} as const
+})
 
 export const MESSAGES_MAX = 1000
 const KEPT_LISTS_MAX = 256

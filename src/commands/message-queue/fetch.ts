@@ -9,8 +9,7 @@ import { settleRemoval } from '../shared/fields-store.js'
 import { replyContent } from '../string/string-store.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { defineCommand } from '../table/spec.js'
-import { COMMON, MESSAGES_MAX, takeCount, takeKeys } from './arguments.js'
+import { defineMessageCommand, MESSAGES_MAX, takeCount, takeKeys } from './arguments.js'
 import type { Key } from './arguments.js'
 import { MESSAGE_FRAMING_BYTES, StorageAccess, wholeNumber } from './storage-access.js'
 
@@ -156,8 +155,7 @@ function run(ctx: CommandContext, fetch: Fetch): void {
   move(access, fetching)
 }
 
-export const mqfetch = defineCommand<Fetch>({
-  ...COMMON,
+export const mqfetch = defineMessageCommand<Fetch>({
   name: 'mqfetch',
   arity: -11,
   indexCopies: 1,

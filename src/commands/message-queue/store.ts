@@ -13,8 +13,7 @@ import { publishMessage } from '../connection/pubsub.js'
 import { storeContent, stringEntryToWrite, stringOf } from '../string/string-store.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { defineCommand } from '../table/spec.js'
-import { COMMON, MESSAGES_MAX, takeCount, takeKeys } from './arguments.js'
+import { defineMessageCommand, MESSAGES_MAX, takeCount, takeKeys } from './arguments.js'
 import type { Key } from './arguments.js'
 import { countable, MESSAGE_FRAMING_BYTES, StorageAccess, wholeNumber } from './storage-access.js'
 
@@ -198,8 +197,7 @@ function run(ctx: CommandContext, store: Store): void {
   }
 }
 
-export const mqstore = defineCommand<Store>({
-  ...COMMON,
+export const mqstore = defineMessageCommand<Store>({
   name: 'mqstore',
   arity: -11,
   summary: 'Stores messages of the queue library, and enqueues them in the queues that are up to date.',

@@ -12,8 +12,8 @@ import { writeMap } from '../shared/reply-fields.js'
 import { parseKeyCount, runFlags, scriptKeys } from './script.js'
 import { SCRIPT_FLAG_NAMES } from '../table/scripts.js'
 import type { Library, LibraryFunction } from '../table/scripts.js'
-import { defineCommand, Flag } from '../table/spec.js'
-import type { CommandSpec, SubcommandRow } from '../table/spec.js'
+import { defineCommand, Flag, withDefaults } from '../table/spec.js'
+import type { CommandSpec } from '../table/spec.js'
 import { subcommandSyntax, tryParse } from '../stream/arguments.js'
 
 const FLUSH_MODES = 'ERR FUNCTION FLUSH only supports SYNC|ASYNC option'
@@ -40,15 +40,7 @@ function callRow(name: string, readOnly: boolean, summary: string): CommandSpec<
   })
 }
 
-function subRow<O>(row: SubcommandRow<O, 'name' | 'complexity'>): CommandSpec<never> {
-  return defineCommand<O>({
-    ...row,
-    flags: Flag.NoScript | (row.flags ?? 0),
-    keys: [],
-    group: 'scripting',
-    since: '7.0.0',
-  })
-}
+const subRow = withDefaults({ flags: Flag.NoScript, group: 'scripting', since: '7.0.0' })
 
 const ALL_NODES = ['request_policy:all_shards', 'response_policy:all_succeeded']
 
@@ -139,7 +131,7 @@ const subcommands: readonly CommandSpec<never>[] = [
   subRow({
     name: 'function|delete',
     arity: 3,
-    flags: Flag.Write | Flag.Frees,
+    flags: Flag.NoScript | Flag.Write | Flag.Frees,
     summary: 'Removes a library and its functions.',
     complexity: 'O(1)',
     tips: ALL_NODES,
@@ -155,7 +147,6 @@ const subcommands: readonly CommandSpec<never>[] = [
     arity: 2,
     summary: 'Returns all libraries in a form that FUNCTION RESTORE takes.',
     complexity: 'O(N) in the bytes of the libraries',
-    parse: () => undefined,
     run(ctx) {
       const codes = ctx.server.scripts.libraries(ctx).map(({ code }) => code)
       ctx.reply.bulk(encodeLibraries(codes))
@@ -164,7 +155,7 @@ const subcommands: readonly CommandSpec<never>[] = [
   subRow({
     name: 'function|flush',
     arity: -2,
-    flags: Flag.Write | Flag.Frees,
+    flags: Flag.NoScript | Flag.Write | Flag.Frees,
     summary: 'Removes all libraries.',
     complexity: 'O(N) in the number of functions',
     tips: ALL_NODES,
@@ -182,11 +173,10 @@ const subcommands: readonly CommandSpec<never>[] = [
   subRow({
     name: 'function|kill',
     arity: 2,
-    flags: Flag.AllowBusy,
+    flags: Flag.NoScript | Flag.AllowBusy,
     summary: 'Ends the running function if it has not written anything.',
     complexity: 'O(1)',
     tips: ['request_policy:all_shards', 'response_policy:one_succeeded'],
-    parse: () => undefined,
     run(ctx) {
       ctx.server.scripts.kill('function')
       ctx.reply.ok()
@@ -209,7 +199,7 @@ const subcommands: readonly CommandSpec<never>[] = [
   subRow({
     name: 'function|load',
     arity: -3,
-    flags: Flag.Write | Flag.DenyOom,
+    flags: Flag.NoScript | Flag.Write | Flag.DenyOom,
     summary: 'Loads a library: a line that names it, then Lua code that registers functions.',
     complexity: 'O(1) beside compiling the code',
     tips: ALL_NODES,
@@ -230,7 +220,7 @@ const subcommands: readonly CommandSpec<never>[] = [
   subRow({
     name: 'function|restore',
     arity: -3,
-    flags: Flag.Write | Flag.DenyOom,
+    flags: Flag.NoScript | Flag.Write | Flag.DenyOom,
     summary: 'Brings back the libraries of a FUNCTION DUMP.',
     complexity: 'O(N) in the number of functions',
     tips: ALL_NODES,
@@ -247,11 +237,10 @@ const subcommands: readonly CommandSpec<never>[] = [
   subRow({
     name: 'function|stats',
     arity: 2,
-    flags: Flag.AllowBusy,
+    flags: Flag.NoScript | Flag.AllowBusy,
     summary: 'Describes the running function and counts libraries and functions.',
     complexity: 'O(N) in the number of libraries',
     tips: ['nondeterministic_output', 'request_policy:all_shards', 'response_policy:special'],
-    parse: () => undefined,
     run: runStats,
   }),
 ]

@@ -3,8 +3,8 @@
 import { ReplyError } from '../../base/errors.js'
 import type { Args } from '../table/args.js'
 import { defineContainer } from '../shared/container.js'
-import { defineCommand, Flag, countedKeys } from '../table/spec.js'
-import type { CommandSpec, KeySpec, SubcommandRow } from '../table/spec.js'
+import { countedKeys, defineCommand, Flag, withDefaults } from '../table/spec.js'
+import type { CommandSpec, KeySpec } from '../table/spec.js'
 
 const TOO_MANY_KEYS = "ERR Number of keys can't be greater than number of args"
 const NEGATIVE_KEYS = "ERR Number of keys can't be negative"
@@ -63,15 +63,7 @@ function runRow({ name, since, summary, readOnly, byDigest }: RunRow): CommandSp
   })
 }
 
-function subRow<O>(row: SubcommandRow<O, 'name' | 'complexity'>): CommandSpec<never> {
-  return defineCommand<O>({
-    since: row.name === 'script|debug' ? '3.2.0' : '2.6.0',
-    ...row,
-    flags: Flag.NoScript | (row.flags ?? 0),
-    keys: [],
-    group: 'scripting',
-  })
-}
+const subRow = withDefaults({ flags: Flag.NoScript, group: 'scripting', since: '2.6.0' })
 
 function parseFlush(args: Args): undefined {
   if (args.remaining === 0) return
@@ -82,6 +74,7 @@ const subcommands: readonly CommandSpec<never>[] = [
   subRow({
     name: 'script|debug',
     arity: 3,
+    since: '3.2.0',
     summary: 'Has no effect: there is no script debugger.',
     complexity: 'O(1)',
     parse(args) {
@@ -118,11 +111,10 @@ const subcommands: readonly CommandSpec<never>[] = [
   subRow({
     name: 'script|kill',
     arity: 2,
-    flags: Flag.AllowBusy,
+    flags: Flag.NoScript | Flag.AllowBusy,
     summary: 'Ends the running script if it has not written anything.',
     complexity: 'O(1)',
     tips: ['request_policy:all_shards', 'response_policy:one_succeeded'],
-    parse: () => undefined,
     run(ctx) {
       ctx.server.scripts.kill('script')
       ctx.reply.ok()
@@ -131,7 +123,7 @@ const subcommands: readonly CommandSpec<never>[] = [
   subRow({
     name: 'script|load',
     arity: 3,
-    flags: Flag.Stale,
+    flags: Flag.NoScript | Flag.Stale,
     summary: 'Caches a script without running it and returns its digest.',
     complexity: 'O(N) in the bytes of the script',
     tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],

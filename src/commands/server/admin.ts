@@ -12,11 +12,8 @@ import { memoryCommand } from './memory.js'
 import { moduleCommand } from './module.js'
 import { replicationCommands } from './replication.js'
 import { slowlogCommand } from './slowlog.js'
-import { defineCommand, Flag } from '../table/spec.js'
+import { defineServerCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
-
-const COMMON = { keys: [], group: 'server' } as const
-const nothing = (): undefined => undefined
 
 interface Shutdown {
   readonly save: boolean
@@ -50,12 +47,10 @@ export const serverCommands: readonly CommandSpec<never>[] = [
   moduleCommand,
   ...durabilityCommands,
   ...replicationCommands,
-  defineCommand({
-    ...COMMON,
+  defineServerCommand({
     name: 'shutdown',
     arity: -1,
     flags: Flag.Admin | Flag.NoScript | Flag.Loading | Flag.Stale | Flag.NoMulti | Flag.AllowBusy,
-    since: '1.0.0',
     summary: 'Ends the server, after a checkpoint unless NOSAVE is given; either way nothing is lost.',
     complexity: 'O(N) in the number of changed pages',
     parse: parseShutdown,
@@ -64,8 +59,7 @@ export const serverCommands: readonly CommandSpec<never>[] = [
       server.shutdown(options)
     },
   }),
-  defineCommand({
-    ...COMMON,
+  defineServerCommand({
     name: 'time',
     arity: 1,
     flags: Flag.Loading | Flag.Stale | Flag.Fast,
@@ -73,7 +67,6 @@ export const serverCommands: readonly CommandSpec<never>[] = [
     summary: "The server's clock: Unix seconds, then microseconds of the second.",
     complexity: 'O(1)',
     tips: ['nondeterministic_output'],
-    parse: nothing,
     run({ reply, server }) {
       const us = server.clock.nowUs()
       reply.array(2)
@@ -81,15 +74,13 @@ export const serverCommands: readonly CommandSpec<never>[] = [
       reply.latin1(String(us % 1e6))
     },
   }),
-  defineCommand({
-    ...COMMON,
+  defineServerCommand({
     name: 'lolwut',
     arity: -1,
     flags: Flag.ReadOnly | Flag.Fast,
     since: '5.0.0',
     summary: 'The versions.',
     complexity: 'O(1)',
-    parse: nothing,
     run: ({ reply, server }) =>
       reply.verbatim('txt', `Millrace ${MILLRACE_VERSION}. Redis ver. ${server.config.values.reportedRedisVersion}\n`),
   }),

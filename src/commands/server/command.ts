@@ -10,14 +10,14 @@ import { helpRow } from '../shared/help.js'
 import { innerRequest } from '../shared/inner-request.js'
 import { flagsIn, keyPlaces } from '../table/key-access.js'
 import type { KeyPlace } from '../table/key-access.js'
-import { defineCommand, Flag } from '../table/spec.js'
+import { Flag, withDefaults } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import type { CommandTable } from '../table/table.js'
 
 const FLAGS = Flag.Loading | Flag.Stale
 const TIPS = ['nondeterministic_output_order']
 
-const COMMON = { flags: FLAGS, keys: [], group: 'connection' } as const
+const defineIntrospectionCommand = withDefaults({ flags: FLAGS, group: 'connection', since: '2.8.13' })
 
 /** Every row that clients may see, subcommands behind their container. */
 function visible(table: CommandTable): CommandSpec<never>[] {
@@ -67,18 +67,14 @@ function placesOf({ spec, request }: Inner): KeyPlace[] {
 }
 
 const subcommands: readonly CommandSpec<never>[] = [
-  defineCommand({
-    ...COMMON,
+  defineIntrospectionCommand({
     name: 'command|count',
     arity: 2,
-    since: '2.8.13',
     summary: 'How many commands there are, subcommands not counted.',
     complexity: 'O(1)',
-    parse: () => undefined,
     run: ({ reply, server }) => reply.integer(server.table.commands.length),
   }),
-  defineCommand({
-    ...COMMON,
+  defineIntrospectionCommand({
     name: 'command|list',
     arity: -2,
     since: '7.0.0',
@@ -92,19 +88,16 @@ const subcommands: readonly CommandSpec<never>[] = [
       for (const spec of chosen) reply.latin1(spec.name)
     },
   }),
-  defineCommand({
-    ...COMMON,
+  defineIntrospectionCommand({
     name: 'command|info',
     arity: -2,
-    since: '2.8.13',
     summary: 'Arity, flags, keys and categories of the named commands, or of all.',
     complexity: 'O(N) in the number of commands asked for',
     tips: TIPS,
     parse: (args: Args) => args.texts(),
     run: writeInfos,
   }),
-  defineCommand({
-    ...COMMON,
+  defineIntrospectionCommand({
     name: 'command|docs',
     arity: -2,
     since: '7.0.0',
@@ -120,14 +113,11 @@ const subcommands: readonly CommandSpec<never>[] = [
       for (const spec of found) writeDocs(reply, spec)
     },
   }),
-  defineCommand({
-    ...COMMON,
+  defineIntrospectionCommand({
     name: 'command|getkeys',
     arity: -3,
-    since: '2.8.13',
     summary: 'The keys of a whole command.',
     complexity: 'O(N) in the number of arguments',
-    parse: () => undefined,
     run(ctx) {
       const inner = innerCommand(ctx)
       const places = placesOf(inner)
@@ -135,14 +125,12 @@ const subcommands: readonly CommandSpec<never>[] = [
       for (const { at } of places) ctx.reply.bulk(inner.request.bytes(at))
     },
   }),
-  defineCommand({
-    ...COMMON,
+  defineIntrospectionCommand({
     name: 'command|getkeysandflags',
     arity: -3,
     since: '7.0.0',
     summary: 'The keys of a whole command with what it does to each.',
     complexity: 'O(N) in the number of arguments',
-    parse: () => undefined,
     run(ctx) {
       const inner = innerCommand(ctx)
       const places = placesOf(inner)
@@ -177,11 +165,9 @@ function writeInfos({ reply, server }: CommandContext, asked: readonly string[])
   }
 }
 
-export const commandCommand = defineCommand({
-  ...COMMON,
+export const commandCommand = defineIntrospectionCommand({
   name: 'command',
   arity: -1,
-  since: '2.8.13',
   summary: 'Details about all commands.',
   complexity: 'O(N) in the number of commands',
   tips: TIPS,

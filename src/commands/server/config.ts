@@ -9,11 +9,11 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { isLocal } from '../shared/local-client.js'
 import { defineContainer } from '../shared/container.js'
-import { defineCommand, Flag } from '../table/spec.js'
+import { Flag, withDefaults } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
 const FLAGS = Flag.Admin | Flag.NoScript | Flag.Loading | Flag.Stale
-const COMMON = { flags: FLAGS, keys: [], group: 'server' } as const
+const defineConfigCommand = withDefaults({ flags: FLAGS, group: 'server', since: '2.0.0' })
 
 /** Directives whose change opens sockets, with the words of a failure. */
 const LISTENING = new Map([
@@ -87,11 +87,9 @@ function rebind(ctx: CommandContext, change: ConfigChange, name: string): void {
 }
 
 const subcommands: readonly CommandSpec<never>[] = [
-  defineCommand({
-    ...COMMON,
+  defineConfigCommand({
     name: 'config|get',
     arity: -3,
-    since: '2.0.0',
     summary: 'Directives whose names match one of the patterns, with their values.',
     complexity: 'O(N) in the number of directives times the number of patterns',
     parse(args) {
@@ -106,11 +104,9 @@ const subcommands: readonly CommandSpec<never>[] = [
       }
     },
   }),
-  defineCommand({
-    ...COMMON,
+  defineConfigCommand({
     name: 'config|set',
     arity: -4,
-    since: '2.0.0',
     summary: 'Sets directives: all of them or none.',
     complexity: 'O(N) in the number of directives given',
     tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
@@ -118,15 +114,12 @@ const subcommands: readonly CommandSpec<never>[] = [
     parse: parsePairs,
     run: set,
   }),
-  defineCommand({
-    ...COMMON,
+  defineConfigCommand({
     name: 'config|resetstat',
     arity: 2,
-    since: '2.0.0',
     summary: 'Clears the counters of INFO.',
     complexity: 'O(1)',
     tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
-    parse: () => undefined,
     run({ reply, server }) {
       server.stats.reset()
       server.replication.resetStats()
@@ -135,15 +128,13 @@ const subcommands: readonly CommandSpec<never>[] = [
       reply.ok()
     },
   }),
-  defineCommand({
-    ...COMMON,
+  defineConfigCommand({
     name: 'config|rewrite',
     arity: 2,
     since: '2.8.0',
     summary: 'Writes the present values into the configuration file.',
     complexity: 'O(1)',
     tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
-    parse: () => undefined,
     run({ reply, server }) {
       server.config.rewrite()
       reply.ok()

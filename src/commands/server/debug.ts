@@ -11,7 +11,7 @@ import { answerWhenDone } from './durability.js'
 import { writeHelp } from '../shared/help.js'
 import type { HelpEntries } from '../shared/help.js'
 import { isLocal } from '../shared/local-client.js'
-import { defineCommand, Flag } from '../table/spec.js'
+import { defineServerCommand, Flag } from '../table/spec.js'
 
 const NOT_ALLOWED =
   'ERR DEBUG command not allowed. If the enable-debug-command option is set to "local", you can run it from a local ' +
@@ -181,13 +181,10 @@ function populate(ctx: CommandContext, [count, prefix = 'key', size]: readonly s
   ctx.reply.ok()
 }
 
-export const debugCommand = defineCommand({
+export const debugCommand = defineServerCommand({
   name: 'debug',
   arity: -2,
   flags: Flag.Admin | Flag.NoScript | Flag.Loading | Flag.Stale,
-  keys: [],
-  group: 'server',
-  since: '1.0.0',
   summary: 'Tools for tests; see enable-debug-command.',
   complexity: 'Depends on the subcommand',
   parse(args) {

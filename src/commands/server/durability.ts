@@ -6,12 +6,10 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import type { WaitRequest } from '../table/replication.js'
 import type { Server } from '../table/server.js'
-import { defineCommand, Flag } from '../table/spec.js'
+import { defineKeyCommand, defineServerCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
 const ADMIN = Flag.Admin | Flag.NoScript | Flag.NoAsyncLoading
-const COMMON = { keys: [], group: 'server' } as const
-const nothing = (): undefined => undefined
 
 /** A checkpoint that holds everything executed until now: a running one may have been cut earlier. */
 async function checkpointOfNow({ durability }: Server): Promise<void> {
@@ -54,23 +52,18 @@ function wait(ctx: CommandContext, request: WaitRequest): void {
 }
 
 export const durabilityCommands: readonly CommandSpec<never>[] = [
-  defineCommand({
-    ...COMMON,
+  defineServerCommand({
     name: 'save',
     arity: 1,
     flags: ADMIN | Flag.NoMulti,
-    since: '1.0.0',
     summary: 'Writes a checkpoint and waits for it, without blocking other clients.',
     complexity: 'O(N) in the number of changed pages',
-    parse: nothing,
     run: ctx => answerWhenDone(ctx, checkpointOfNow(ctx.server)),
   }),
-  defineCommand({
-    ...COMMON,
+  defineServerCommand({
     name: 'bgsave',
     arity: -1,
     flags: ADMIN,
-    since: '1.0.0',
     summary: 'Starts a checkpoint and returns at once.',
     complexity: 'O(1)',
     parse(args) {
@@ -85,36 +78,30 @@ export const durabilityCommands: readonly CommandSpec<never>[] = [
       reply.status(running ? 'Background saving scheduled' : 'Background saving started')
     },
   }),
-  defineCommand({
-    ...COMMON,
+  defineServerCommand({
     name: 'bgrewriteaof',
     arity: 1,
     flags: ADMIN,
-    since: '1.0.0',
     summary: 'Starts a checkpoint, after which the older journal segments are deleted.',
     complexity: 'O(1)',
-    parse: nothing,
     run({ reply, server }) {
       startCheckpoint(server)
       reply.status('Background append only file rewriting started')
     },
   }),
-  defineCommand({
-    ...COMMON,
+  defineServerCommand({
     name: 'scrub',
     arity: 1,
     flags: ADMIN | Flag.Stale,
     since: '7.0.0',
     summary: 'Starts a fast background check of the store for corruption. INFO storage shows the result.',
     complexity: 'O(1)',
-    parse: nothing,
     run({ reply, server }) {
       server.integrity?.requestScrub()
       reply.status('Background scrub started')
     },
   }),
-  defineCommand({
-    ...COMMON,
+  defineServerCommand({
     name: 'vacuum',
     arity: 1,
     flags: ADMIN | Flag.NoMulti | Flag.Stale,
@@ -122,32 +109,26 @@ export const durabilityCommands: readonly CommandSpec<never>[] = [
     summary: 'Erases all removed keys and values from the files of this server, without blocking other clients.',
     complexity: 'O(N) reads in the size of the store, and O(M) writes in the amount of removed data',
     tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
-    parse: nothing,
     run(ctx) {
       if (ctx.server.vacuum === undefined) throw new ReplyError('ERR This server has no data directory')
       answerWhenDone(ctx, ctx.server.vacuum.request())
     },
   }),
-  defineCommand({
-    ...COMMON,
+  defineServerCommand({
     name: 'lastsave',
     arity: 1,
     flags: Flag.Loading | Flag.Stale | Flag.Fast,
     categories: ['admin', 'dangerous'],
-    since: '1.0.0',
     summary: 'Unix time of the last checkpoint.',
     complexity: 'O(1)',
     tips: ['nondeterministic_output'],
-    parse: nothing,
     run: ({ reply, server }) => reply.integer(Math.floor(server.durability.checkpoints.lastMs / 1000)),
   }),
-  defineCommand({
-    ...COMMON,
+  defineKeyCommand({
     name: 'wait',
     arity: 3,
     flags: Flag.Blocking,
     categories: ['connection'],
-    group: 'generic',
     since: '3.0.0',
     summary: 'Waits until a number of replicas have journaled everything executed before.',
     complexity: 'O(1)',
@@ -155,13 +136,11 @@ export const durabilityCommands: readonly CommandSpec<never>[] = [
     parse: args => ({ replicas: args.integer(), timeoutMs: timeoutMsOf(args) }),
     run: wait,
   }),
-  defineCommand({
-    ...COMMON,
+  defineKeyCommand({
     name: 'waitaof',
     arity: 4,
     flags: Flag.Blocking,
     categories: ['connection'],
-    group: 'generic',
     since: '7.2.0',
     summary: 'Waits until everything executed before is on the device: the count of local copies, then of replicas.',
     complexity: 'O(1)',

@@ -21,7 +21,7 @@ import {
 import { SectionPrinter, textOf } from './info-text.js'
 import type { Fields, Piece } from './info-text.js'
 import type { CommandStat, Server } from '../table/server.js'
-import { defineCommand, Flag } from '../table/spec.js'
+import { defineServerCommand, Flag } from '../table/spec.js'
 
 interface Section {
   readonly name: string
@@ -159,14 +159,11 @@ function snakeCase(name: string): string {
   return name.replace(/[A-Z]/g, letter => `_${letter.toLowerCase()}`)
 }
 
-export const infoCommand = defineCommand({
+export const infoCommand = defineServerCommand({
   name: 'info',
   arity: -1,
   flags: Flag.Loading | Flag.Stale,
   categories: ['dangerous'],
-  keys: [],
-  group: 'server',
-  since: '1.0.0',
   summary: 'Server information and statistics, by section.',
   complexity: 'O(1)',
   tips: ['nondeterministic_output', 'request_policy:all_shards', 'response_policy:special'],

@@ -6,16 +6,15 @@ import type { CommandContext } from '../table/context.js'
 import { defineContainer } from '../shared/container.js'
 import { latencyGraph } from './latency-graph.js'
 import type { LatencyMonitor, Server } from '../table/server.js'
-import { defineCommand, Flag } from '../table/spec.js'
+import { Flag, withDefaults } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
-const COMMON = {
+const defineLatencyCommand = withDefaults({
   flags: Flag.Admin | Flag.NoScript | Flag.Loading | Flag.Stale,
-  keys: [],
   group: 'server',
+  since: '2.8.13',
   tips: ['nondeterministic_output', 'request_policy:all_nodes', 'response_policy:special'],
-} as const
-const nothing = (): undefined => undefined
+})
 
 function latest({ reply, server }: CommandContext): void {
   const { events } = server.latency
@@ -92,59 +91,46 @@ function histogram({ reply, server }: CommandContext, asked: readonly string[]):
 }
 
 const subcommands: readonly CommandSpec<never>[] = [
-  defineCommand({
-    ...COMMON,
+  defineLatencyCommand({
     name: 'latency|latest',
     arity: 2,
-    since: '2.8.13',
     summary: 'The last and the worst sample of each event.',
     complexity: 'O(1)',
-    parse: nothing,
     run: latest,
   }),
-  defineCommand({
-    ...COMMON,
+  defineLatencyCommand({
     name: 'latency|history',
     arity: 3,
-    since: '2.8.13',
     summary: 'The samples of an event.',
     complexity: 'O(1)',
     parse: args => args.text(),
     run: history,
   }),
-  defineCommand({
-    ...COMMON,
+  defineLatencyCommand({
     name: 'latency|graph',
     arity: 3,
-    since: '2.8.13',
     summary: 'The samples of an event as a drawing in text.',
     complexity: 'O(1)',
     parse: args => args.text(),
     run: graph,
   }),
-  defineCommand({
-    ...COMMON,
+  defineLatencyCommand({
     name: 'latency|reset',
     arity: -2,
-    since: '2.8.13',
     summary: 'Clears the samples of the named events, or all.',
     complexity: 'O(1)',
     tips: ['request_policy:all_nodes', 'response_policy:agg_sum'],
     parse: (args: Args) => args.texts(),
     run: ({ reply, server }, events) => reply.integer(server.latency.reset(events)),
   }),
-  defineCommand({
-    ...COMMON,
+  defineLatencyCommand({
     name: 'latency|doctor',
     arity: 2,
-    since: '2.8.13',
     summary: 'A readable report of latency events.',
     complexity: 'O(1)',
-    parse: nothing,
     run: ({ reply, server }) => reply.verbatim('txt', report(server)),
   }),
-  defineCommand({
-    ...COMMON,
+  defineLatencyCommand({
     name: 'latency|histogram',
     arity: -2,
     since: '7.0.0',

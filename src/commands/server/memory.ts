@@ -6,15 +6,14 @@ import type { DoctorFigures } from './memory-doctor.js'
 import { memoryFigures, ownStats } from './memory-figures.js'
 import { defineContainer } from '../shared/container.js'
 import { writeMap } from '../shared/reply-fields.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { Flag, keysAt, withDefaults } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import type { Server } from '../table/server.js'
 
-const COMMON = { flags: 0, keys: [], group: 'server', since: '4.0.0' } as const
+const defineMemoryCommand = withDefaults({ flags: 0, group: 'server', since: '4.0.0' })
 const TIPS = ['nondeterministic_output', 'request_policy:all_shards', 'response_policy:special']
-const nothing = (): undefined => undefined
 
 /** Engine and code, about. */
 const BASE_BYTES = 60 * 1024 * 1024
@@ -87,8 +86,7 @@ function doctorFigures(server: Server): DoctorFigures {
 }
 
 const subcommands: readonly CommandSpec<never>[] = [
-  defineCommand({
-    ...COMMON,
+  defineMemoryCommand({
     name: 'memory|usage',
     arity: -3,
     flags: Flag.ReadOnly,
@@ -98,47 +96,39 @@ const subcommands: readonly CommandSpec<never>[] = [
     parse: parseUsage,
     run: usage,
   }),
-  defineCommand({
-    ...COMMON,
+  defineMemoryCommand({
     name: 'memory|stats',
     arity: 2,
     summary: 'Where the memory of the server goes.',
     complexity: 'O(1)',
     tips: TIPS,
-    parse: nothing,
     run: stats,
   }),
-  defineCommand({
-    ...COMMON,
+  defineMemoryCommand({
     name: 'memory|doctor',
     arity: 2,
     summary: 'What stands out about memory and disk, and what would help.',
     complexity: 'O(N) in the number of clients',
     tips: TIPS,
-    parse: nothing,
     run: ({ reply, server }) => reply.verbatim('txt', diagnosis(doctorFigures(server))),
   }),
-  defineCommand({
-    ...COMMON,
+  defineMemoryCommand({
     name: 'memory|purge',
     arity: 2,
     summary: 'Collects garbage and returns free memory to the system within a second or so.',
     complexity: 'O(N) in the number of keys and cached pages',
     tips: ['request_policy:all_shards', 'response_policy:all_succeeded'],
-    parse: nothing,
     run({ reply, server }) {
       server.memory?.purge()
       reply.ok()
     },
   }),
-  defineCommand({
-    ...COMMON,
+  defineMemoryCommand({
     name: 'memory|malloc-stats',
     arity: 2,
     summary: "The JavaScript engine's own figures.",
     complexity: 'O(1)',
     tips: TIPS,
-    parse: nothing,
     run({ reply }) {
       const lines = Object.entries(process.memoryUsage()).map(([name, bytes]) => `${name}: ${bytes}\n`)
       reply.verbatim('txt', lines.join(''))

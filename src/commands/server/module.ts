@@ -2,23 +2,18 @@
 // the other subcommands of Redis are unknown.
 
 import { defineContainer } from '../shared/container.js'
-import { defineCommand, Flag } from '../table/spec.js'
+import { defineServerCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
-const nothing = (): undefined => undefined
-
 const subcommands: readonly CommandSpec<never>[] = [
-  defineCommand({
+  defineServerCommand({
     name: 'module|list',
     arity: 2,
     flags: Flag.Admin | Flag.NoScript,
-    keys: [],
-    group: 'server',
     since: '4.0.0',
     summary: 'The loaded modules: none.',
     complexity: 'O(1)',
     tips: ['nondeterministic_output_order'],
-    parse: nothing,
     run: ctx => ctx.reply.array(0),
   }),
 ]

@@ -3,10 +3,10 @@
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { Args } from '../table/args.js'
 import type { Address, FailoverRequest } from '../table/replication.js'
-import { defineCommand, Flag } from '../table/spec.js'
+import { Flag, withDefaults } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
-const COMMON = { keys: [], group: 'server', complexity: 'O(1)' } as const
+const defineRoleCommand = withDefaults({ group: 'server', complexity: 'O(1)' })
 const PORT_MAX = 65535
 
 /** Hosts appear in INFO, logs and the configuration file, so they may not contain separators. */
@@ -23,8 +23,7 @@ function parsePrimary(args: Args): Address | undefined {
 }
 
 function replicaOf(name: string, since: string): CommandSpec<never> {
-  return defineCommand({
-    ...COMMON,
+  return defineRoleCommand({
     name,
     arity: 3,
     flags: Flag.Admin | Flag.NoScript | Flag.Stale | Flag.NoAsyncLoading,
@@ -58,19 +57,16 @@ function parseFailover(args: Args): FailoverRequest | 'abort' {
 export const replicationCommands: readonly CommandSpec<never>[] = [
   replicaOf('replicaof', '5.0.0'),
   replicaOf('slaveof', '1.0.0'),
-  defineCommand({
-    ...COMMON,
+  defineRoleCommand({
     name: 'role',
     arity: 1,
     flags: Flag.NoScript | Flag.Loading | Flag.Stale | Flag.Fast,
     categories: ['admin', 'dangerous'],
     since: '2.8.12',
     summary: 'The replication role and offset, with the replicas or the primary.',
-    parse: () => undefined,
     run: ({ reply, server }) => server.replication.writeRole(reply),
   }),
-  defineCommand({
-    ...COMMON,
+  defineRoleCommand({
     name: 'failover',
     arity: -1,
     flags: Flag.Admin | Flag.NoScript | Flag.Stale,

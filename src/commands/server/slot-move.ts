@@ -42,7 +42,6 @@ export const slotmove = defineCommand<Step | 'status'>({
   name: 'slotmove',
   arity: -2,
   flags: Flag.Admin | Flag.NoScript | Flag.NoMulti | Flag.Stale | Flag.SkipSlowlog,
-  keys: [],
   group: 'cluster',
   since: '8.8.0',
   summary: 'Shows the progress of a slot move. The other forms are internal to the cluster.',

@@ -2,18 +2,17 @@
 
 import { ReplyError } from '../../base/errors.js'
 import { defineContainer } from '../shared/container.js'
-import { defineCommand, Flag } from '../table/spec.js'
+import { Flag, withDefaults } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
-const COMMON = { flags: Flag.Admin | Flag.Loading | Flag.Stale, keys: [], group: 'server' } as const
+const FLAGS = Flag.Admin | Flag.Loading | Flag.Stale
+const defineSlowlogCommand = withDefaults({ flags: FLAGS, group: 'server', since: '2.2.12' })
 const COUNT_DEFAULT = 10
 
 const subcommands: readonly CommandSpec<never>[] = [
-  defineCommand({
-    ...COMMON,
+  defineSlowlogCommand({
     name: 'slowlog|get',
     arity: -2,
-    since: '2.2.12',
     summary: 'The newest entries.',
     complexity: 'O(N) in the number of entries returned',
     tips: ['request_policy:all_nodes', 'nondeterministic_output'],
@@ -40,26 +39,20 @@ const subcommands: readonly CommandSpec<never>[] = [
       }
     },
   }),
-  defineCommand({
-    ...COMMON,
+  defineSlowlogCommand({
     name: 'slowlog|len',
     arity: 2,
-    since: '2.2.12',
     summary: 'The number of entries.',
     complexity: 'O(1)',
     tips: ['request_policy:all_nodes', 'response_policy:agg_sum', 'nondeterministic_output'],
-    parse: () => undefined,
     run: ({ reply, server }) => reply.integer(server.slowlog.entries.length),
   }),
-  defineCommand({
-    ...COMMON,
+  defineSlowlogCommand({
     name: 'slowlog|reset',
     arity: 2,
-    since: '2.2.12',
     summary: 'Clears all entries.',
     complexity: 'O(N) in the number of entries',
     tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
-    parse: () => undefined,
     run({ reply, server }) {
       server.slowlog.reset()
       reply.ok()

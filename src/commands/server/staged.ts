@@ -4,22 +4,19 @@
 // and exec/context, put together again by exec/staged-arguments: they never run by themselves.
 
 import { assert } from '../../base/assert.js'
-import { defineCommand, Flag } from '../table/spec.js'
+import { defineStringCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
 export const STAGE_COMMAND = 'STAGE'
 export const STAGED_COMMAND = 'STAGED'
 
 function internalRow(name: string, summary: string): CommandSpec<never> {
-  return defineCommand({
+  return defineStringCommand({
     name: name.toLowerCase(),
     arity: -4,
     flags: Flag.Write | Flag.Internal,
-    keys: [],
-    group: 'string',
     since: '7.0.0',
     summary,
-    parse: () => undefined,
     run: () => assert(false, `${name} is for the replay`),
   })
 }

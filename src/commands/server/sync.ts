@@ -5,11 +5,10 @@ import { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { UPSTREAM_COMMAND } from '../table/replication.js'
 import type { Handshake } from '../table/replication.js'
-import { defineCommand, Flag } from '../table/spec.js'
+import { defineServerCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { isHost } from './replication.js'
 
-const COMMON = { keys: [], group: 'server' } as const
 const SYNC_FLAGS = Flag.Admin | Flag.NoScript | Flag.NoAsyncLoading | Flag.NoMulti
 const CAPABILITIES_MAX = 16
 const WORD_BYTES_MAX = 64
@@ -64,19 +63,15 @@ function readOption(args: Args, handshake: Handshake): void {
 }
 
 export const syncCommands: readonly CommandSpec<never>[] = [
-  defineCommand({
-    ...COMMON,
+  defineServerCommand({
     name: 'sync',
     arity: 1,
     flags: SYNC_FLAGS,
-    since: '1.0.0',
     summary: 'Sends all data in the form of an RDB file, then every change.',
     complexity: 'O(N) in the bytes of all data',
-    parse: () => undefined,
     run: ({ server, session }) => server.replication.sync(session),
   }),
-  defineCommand({
-    ...COMMON,
+  defineServerCommand({
     name: 'psync',
     arity: -3,
     flags: SYNC_FLAGS,
@@ -86,19 +81,16 @@ export const syncCommands: readonly CommandSpec<never>[] = [
     parse: args => ({ id: args.text(), offset: args.integer(), failover: args.remaining > 0 && args.take('FAILOVER') }),
     run: ({ server, session }, request) => server.replication.sync(session, request),
   }),
-  defineCommand({
-    ...COMMON,
+  defineServerCommand({
     name: 'replconf',
     arity: -1,
     flags: Flag.Admin | Flag.NoScript | Flag.Loading | Flag.Stale | Flag.AllowBusy,
     since: '3.0.0',
     summary: "A replica's options and acknowledgements.",
     complexity: 'O(1)',
-    parse: () => undefined,
     run: replconf,
   }),
-  defineCommand({
-    ...COMMON,
+  defineServerCommand({
     name: UPSTREAM_COMMAND.toLowerCase(),
     arity: 5,
     flags: Flag.Write | Flag.Internal,

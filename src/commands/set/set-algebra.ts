@@ -12,7 +12,7 @@ import { takePositive } from '../shared/pop-arguments.js'
 import type { CommandContext } from '../table/context.js'
 import { parseKeys } from '../keys/keys.js'
 import { integersMax, setAt } from './set-store.js'
-import { defineCommand, Flag, keysAt, countedKeys } from '../table/spec.js'
+import { countedKeys, defineSetCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
 type Sets = readonly (SetValue | undefined)[]
@@ -124,13 +124,11 @@ function storeResult(ctx: CommandContext, name: string, operation: Operation, to
 }
 
 function reading(name: string, summary: string, operation: Operation): CommandSpec<never> {
-  return defineCommand({
+  return defineSetCommand({
     name,
     arity: -2,
     flags: Flag.ReadOnly,
     keys: keysAt(['RO', 'access'], 1, -1),
-    group: 'set',
-    since: '1.0.0',
     summary,
     complexity: 'O(N log N) in the members looked at',
     tips: ['nondeterministic_output_order'],
@@ -140,13 +138,11 @@ function reading(name: string, summary: string, operation: Operation): CommandSp
 }
 
 function storing(name: string, summary: string, operation: Operation): CommandSpec<never> {
-  return defineCommand({
+  return defineSetCommand({
     name,
     arity: -3,
     flags: Flag.Write | Flag.DenyOom,
     keys: [...keysAt(['OW', 'update'], 1), ...keysAt(['RO', 'access'], 2, -1)],
-    group: 'set',
-    since: '1.0.0',
     summary,
     complexity: 'O(N log N) in the members looked at',
     parse: (args: Args) => ({ to: args.key(), keys: parseKeys(args) }),
@@ -174,12 +170,11 @@ export function parseLimit(args: Args): number {
   return limit
 }
 
-const sintercard = defineCommand({
+const sintercard = defineSetCommand({
   name: 'sintercard',
   arity: -3,
   flags: Flag.ReadOnly | Flag.MovableKeys,
   keys: countedKeys(['RO', 'access'], 1),
-  group: 'set',
   since: '7.0.0',
   summary: 'Counts the members that all of several sets have, up to a limit.',
   complexity: 'O(N log N) in the members of the smallest set',

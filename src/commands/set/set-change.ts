@@ -10,7 +10,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { preloadMembers, readMembersFirst, settleRemoval } from '../shared/fields-store.js'
 import { createSet, integersMax, setToWrite } from './set-store.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineSetCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
 /** Members in one journaled SREM, so that no effect becomes too long to build. */
@@ -26,13 +26,11 @@ export function parseKeyAndMembers(args: Args): KeyAndMembers {
   return { key, members: args.texts() }
 }
 
-const sadd = defineCommand({
+const sadd = defineSetCommand({
   name: 'sadd',
   arity: -3,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
   keys: keysAt(['RW', 'insert'], 1),
-  group: 'set',
-  since: '1.0.0',
   summary: 'Adds members to a set, which is created if needed, and returns how many were new.',
   complexity: 'O(log N) for each member',
   parse: parseKeyAndMembers,
@@ -51,13 +49,11 @@ const sadd = defineCommand({
   },
 })
 
-const srem = defineCommand({
+const srem = defineSetCommand({
   name: 'srem',
   arity: -3,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
   keys: keysAt(['RW', 'delete'], 1),
-  group: 'set',
-  since: '1.0.0',
   summary: 'Removes members from a set and returns how many there were.',
   complexity: 'O(log N) for each member',
   parse: parseKeyAndMembers,
@@ -75,13 +71,11 @@ const srem = defineCommand({
   },
 })
 
-const smove = defineCommand({
+const smove = defineSetCommand({
   name: 'smove',
   arity: 4,
   flags: Flag.Write | Flag.Fast,
   keys: [...keysAt(['RW', 'access', 'delete'], 1), ...keysAt(['RW', 'insert'], 2)],
-  group: 'set',
-  since: '1.0.0',
   summary: 'Moves a member from one set to another.',
   complexity: 'O(log N)',
   parse: (args: Args) => ({ from: args.key(), to: args.key(), member: args.text() }),
@@ -153,13 +147,11 @@ function popSome(ctx: CommandContext, key: string, count: number): void {
   settleRemoval(ctx, key, set, 's', 'spop')
 }
 
-const spop = defineCommand({
+const spop = defineSetCommand({
   name: 'spop',
   arity: -2,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
   keys: keysAt(['RW', 'access', 'delete'], 1),
-  group: 'set',
-  since: '1.0.0',
   summary: 'Takes random members out of a set and returns them.',
   complexity: 'O(log N) for each member taken',
   tips: ['nondeterministic_output'],

@@ -10,30 +10,26 @@ import { LONG_REPLY_BYTES, ReadReply } from '../shared/long-reply.js'
 import { parseKeyAndMembers } from './set-change.js'
 import { setAt } from './set-store.js'
 import { preloadMembers } from '../shared/fields-store.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineSetCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { sampleRanks, parseRandomCount } from '../shared/random-sample.js'
 
-const scard = defineCommand({
+const scard = defineSetCommand({
   name: 'scard',
   arity: 2,
   flags: Flag.ReadOnly | Flag.Fast,
   keys: keysAt(['RO'], 1),
-  group: 'set',
-  since: '1.0.0',
   summary: 'Number of members of a set.',
   complexity: 'O(1)',
   parse: (args: Args) => args.key(),
   run: (ctx, key) => ctx.reply.integer(setAt(ctx, key)?.count ?? 0),
 })
 
-const sismember = defineCommand({
+const sismember = defineSetCommand({
   name: 'sismember',
   arity: 3,
   flags: Flag.ReadOnly | Flag.Fast,
   keys: keysAt(['RO'], 1),
-  group: 'set',
-  since: '1.0.0',
   summary: 'Checks whether a set has a member.',
   complexity: 'O(log N)',
   parse: (args: Args) => ({ key: args.key(), member: args.text() }),
@@ -41,12 +37,11 @@ const sismember = defineCommand({
   run: (ctx, { key, member }) => ctx.reply.integer(setAt(ctx, key)?.has(member) === true ? 1 : 0),
 })
 
-const smismember = defineCommand({
+const smismember = defineSetCommand({
   name: 'smismember',
   arity: -3,
   flags: Flag.ReadOnly | Flag.Fast,
   keys: keysAt(['RO', 'access'], 1),
-  group: 'set',
   since: '6.2.0',
   summary: 'Checks several members for membership in a set.',
   complexity: 'O(log N) for each member',
@@ -58,13 +53,11 @@ const smismember = defineCommand({
   },
 })
 
-const smembers = defineCommand({
+const smembers = defineSetCommand({
   name: 'smembers',
   arity: 2,
   flags: Flag.ReadOnly,
   keys: keysAt(['RO', 'access'], 1),
-  group: 'set',
-  since: '1.0.0',
   summary: 'All members of a set.',
   complexity: 'O(N)',
   tips: ['nondeterministic_output_order'],
@@ -88,13 +81,11 @@ function replyRandomMembers(ctx: CommandContext, set: SetValue, count: number): 
   })
 }
 
-const srandmember = defineCommand({
+const srandmember = defineSetCommand({
   name: 'srandmember',
   arity: -2,
   flags: Flag.ReadOnly,
   keys: keysAt(['RO', 'access'], 1),
-  group: 'set',
-  since: '1.0.0',
   summary: 'Random members of a set, which stay in it.',
   complexity: 'O(log N) for each member',
   tips: ['nondeterministic_output'],
@@ -117,12 +108,11 @@ const srandmember = defineCommand({
   },
 })
 
-const sscan = defineCommand({
+const sscan = defineSetCommand({
   name: 'sscan',
   arity: -3,
   flags: Flag.ReadOnly,
   keys: keysAt(['RO', 'access'], 1),
-  group: 'set',
   since: '2.8.0',
   summary: 'Iterates over the members of a set a few at a time.',
   complexity: 'O(log N) for each call, O(N) for a whole pass',

@@ -17,9 +17,7 @@ export function defineContainer({ subcommands, help, ...row }: Container): Comma
     arity: -2,
     flags: 0,
     categories: [],
-    keys: [],
     subcommands: help === undefined ? subcommands : [...subcommands, helpRow(row.name, row.group, help)],
-    parse: () => undefined,
     run: () => undefined,
   })
 }

@@ -21,12 +21,10 @@ export function helpRow(container: string, group: CommandGroup, entries: HelpEnt
     name: `${container}|help`,
     arity: 2,
     flags: Flag.Loading | Flag.Stale,
-    keys: [],
     group,
     since: '5.0.0',
     summary: `Explains the subcommands of ${container.toUpperCase()}.`,
     complexity: 'O(1)',
-    parse: () => undefined,
     run: ctx => writeHelp(ctx.reply, container, entries),
   })
 }

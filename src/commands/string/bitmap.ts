@@ -8,7 +8,7 @@ import { bytesOf, combinedChunks, countIn, findIn } from './bit-values.js'
 import { notifyOverwrite } from '../shared/overwrite-events.js'
 import type { CommandContext } from '../table/context.js'
 import { parseKeys } from '../keys/keys.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { Flag, keysAt, withDefaults } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import {
   isLong,
@@ -25,6 +25,8 @@ import {
 export const BAD_OFFSET = 'ERR bit offset is not an integer or out of range'
 const BAD_BIT = 'ERR bit is not an integer or out of range'
 
+const defineBitmapCommand = withDefaults({ group: 'bitmap' })
+
 function parseOffset(args: Args): number {
   const offset = args.integer(BAD_OFFSET)
   if (offset < 0) throw new ReplyError(BAD_OFFSET)
@@ -35,12 +37,11 @@ export function checkOffset(ctx: CommandContext, offset: number): void {
   if (Math.floor(offset / 8) >= ctx.settings.protoMaxBulkLen) throw new ReplyError(BAD_OFFSET)
 }
 
-const setbit = defineCommand({
+const setbit = defineBitmapCommand({
   name: 'setbit',
   arity: 4,
   flags: Flag.Write | Flag.DenyOom,
   keys: keysAt(['RW', 'access', 'update'], 1),
-  group: 'bitmap',
   since: '2.2.0',
   summary: 'Sets or clears a bit of the string value of a key and returns the old bit.',
   complexity: 'O(1)',
@@ -73,12 +74,11 @@ const setbit = defineCommand({
   },
 })
 
-const getbit = defineCommand({
+const getbit = defineBitmapCommand({
   name: 'getbit',
   arity: 3,
   flags: Flag.ReadOnly | Flag.Fast,
   keys: keysAt(['RO', 'access'], 1),
-  group: 'bitmap',
   since: '2.2.0',
   summary: 'A bit of the string value of a key.',
   complexity: 'O(1)',
@@ -125,12 +125,11 @@ function isBeforeString(start: number, end: number): boolean {
   return start < 0 && end < 0 && start > end
 }
 
-const bitcount = defineCommand({
+const bitcount = defineBitmapCommand({
   name: 'bitcount',
   arity: -2,
   flags: Flag.ReadOnly,
   keys: keysAt(['RO', 'access'], 1),
-  group: 'bitmap',
   since: '2.6.0',
   summary: 'Counts the ones in the string value of a key, or in a part of it.',
   complexity: 'O(N) in the bytes looked at',
@@ -159,12 +158,11 @@ function parsePositionRange(args: Args): BitRange {
   return { start, end: args.integer(), unitBits }
 }
 
-const bitpos = defineCommand({
+const bitpos = defineBitmapCommand({
   name: 'bitpos',
   arity: -3,
   flags: Flag.ReadOnly,
   keys: keysAt(['RO', 'access'], 1),
-  group: 'bitmap',
   since: '2.8.7',
   summary: 'Position of the first one or zero in the string value of a key.',
   complexity: 'O(N) in the bytes looked at',
@@ -189,12 +187,11 @@ const bitpos = defineCommand({
 
 const OPERATIONS: readonly BitOperation[] = ['and', 'or', 'xor', 'not', 'diff', 'diff1', 'andor', 'one']
 
-const bitop = defineCommand({
+const bitop = defineBitmapCommand({
   name: 'bitop',
   arity: -4,
   flags: Flag.Write | Flag.DenyOom,
   keys: [...keysAt(['OW', 'update'], 2), ...keysAt(['RO', 'access'], 3, -1)],
-  group: 'bitmap',
   since: '2.6.0',
   summary: 'Combines the bits of several strings and stores the result.',
   complexity: 'O(N) in the bytes of the longest string',

@@ -12,11 +12,11 @@ import {
 import { parseKeys } from '../keys/keys.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { Flag, keysAt, withDefaults } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { storeContent, stringOf } from './string-store.js'
 
-const COMMON = { group: 'hyperloglog', since: '2.8.9' } as const
+const defineSketchCommand = withDefaults({ group: 'hyperloglog', since: '2.8.9' })
 
 function sketchOf(entry: KeyEntry | undefined): HyperLogLog {
   if (entry === undefined) return HyperLogLog.empty()
@@ -44,8 +44,7 @@ function unionOf(ctx: CommandContext, keys: readonly string[]): { registers: Uin
   return { registers, anyDense }
 }
 
-const pfadd = defineCommand({
-  ...COMMON,
+const pfadd = defineSketchCommand({
   name: 'pfadd',
   arity: -2,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
@@ -83,8 +82,7 @@ function cacheCount(ctx: CommandContext, entry: KeyEntry, count: bigint): void {
   ctx.signalModified(entry.name)
 }
 
-const pfcount = defineCommand({
-  ...COMMON,
+const pfcount = defineSketchCommand({
   name: 'pfcount',
   arity: -2,
   flags: Flag.ReadOnly | Flag.MayReplicate,
@@ -104,8 +102,7 @@ const pfcount = defineCommand({
   },
 })
 
-const pfmerge = defineCommand({
-  ...COMMON,
+const pfmerge = defineSketchCommand({
   name: 'pfmerge',
   arity: -2,
   flags: Flag.Write | Flag.DenyOom,
@@ -143,8 +140,7 @@ function describeRuns(sketch: HyperLogLog): string {
   return runs.join(' ')
 }
 
-const pfdebug = defineCommand({
-  ...COMMON,
+const pfdebug = defineSketchCommand({
   name: 'pfdebug',
   arity: 3,
   flags: Flag.Write | Flag.DenyOom | Flag.Admin,
@@ -170,15 +166,12 @@ const pfdebug = defineCommand({
   },
 })
 
-const pfselftest = defineCommand({
-  ...COMMON,
+const pfselftest = defineSketchCommand({
   name: 'pfselftest',
   arity: 1,
   flags: Flag.Admin,
-  keys: [],
   summary: 'Checks that both HyperLogLog encodings agree and estimate within six standard errors.',
   complexity: 'O(1)',
-  parse: () => undefined,
   run(ctx) {
     const [sparse, dense] = [HyperLogLog.empty(), HyperLogLog.empty()]
     const element = Buffer.alloc(8)

@@ -5,7 +5,7 @@ import { commonSubsequence, commonSubsequenceBytes } from '../../types/string/co
 import type { CommonRange } from '../../types/string/common-subsequence.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineStringCommand, Flag, keysAt } from '../table/spec.js'
 import { tryParse, unwrap } from '../stream/arguments.js'
 import { stringOf } from './string-store.js'
 
@@ -56,12 +56,11 @@ function replyRanges(ctx: CommandContext, ranges: readonly CommonRange[], option
   }
 }
 
-export const lcs = defineCommand({
+export const lcs = defineStringCommand({
   name: 'lcs',
   arity: -3,
   flags: Flag.ReadOnly,
   keys: keysAt(['RO', 'access'], 1, 2),
-  group: 'string',
   since: '7.0.0',
   summary: 'Longest common subsequence of the string values of two keys.',
   complexity: 'O(N*M) in the lengths of the two strings',

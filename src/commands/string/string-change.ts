@@ -6,7 +6,7 @@ import { counterText } from '../../base/numbers.js'
 import { LargeArgument } from '../../resp/large-argument.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineStringCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import {
   checkLength,
@@ -22,13 +22,12 @@ import type { AnyString } from './string-store.js'
 export const INT64_MAX = 0x7fffffffffffffffn
 export const INT64_MIN = -0x8000000000000000n
 
-const append = defineCommand({
+const append = defineStringCommand({
   name: 'append',
   arity: 3,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
   takesLarge: true,
   keys: keysAt(['RW', 'insert'], 1),
-  group: 'string',
   since: '2.0.0',
   summary: 'Adds bytes at the end of the string value of a key.',
   complexity: 'O(1) amortized',
@@ -52,12 +51,11 @@ const append = defineCommand({
   },
 })
 
-const setrange = defineCommand({
+const setrange = defineStringCommand({
   name: 'setrange',
   arity: 4,
   flags: Flag.Write | Flag.DenyOom,
   keys: keysAt(['RW', 'update'], 1),
-  group: 'string',
   since: '2.2.0',
   summary: 'Writes bytes into the string value of a key, from an offset on.',
   complexity: 'O(N) in the bytes written, and in those before them that did not exist',
@@ -122,12 +120,11 @@ function incrementCommand(
   summary: string,
   parse: (args: Args) => Increment,
 ): CommandSpec<never> {
-  return defineCommand({
+  return defineStringCommand({
     name,
     arity,
     flags: Flag.Write | Flag.DenyOom | Flag.Fast,
     keys: keysAt(['RW', 'access', 'update'], 1),
-    group: 'string',
     since,
     summary,
     complexity: 'O(1)',
@@ -144,12 +141,11 @@ function parseDecrement(args: Args): Increment {
   return { key, delta: -delta }
 }
 
-const incrbyfloat = defineCommand({
+const incrbyfloat = defineStringCommand({
   name: 'incrbyfloat',
   arity: 3,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
   keys: keysAt(['RW', 'access', 'update'], 1),
-  group: 'string',
   since: '2.6.0',
   summary: 'Adds a decimal number to the one that the string value of a key holds.',
   complexity: 'O(1)',

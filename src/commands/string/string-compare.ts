@@ -2,16 +2,15 @@
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { Args } from '../table/args.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { Flag, keysAt, withDefaults } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { removeKey } from '../keys/keys.js'
 import { COMPARISONS, digestOf, satisfies } from './string-condition.js'
 import { givenContent, stringOf } from './string-store.js'
 
-const COMMON = { group: 'string', complexity: 'O(N) in the length of the value' } as const
+const defineCompareCommand = withDefaults({ group: 'string', complexity: 'O(N) in the length of the value' })
 
-const delex = defineCommand({
-  ...COMMON,
+const delex = defineCompareCommand({
   name: 'delex',
   arity: -2,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
@@ -44,8 +43,7 @@ const delex = defineCommand({
   },
 })
 
-const delifeq = defineCommand({
-  ...COMMON,
+const delifeq = defineCompareCommand({
   name: 'delifeq',
   arity: 3,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
@@ -61,8 +59,7 @@ const delifeq = defineCommand({
   },
 })
 
-const digest = defineCommand({
-  ...COMMON,
+const digest = defineCompareCommand({
   name: 'digest',
   arity: 2,
   flags: Flag.ReadOnly | Flag.Fast,

@@ -5,18 +5,16 @@ import type { CommandContext } from '../table/context.js'
 import { positiveExpireAtMsOf } from '../shared/expire-time.js'
 import { parseKeys, removeKey } from '../keys/keys.js'
 import { expireKey } from '../keys/expire.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineStringCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { parseStringOptions } from './string-options.js'
 import { replyString, streamBefore, streamRange, streamString, stringOf } from './string-store.js'
 
-const get = defineCommand({
+const get = defineStringCommand({
   name: 'get',
   arity: 2,
   flags: Flag.ReadOnly | Flag.Fast,
   keys: keysAt(['RO', 'access'], 1),
-  group: 'string',
-  since: '1.0.0',
   summary: 'The string value of a key.',
   complexity: 'O(1)',
   parse: (args: Args) => args.key(),
@@ -27,13 +25,11 @@ const get = defineCommand({
   },
 })
 
-const mget = defineCommand({
+const mget = defineStringCommand({
   name: 'mget',
   arity: -2,
   flags: Flag.ReadOnly | Flag.Fast,
   keys: keysAt(['RO', 'access'], 1, -1),
-  group: 'string',
-  since: '1.0.0',
   summary: 'The string values of several keys; null for those that hold none.',
   complexity: 'O(N) in the number of keys',
   tips: ['request_policy:multi_shard'],
@@ -48,12 +44,11 @@ const mget = defineCommand({
   },
 })
 
-const getex = defineCommand({
+const getex = defineStringCommand({
   name: 'getex',
   arity: -2,
   flags: Flag.Write | Flag.Fast,
   keys: keysAt(['RW', 'access', 'update'], 1),
-  group: 'string',
   since: '6.2.0',
   summary: 'The string value of a key, whose expiry is set or taken away.',
   complexity: 'O(1)',
@@ -77,12 +72,11 @@ const getex = defineCommand({
   },
 })
 
-const getdel = defineCommand({
+const getdel = defineStringCommand({
   name: 'getdel',
   arity: 2,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
   keys: keysAt(['RW', 'access', 'delete'], 1),
-  group: 'string',
   since: '6.2.0',
   summary: 'The string value of a key, which is removed.',
   complexity: 'O(1)',
@@ -116,12 +110,11 @@ function runGetRange(ctx: CommandContext, { key, start, end }: RangeOptions): vo
 }
 
 function rangeCommand(name: string, since: string, summary: string): CommandSpec<never> {
-  return defineCommand({
+  return defineStringCommand({
     name,
     arity: 4,
     flags: Flag.ReadOnly,
     keys: keysAt(['RO', 'access'], 1),
-    group: 'string',
     since,
     summary,
     complexity: 'O(N) in the bytes returned',
@@ -130,12 +123,11 @@ function rangeCommand(name: string, since: string, summary: string): CommandSpec
   })
 }
 
-const strlen = defineCommand({
+const strlen = defineStringCommand({
   name: 'strlen',
   arity: 2,
   flags: Flag.ReadOnly | Flag.Fast,
   keys: keysAt(['RO'], 1),
-  group: 'string',
   since: '2.2.0',
   summary: 'Bytes of the string value of a key; 0 when there is none.',
   complexity: 'O(1)',

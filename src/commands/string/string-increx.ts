@@ -8,7 +8,7 @@ import { positiveExpireAtMsOf, wholeMs } from '../shared/expire-time.js'
 import type { ExpireTime } from '../shared/expire-time.js'
 import { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineStringCommand, Flag, keysAt } from '../table/spec.js'
 import { removeKey } from '../keys/keys.js'
 import { INT64_MAX, INT64_MIN, numberIn } from './string-change.js'
 import { EXPIRE_WORDS, readTime } from './string-options.js'
@@ -174,12 +174,11 @@ function runIncrex<N>(ctx: CommandContext, options: IncrexOptions<N>): void {
   if (expireAtMs !== 0) ctx.notify('g', 'expire', key)
 }
 
-export const increx = defineCommand({
+export const increx = defineStringCommand({
   name: 'increx',
   arity: -2,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
   keys: keysAt(['RW', 'access', 'update'], 1),
-  group: 'string',
   since: '8.8.0',
   summary: 'Adds to the number that a key holds, within bounds, and sets or removes its expiry.',
   complexity: 'O(1)',

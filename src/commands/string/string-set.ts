@@ -7,7 +7,7 @@ import { notifyOverwrite } from '../shared/overwrite-events.js'
 import type { CommandContext } from '../table/context.js'
 import { positiveExpireAtMsOf, wholeMs } from '../shared/expire-time.js'
 import type { ExpireTime } from '../shared/expire-time.js'
-import { defineCommand, Flag, keysAt, countedKeys } from '../table/spec.js'
+import { countedKeys, defineStringCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { parseStringOptions } from './string-options.js'
 import type { StringOptions } from './string-options.js'
@@ -103,28 +103,24 @@ function setKeyFlags(request: Request): readonly string[] {
   return [compares ? 'RW' : 'OW', 'update']
 }
 
-const set = defineCommand({
+const set = defineStringCommand({
   name: 'set',
   arity: -3,
   flags: Flag.Write | Flag.DenyOom,
   takesLarge: true,
   keys: [{ ...keysAt(['RW', 'access', 'update', 'variable_flags'], 1)[0], flagsFor: setKeyFlags }],
-  group: 'string',
-  since: '1.0.0',
   summary: 'Sets the string value of a key, on conditions and with an expiry if wanted.',
   complexity: 'O(1)',
   parse: parseSet,
   run: runSet,
 })
 
-const setnx = defineCommand({
+const setnx = defineStringCommand({
   name: 'setnx',
   arity: 3,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
   takesLarge: true,
   keys: keysAt(['OW', 'insert'], 1),
-  group: 'string',
-  since: '1.0.0',
   summary: 'Sets the string value of a key that does not exist.',
   complexity: 'O(1)',
   parse: (args: Args) => ({ key: args.key(), content: givenContent(args) }),
@@ -139,13 +135,12 @@ const setnx = defineCommand({
 })
 
 function setWithExpiry(name: string, unit: 's' | 'ms', since: string, summary: string): CommandSpec<never> {
-  return defineCommand({
+  return defineStringCommand({
     name,
     arity: 4,
     flags: Flag.Write | Flag.DenyOom,
     takesLarge: true,
     keys: keysAt(['OW', 'update'], 1),
-    group: 'string',
     since,
     summary,
     complexity: 'O(1)',
@@ -166,14 +161,12 @@ function setWithExpiry(name: string, unit: 's' | 'ms', since: string, summary: s
   })
 }
 
-const getset = defineCommand({
+const getset = defineStringCommand({
   name: 'getset',
   arity: 3,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
   takesLarge: true,
   keys: keysAt(['RW', 'access', 'update'], 1),
-  group: 'string',
-  since: '1.0.0',
   summary: 'Sets the string value of a key and returns the old value.',
   complexity: 'O(1)',
   parse: (args: Args) => ({ key: args.key(), content: givenContent(args) }),
@@ -216,13 +209,12 @@ function storePairs(ctx: CommandContext, { keys, contents }: Pairs): void {
   ctx.changed(keys.length)
 }
 
-const mset = defineCommand({
+const mset = defineStringCommand({
   name: 'mset',
   arity: -3,
   flags: Flag.Write | Flag.DenyOom,
   takesLarge: true,
   keys: keysAt(['OW', 'update'], 1, -1, 2),
-  group: 'string',
   since: '1.0.1',
   summary: 'Sets the string values of several keys.',
   complexity: 'O(N) in the number of keys',
@@ -234,13 +226,12 @@ const mset = defineCommand({
   },
 })
 
-const msetnx = defineCommand({
+const msetnx = defineStringCommand({
   name: 'msetnx',
   arity: -3,
   flags: Flag.Write | Flag.DenyOom,
   takesLarge: true,
   keys: keysAt(['OW', 'insert'], 1, -1, 2),
-  group: 'string',
   since: '1.0.1',
   summary: 'Sets the string values of several keys if none of them exists.',
   complexity: 'O(N) in the number of keys',
@@ -256,12 +247,11 @@ const BAD_NUMKEYS = 'ERR invalid numkeys value'
 /** A SET effect with an expiry, apart from its key and value. */
 const SET_EFFECT_BYTES = 96
 
-const msetex = defineCommand({
+const msetex = defineStringCommand({
   name: 'msetex',
   arity: -4,
   flags: Flag.Write | Flag.DenyOom | Flag.MovableKeys,
   keys: countedKeys(['OW', 'update'], 1, 2),
-  group: 'string',
   since: '8.4.0',
   summary: 'Sets the string values of several keys with one expiry, optionally only if all or none of them exist.',
   complexity: 'O(N) in the number of keys',

@@ -1,23 +1,39 @@
 // What a file of commands needs to define them.
 
 import type { CommandContext } from './context.js'
-import type { CommandDefinition, KeySpec } from './metadata.js'
+import type { CommandDefinition, CommandMetadata, KeySpec } from './metadata.js'
 
 export { Flag } from './metadata.js'
 export type { CommandGroup, KeySpec } from './metadata.js'
 
 export type CommandSpec<O = unknown> = CommandDefinition<CommandContext, O>
 
-/** A subcommand, without what its container's helper fills in. */
-export type SubcommandRow<O, Given extends keyof CommandSpec> = Pick<
-  CommandSpec<O>,
-  'arity' | 'summary' | 'tips' | 'parse' | 'run' | Given
-> & { readonly flags?: number }
+/** A definition that may leave out the properties K. One without `keys` or `parse` has no keys, or no options. */
+export type CommandRow<O, K extends keyof CommandMetadata = never> = Omit<CommandSpec<O>, K | 'keys' | 'parse'> &
+  Partial<Pick<CommandSpec<O>, K | 'keys' | 'parse'>>
 
-/** Keeps the types of parse and run together; returns its argument. */
-export function defineCommand<O>(spec: CommandSpec<O>): CommandSpec<never> {
-  return spec as unknown as CommandSpec<never>
+/** Keeps the types of parse and run together. */
+export function defineCommand<O = undefined>(row: CommandRow<O>): CommandSpec<never> {
+  return { keys: [], parse: () => undefined, ...row } as unknown as CommandSpec<never>
 }
+
+/** A defineCommand() for commands that have `defaults` in common. Each may override them. */
+export function withDefaults<K extends keyof CommandMetadata>(
+  defaults: Pick<CommandMetadata, K>,
+): <O = undefined>(row: CommandRow<O, K>) => CommandSpec<never> {
+  return row => defineCommand({ ...defaults, ...row } as unknown as CommandRow<unknown>)
+}
+
+// A command that is younger than its group gives its own `since`.
+export const defineKeyCommand = withDefaults({ group: 'generic', since: '1.0.0' })
+export const defineStringCommand = withDefaults({ group: 'string', since: '1.0.0' })
+export const defineListCommand = withDefaults({ group: 'list', since: '1.0.0' })
+export const defineSetCommand = withDefaults({ group: 'set', since: '1.0.0' })
+export const defineZsetCommand = withDefaults({ group: 'sorted-set', since: '1.2.0' })
+export const defineHashCommand = withDefaults({ group: 'hash', since: '2.0.0' })
+export const defineStreamCommand = withDefaults({ group: 'stream', since: '5.0.0' })
+export const defineServerCommand = withDefaults({ group: 'server', since: '1.0.0' })
+export const defineConnectionCommand = withDefaults({ group: 'connection', since: '1.0.0' })
 
 /** The key specification of `first[, last[, step]]`, positions as in COMMAND INFO. */
 export function keysAt(flags: readonly string[], first: number, last = first, step = 1): KeySpec[] {

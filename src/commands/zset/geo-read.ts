@@ -5,18 +5,18 @@ import { geohashText, positionOf } from '../../base/geohash.js'
 import type { Reply } from '../../resp/reply.js'
 import { distanceBetween } from '../../types/geo/area.js'
 import type { Args } from '../table/args.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { Flag, keysAt, withDefaults } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { parseUnit } from './geo-options.js'
 import { zsetAt } from './zset-store.js'
 
-const COMMON = {
+const defineGeoCommand = withDefaults({
   flags: Flag.ReadOnly,
   keys: keysAt(['RO', 'access'], 1),
   group: 'geo',
   since: '3.2.0',
   complexity: 'O(log N) for each member',
-} as const
+})
 
 export function replyPosition(reply: Reply, score: number | undefined): void {
   if (score === undefined) return reply.nullArray()
@@ -32,8 +32,7 @@ function replyGeohash(reply: Reply, score: number | undefined): void {
 }
 
 function lookupCommand(name: string, summary: string, write: typeof replyPosition): CommandSpec<never> {
-  return defineCommand({
-    ...COMMON,
+  return defineGeoCommand({
     name,
     arity: -2,
     summary,
@@ -46,8 +45,7 @@ function lookupCommand(name: string, summary: string, write: typeof replyPositio
   })
 }
 
-const geodist = defineCommand({
-  ...COMMON,
+const geodist = defineGeoCommand({
   name: 'geodist',
   arity: -4,
   summary: 'The distance between two members.',

@@ -5,7 +5,7 @@ import type { ZsetLimits, ZsetValue } from '../../types/zset/zset-value.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { preloadMembers } from '../shared/fields-store.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineZsetCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { createZset, zsetLimits, zsetToWrite } from './zset-store.js'
 
@@ -150,14 +150,12 @@ export function runAdd(ctx: CommandContext, options: AddOptions): void {
   ctx.notify('z', increment ? 'zincr' : 'zadd', key)
 }
 
-const zadd = defineCommand({
+const zadd = defineZsetCommand({
   name: 'zadd',
   arity: -4,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
   indexCopies: 1,
   keys: keysAt(['RW', 'update'], 1),
-  group: 'sorted-set',
-  since: '1.2.0',
   summary: 'Adds members with scores to a sorted set, or updates their scores.',
   complexity: 'O(log N) for each member',
   parse: (args: Args) => parseAdd(args, false),
@@ -165,14 +163,12 @@ const zadd = defineCommand({
   run: runAdd,
 })
 
-const zincrby = defineCommand({
+const zincrby = defineZsetCommand({
   name: 'zincrby',
   arity: 4,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
   indexCopies: 1,
   keys: keysAt(['RW', 'access', 'update'], 1),
-  group: 'sorted-set',
-  since: '1.2.0',
   summary: 'Adds a number to the score of a member, which begins at 0.',
   complexity: 'O(log N)',
   parse: (args: Args) => parseAdd(args, true),

@@ -6,7 +6,7 @@ import type { SetValue } from '../../types/set/set-value.js'
 import type { ScoredMember, ZsetValue } from '../../types/zset/zset-value.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { defineCommand, Flag, keysAt, countedKeys } from '../table/spec.js'
+import { countedKeys, defineZsetCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { tryParse, unwrap } from '../stream/arguments.js'
 import { parseLimit } from '../set/set-algebra.js'
@@ -96,12 +96,11 @@ function combine(ctx: CommandContext, operation: Operation, { keys, options }: C
 
 function reading(operation: Operation, summary: string): CommandSpec<never> {
   const name = `z${operation}`
-  return defineCommand({
+  return defineZsetCommand({
     name,
     arity: -3,
     flags: Flag.ReadOnly | Flag.MovableKeys,
     keys: countedKeys(['RO', 'access'], 1),
-    group: 'sorted-set',
     since: '6.2.0',
     summary,
     complexity: 'O(N log N) in the members looked at',
@@ -117,12 +116,11 @@ function reading(operation: Operation, summary: string): CommandSpec<never> {
 
 function storing(operation: Operation, since: string, summary: string): CommandSpec<never> {
   const name = `z${operation}store`
-  return defineCommand({
+  return defineZsetCommand({
     name,
     arity: -4,
     flags: Flag.Write | Flag.DenyOom | Flag.MovableKeys,
     keys: [...keysAt(['OW', 'update'], 1), ...countedKeys(['RO', 'access'], 2)],
-    group: 'sorted-set',
     since,
     summary,
     complexity: 'O(N log N) in the members looked at',
@@ -131,12 +129,11 @@ function storing(operation: Operation, since: string, summary: string): CommandS
   })
 }
 
-const zintercard = defineCommand({
+const zintercard = defineZsetCommand({
   name: 'zintercard',
   arity: -3,
   flags: Flag.ReadOnly | Flag.MovableKeys,
   keys: countedKeys(['RO', 'access'], 1),
-  group: 'sorted-set',
   since: '7.0.0',
   summary: 'Counts the members that all of several sorted sets have, up to a limit.',
   complexity: 'O(N log N) in the members of the smallest',

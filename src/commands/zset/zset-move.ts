@@ -14,7 +14,7 @@ import { CollectionWait } from '../shared/collection-wait.js'
 import { takePositive } from '../shared/pop-arguments.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { Flag, keysAt, withDefaults } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { NX_WITH_XX } from './zset-add.js'
 import { parseScoreRange } from './zset-bounds.js'
@@ -202,15 +202,14 @@ function addAll(ctx: CommandContext, target: ZsetValue, { members, scores }: Sel
   return changed
 }
 
-const SHARED = {
+const defineMoveCommand = withDefaults({
   keys: [...keysAt(['RW', 'access', 'delete'], 1), ...keysAt(['RW', 'update'], 2)],
   group: 'sorted-set',
   since: '8.12.0',
   complexity: 'O(log N) for each member moved',
-} as const
+})
 
-const zmove = defineCommand({
-  ...SHARED,
+const zmove = defineMoveCommand({
   name: 'zmove',
   arity: -4,
   flags: Flag.Write | Flag.DenyOom | Flag.UsesReserve,
@@ -219,8 +218,7 @@ const zmove = defineCommand({
   run: runMove,
 })
 
-const zmovemember = defineCommand({
-  ...SHARED,
+const zmovemember = defineMoveCommand({
   name: 'zmovemember',
   arity: -6,
   flags: Flag.Write | Flag.DenyOom | Flag.UsesReserve,
@@ -229,8 +227,7 @@ const zmovemember = defineCommand({
   run: runMove,
 })
 
-const bzmove = defineCommand({
-  ...SHARED,
+const bzmove = defineMoveCommand({
   name: 'bzmove',
   arity: -5,
   flags: Flag.Write | Flag.DenyOom | Flag.Blocking | Flag.UsesReserve,

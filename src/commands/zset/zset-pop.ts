@@ -12,7 +12,7 @@ import type { Args } from '../table/args.js'
 import { takeTimeout } from '../shared/blocking-timeout.js'
 import { CollectionWait } from '../shared/collection-wait.js'
 import type { CommandContext } from '../table/context.js'
-import { defineCommand, Flag, keysAt, countedKeys } from '../table/spec.js'
+import { countedKeys, defineZsetCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { replyMember, replyMembersHead } from './zset-range.js'
 import { removeRanks } from './zset-remove.js'
@@ -72,12 +72,11 @@ function runPop(ctx: CommandContext, end: End, { key, count }: PopOptions): void
 }
 
 function popping(end: End, summary: string): CommandSpec<never> {
-  return defineCommand({
+  return defineZsetCommand({
     name: `zpop${end}`,
     arity: -2,
     flags: Flag.Write | Flag.Fast | Flag.Frees,
     keys: keysAt(['RW', 'access', 'delete'], 1),
-    group: 'sorted-set',
     since: '5.0.0',
     summary,
     complexity: 'O(log N) for each member taken',
@@ -150,12 +149,11 @@ function parseBlocking(args: Args, end: End): BlockingPop {
 }
 
 function blocking(end: End, summary: string): CommandSpec<never> {
-  return defineCommand({
+  return defineZsetCommand({
     name: `bzpop${end}`,
     arity: -3,
     flags: Flag.Write | Flag.Blocking | Flag.Fast | Flag.Frees,
     keys: keysAt(['RW', 'access', 'delete'], 1, -2),
-    group: 'sorted-set',
     since: '5.0.0',
     summary,
     complexity: 'O(log N)',
@@ -164,12 +162,11 @@ function blocking(end: End, summary: string): CommandSpec<never> {
   })
 }
 
-const zmpop = defineCommand({
+const zmpop = defineZsetCommand({
   name: 'zmpop',
   arity: -4,
   flags: Flag.Write | Flag.MovableKeys | Flag.Frees,
   keys: countedKeys(['RW', 'access', 'delete'], 1),
-  group: 'sorted-set',
   since: '7.0.0',
   summary: 'Pops the lowest or highest members of the first sorted set that has any.',
   complexity: 'O(K + M log N) for K keys and M members taken',
@@ -179,12 +176,11 @@ const zmpop = defineCommand({
   },
 })
 
-const bzmpop = defineCommand({
+const bzmpop = defineZsetCommand({
   name: 'bzmpop',
   arity: -5,
   flags: Flag.Write | Flag.Blocking | Flag.MovableKeys | Flag.Frees,
   keys: countedKeys(['RW', 'access', 'delete'], 2),
-  group: 'sorted-set',
   since: '7.0.0',
   summary: 'As ZMPOP, and waits for one of the keys when none has a member.',
   complexity: 'O(K + M log N) for K keys and M members taken',

@@ -3,7 +3,7 @@
 import { randomBelow } from '../../base/random.js'
 import type { ZsetValue } from '../../types/zset/zset-value.js'
 import type { CommandContext } from '../table/context.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineZsetCommand, Flag, keysAt } from '../table/spec.js'
 import { replyMember, replyMembersHead } from './zset-range.js'
 import { zsetAt } from './zset-store.js'
 import { sampleRanks, parseRandom } from '../shared/random-sample.js'
@@ -22,12 +22,11 @@ function replyMembers(ctx: CommandContext, zset: ZsetValue, count: number, withS
   }
 }
 
-export const zrandmember = defineCommand({
+export const zrandmember = defineZsetCommand({
   name: 'zrandmember',
   arity: -2,
   flags: Flag.ReadOnly,
   keys: keysAt(['RO', 'access'], 1),
-  group: 'sorted-set',
   since: '6.2.0',
   summary: 'Random members of a sorted set, with their scores if asked.',
   complexity: 'O(log N) for each member',

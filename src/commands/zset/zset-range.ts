@@ -7,7 +7,7 @@ import type { ScoredMember, ZsetValue } from '../../types/zset/zset-value.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { LONG_REPLY_BYTES, ReadReply } from '../shared/long-reply.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineZsetCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { parseNameRange, parseRankRange, parseScoreRange } from './zset-bounds.js'
 import type { MemberRange, Window } from './zset-bounds.js'
@@ -113,12 +113,11 @@ function runRange(ctx: CommandContext, options: RangeOptions): void {
 }
 
 function ranging(name: string, since: string, summary: string, grammar: Grammar): CommandSpec<never> {
-  return defineCommand({
+  return defineZsetCommand({
     name,
     arity: -4,
     flags: Flag.ReadOnly,
     keys: keysAt(['RO', 'access'], 1),
-    group: 'sorted-set',
     since,
     summary,
     complexity: 'O(log N + M) for M members given',
@@ -127,12 +126,11 @@ function ranging(name: string, since: string, summary: string, grammar: Grammar)
   })
 }
 
-const zrangestore = defineCommand({
+const zrangestore = defineZsetCommand({
   name: 'zrangestore',
   arity: -5,
   flags: Flag.Write | Flag.DenyOom,
   keys: [...keysAt(['OW', 'update'], 1), ...keysAt(['RO', 'access'], 2)],
-  group: 'sorted-set',
   since: '6.2.0',
   summary: 'Stores a range of a sorted set in another key.',
   complexity: 'O(log N + M log M) for M members stored',
@@ -154,12 +152,11 @@ const zrangestore = defineCommand({
 })
 
 function counting(name: string, since: string, summary: string, kind: RangeKind): CommandSpec<never> {
-  return defineCommand({
+  return defineZsetCommand({
     name,
     arity: 4,
     flags: Flag.ReadOnly | Flag.Fast,
     keys: keysAt(['RO', 'access'], 1),
-    group: 'sorted-set',
     since,
     summary,
     complexity: 'O(log N)',

@@ -8,7 +8,7 @@ import { parseFieldsScan, replyScan } from '../shared/fields-scan.js'
 import type { Scanned } from '../shared/scan-step.js'
 import { parseKeyAndMembers } from '../set/set-change.js'
 import { preloadMembers } from '../shared/fields-store.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineZsetCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { zsetAt } from './zset-store.js'
 
@@ -17,26 +17,22 @@ function replyScore(reply: Reply, score: number | undefined): void {
   else reply.double(score)
 }
 
-const zcard = defineCommand({
+const zcard = defineZsetCommand({
   name: 'zcard',
   arity: 2,
   flags: Flag.ReadOnly | Flag.Fast,
   keys: keysAt(['RO'], 1),
-  group: 'sorted-set',
-  since: '1.2.0',
   summary: 'Number of members of a sorted set.',
   complexity: 'O(1)',
   parse: (args: Args) => args.key(),
   run: (ctx, key) => ctx.reply.integer(zsetAt(ctx, key)?.count ?? 0),
 })
 
-const zscore = defineCommand({
+const zscore = defineZsetCommand({
   name: 'zscore',
   arity: 3,
   flags: Flag.ReadOnly | Flag.Fast,
   keys: keysAt(['RO', 'access'], 1),
-  group: 'sorted-set',
-  since: '1.2.0',
   summary: 'The score of a member.',
   complexity: 'O(log N)',
   parse: (args: Args) => ({ key: args.key(), member: args.text() }),
@@ -44,12 +40,11 @@ const zscore = defineCommand({
   run: (ctx, { key, member }) => replyScore(ctx.reply, zsetAt(ctx, key)?.scoreOf(member)),
 })
 
-const zmscore = defineCommand({
+const zmscore = defineZsetCommand({
   name: 'zmscore',
   arity: -3,
   flags: Flag.ReadOnly | Flag.Fast,
   keys: keysAt(['RO', 'access'], 1),
-  group: 'sorted-set',
   since: '6.2.0',
   summary: 'The scores of several members.',
   complexity: 'O(log N) for each member',
@@ -62,12 +57,11 @@ const zmscore = defineCommand({
 })
 
 function ranking(name: string, since: string, summary: string, isDescending: boolean): CommandSpec<never> {
-  return defineCommand({
+  return defineZsetCommand({
     name,
     arity: -3,
     flags: Flag.ReadOnly | Flag.Fast,
     keys: keysAt(['RO', 'access'], 1),
-    group: 'sorted-set',
     since,
     summary,
     complexity: 'O(log N)',
@@ -91,12 +85,11 @@ function ranking(name: string, since: string, summary: string, isDescending: boo
   })
 }
 
-const zscan = defineCommand({
+const zscan = defineZsetCommand({
   name: 'zscan',
   arity: -3,
   flags: Flag.ReadOnly,
   keys: keysAt(['RO', 'access'], 1),
-  group: 'sorted-set',
   since: '2.8.0',
   summary: 'Iterates over the members of a sorted set a few at a time.',
   complexity: 'O(log N) for each call, O(N) for a whole pass',

@@ -5,7 +5,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { preloadMembers, readMembersFirst, settleRemoval } from '../shared/fields-store.js'
 import { parseKeyAndMembers } from '../set/set-change.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { defineZsetCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { parseNameRange, parseRankRange, parseScoreRange } from './zset-bounds.js'
 import type { MemberRange } from './zset-bounds.js'
@@ -31,13 +31,11 @@ export function removeRanks(
   ctx.notify('g', 'del', key)
 }
 
-const zrem = defineCommand({
+const zrem = defineZsetCommand({
   name: 'zrem',
   arity: -3,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
   keys: keysAt(['RW', 'delete'], 1),
-  group: 'sorted-set',
-  since: '1.2.0',
   summary: 'Removes members from a sorted set and returns how many there were.',
   complexity: 'O(log N) for each member',
   parse: parseKeyAndMembers,
@@ -56,12 +54,11 @@ const zrem = defineCommand({
 })
 
 function removing(name: string, since: string, summary: string, parse: (args: Args) => MemberRange) {
-  return defineCommand({
+  return defineZsetCommand({
     name,
     arity: 4,
     flags: Flag.Write | Flag.Frees,
     keys: keysAt(['RW', 'delete'], 1),
-    group: 'sorted-set',
     since,
     summary,
     complexity: 'O(log N) for each member removed',

@@ -16,7 +16,7 @@ import { groupOf, streamToWrite } from '../../stream/lookup.js'
 import type { KeyedGroup } from '../../stream/target.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
-import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { defineStreamCommand, Flag, keysAt } from '../../table/spec.js'
 import { takeDeliveryNumber } from './failures.js'
 import { PolicyOutcome } from './policy-outcome.js'
 import { takeOwnToken, takeProgress } from '../jobs/job-arguments.js'
@@ -100,12 +100,11 @@ function runExtend(ctx: CommandContext, extend: Extend): void {
   for (const answer of answers) reply.integer(answer)
 }
 
-export const xextend = defineCommand<Extend>({
+export const xextend = defineStreamCommand<Extend>({
   name: 'xextend',
   arity: -7,
   flags: Flag.Write | Flag.Fast | Flag.Delivers,
   keys: keysAt(['RW', 'update'], 1),
-  group: 'stream',
   since: '8.8.0',
   summary: 'Restarts the idle time of the pending entries that a consumer owns, and tells which those are.',
   complexity: 'O(log N) per ID',

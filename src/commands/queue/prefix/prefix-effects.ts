@@ -32,7 +32,6 @@ const load = defineQueueCommand({
   ...INTERNAL,
   name: LOAD_COMMAND.toLowerCase(),
   arity: 2,
-  keys: [],
   summary: 'Replaces all prefix definitions of a database.',
   parse: a => decodeCatalog(a.bytes().toString()),
   run: loadCatalog,
@@ -56,7 +55,6 @@ const adopted = defineQueueCommand({
   ...INTERNAL,
   name: ADOPTED_COMMAND.toLowerCase(),
   arity: -1,
-  keys: [],
   summary: 'Notes that all streams of a database have the settings of their prefixes.',
   parse(a) {
     const updates = a.take(UPDATE_ARGUMENT)

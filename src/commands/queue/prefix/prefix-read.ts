@@ -94,7 +94,6 @@ export const xreadprefix = defineQueueCommand<PrefixRead>({
   name: 'xreadprefix',
   arity: -4,
   flags: Flag.Write | Flag.Blocking | Flag.Delivers,
-  keys: [],
   prefix: 'R',
   servesOwnSlots: true,
   summary: 'New entries and retries of all streams under a prefix, for a consumer of its group; can wait for some.',

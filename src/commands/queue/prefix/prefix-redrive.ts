@@ -253,7 +253,6 @@ export const xredriveprefix = defineQueueCommand({
   name: 'xredriveprefix',
   arity: -3,
   flags: Flag.Write | Flag.DenyOom,
-  keys: [],
   prefix: 'RW',
   servesOwnSlots: true,
   summary: 'Returns the dead letters of a prefix group to their streams, and replies with their number.',

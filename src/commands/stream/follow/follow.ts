@@ -9,7 +9,7 @@ import { requireKeyAccess } from '../../acl/implied-access.js'
 import { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import type { Session } from '../../table/session.js'
-import { defineCommand, Flag } from '../../table/spec.js'
+import { Flag, withDefaults } from '../../table/spec.js'
 import { ID_DOLLAR, ID_LAST, ID_MALFORMED, ID_NEW, takeReadId } from '../read/options.js'
 import { cutOffText, stepEntries, stepRows } from '../steps.js'
 import { FollowSet, State } from './follow-set.js'
@@ -20,7 +20,7 @@ const UNBALANCED = "ERR Unbalanced 'xfollow' list of streams: for each stream ke
 /** Admission visits the declared keys at every step and retry, so the command checks access to further keys itself. */
 const DECLARED_KEYS_MAX = 1024
 
-export const COMMON = { group: 'stream', since: '8.8.0', servesOwnSlots: true } as const
+export const defineFollowCommand = withDefaults({ group: 'stream', since: '8.8.0', servesOwnSlots: true })
 
 /** The keys are the arguments from `keysAt` on. They are read only when needed, since a step uses few of them. */
 interface Change {
@@ -167,8 +167,7 @@ function declaredKeys(request: Request): number[] | undefined {
   return Array.from({ length: Math.min((request.argc - keysAt) >> 1, DECLARED_KEYS_MAX) }, (_, i) => keysAt + i)
 }
 
-export const xfollow = defineCommand<Change>({
-  ...COMMON,
+export const xfollow = defineFollowCommand<Change>({
   name: 'xfollow',
   arity: -4,
   flags: Flag.ReadOnly | Flag.MovableKeys | Flag.NoScript,
@@ -189,12 +188,10 @@ export const xfollow = defineCommand<Change>({
 
 // It declares no keys, so that it works whatever has become of a key, its slot or the user's access to it. Its keys are
 // those of the set's database.
-export const xunfollow = defineCommand<Change>({
-  ...COMMON,
+export const xunfollow = defineFollowCommand<Change>({
   name: 'xunfollow',
   arity: -3,
   flags: Flag.ReadOnly | Flag.NoScript | Flag.Loading | Flag.Stale,
-  keys: [],
   summary: 'Removes streams from those that a connection follows; returns how many were removed.',
   complexity: 'O(1) for each stream',
   syntax: '[CLIENT client-id] STREAMS key:string [key:string ...]',

@@ -7,11 +7,11 @@ import type { Reply } from '../../../resp/reply.js'
 import { requireKeyAccess } from '../../acl/implied-access.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext, Wait } from '../../table/context.js'
-import { defineCommand, Flag } from '../../table/spec.js'
+import { Flag } from '../../table/spec.js'
 import { COUNT_ALL, takeCount } from '../arguments.js'
 import { ReadBudget } from '../read/budget.js'
 import { BLOCK_NOT, takeTimeoutMs } from '../read/options.js'
-import { COMMON } from './follow.js'
+import { defineFollowCommand } from './follow.js'
 import type { Follow, FollowSet } from './follow-set.js'
 import type { Followers } from './followers.js'
 import type { Source, Turn } from './turn.js'
@@ -212,12 +212,10 @@ class SetWait implements Wait {
   }
 }
 
-export const xreadfollowed = defineCommand<Options>({
-  ...COMMON,
+export const xreadfollowed = defineFollowCommand<Options>({
   name: 'xreadfollowed',
   arity: -1,
   flags: Flag.ReadOnly | Flag.Blocking | Flag.NoScript,
-  keys: [],
   summary: 'New entries and gaps of the streams that the connection follows; can wait until there are some.',
   complexity: 'O(log N) for each stream that has changed, then a copy of the bytes of the entries',
   syntax: '[COUNT count] [MAXSIZE bytes:integer] [BLOCK milliseconds]',

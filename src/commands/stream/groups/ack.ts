@@ -5,7 +5,7 @@ import { mayBeCold, preloadAcks } from '../../../types/stream/preload.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/metadata.js'
-import { defineCommand, keysAt } from '../../table/spec.js'
+import { defineStreamCommand, keysAt } from '../../table/spec.js'
 import { listIds } from '../arguments.js'
 import { extensionOf } from '../extension.js'
 import { streamAt } from '../lookup.js'
@@ -40,13 +40,11 @@ interface AckOptions {
   ids: Args
 }
 
-export const xack = defineCommand<AckOptions>({
+export const xack = defineStreamCommand<AckOptions>({
   name: 'xack',
   arity: -4,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
   keys: keysAt(['RW', 'update'], 1),
-  group: 'stream',
-  since: '5.0.0',
   summary: 'Acknowledges pending entries and returns how many were acknowledged.',
   complexity: 'O(log N) per ID',
   parse: a => ({ key: a.key(), group: a.text(), ids: a }),

@@ -17,7 +17,7 @@ import { JoinedReply, ListedReply, ShortReply } from '../../shared/long-reply.js
 import type { LongReply } from '../../shared/long-reply.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
-import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { defineStreamCommand, Flag, keysAt } from '../../table/spec.js'
 import { extensionOf } from '../extension.js'
 import { withRoom } from '../forms.js'
 import { groupOf, streamAt } from '../lookup.js'
@@ -283,12 +283,11 @@ function withDeleted(claimed: LongReply, deleted: IdList): LongReply {
   ])
 }
 
-export const xautoclaim = defineCommand<AutoClaimOptions>({
+export const xautoclaim = defineStreamCommand<AutoClaimOptions>({
   name: 'xautoclaim',
   arity: -6,
   flags: Flag.Write | Flag.Fast | Flag.Delivers,
   keys: keysAt(['RW', 'delete'], 1),
-  group: 'stream',
   since: '6.2.0',
   summary: 'Makes a consumer the owner of the pending entries, from an ID on, that were idle long enough.',
   complexity: 'O(log N) per entry claimed; pages of the PEL that hold nothing idle are passed over',

@@ -10,7 +10,7 @@ import type { Count, Pending } from '../../../types/stream/stream-api.js'
 import { findPending } from '../../../types/stream/preload.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
-import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { defineStreamCommand, Flag, keysAt } from '../../table/spec.js'
 import { extensionOf } from '../extension.js'
 import { withRoom } from '../forms.js'
 import { groupOf, streamAt } from '../lookup.js'
@@ -181,13 +181,11 @@ function runClaim(ctx: CommandContext, options: ClaimOptions): void {
   else ctx.stream(streamedEntries(target, listedIds(ids)))
 }
 
-export const xclaim = defineCommand<ClaimOptions>({
+export const xclaim = defineStreamCommand<ClaimOptions>({
   name: 'xclaim',
   arity: -6,
   flags: Flag.Write | Flag.Fast | Flag.Delivers,
   keys: keysAt(['RW', 'update'], 1),
-  group: 'stream',
-  since: '5.0.0',
   summary: 'Makes a consumer the owner of pending entries that were idle long enough.',
   complexity: 'O(log N) per ID',
   tips: ['nondeterministic_output'],

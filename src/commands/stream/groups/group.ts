@@ -11,7 +11,7 @@ import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineContainer } from '../../shared/container.js'
 import { helpRow } from '../../shared/help.js'
-import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { defineStreamCommand, Flag, keysAt } from '../../table/spec.js'
 import { extensionOf } from '../extension.js'
 import { putStream, withRoom } from '../forms.js'
 import { noteSeen } from './consumers.js'
@@ -108,26 +108,22 @@ function runCreate(ctx: CommandContext, options: GroupOptions): void {
   ctx.notify('t', 'xgroup-create', key)
 }
 
-const create = defineCommand<GroupOptions>({
+const create = defineStreamCommand<GroupOptions>({
   name: 'xgroup|create',
   arity: -5,
   flags: Flag.Write | Flag.DenyOom | Flag.UsesReserve | Flag.SetsUp,
   keys: keysAt(['RW', 'insert'], 2),
-  group: 'stream',
-  since: '5.0.0',
   summary: 'Creates a consumer group that has read up to an ID, and the stream if asked.',
   complexity: 'O(1)',
   parse: a => parseGroupOptions(a, CREATE_ARGC_MAX, plainId),
   run: runCreate,
 })
 
-const setId = defineCommand<GroupOptions>({
+const setId = defineStreamCommand<GroupOptions>({
   name: 'xgroup|setid',
   arity: -5,
   flags: Flag.Write | Flag.Delivers,
   keys: keysAt(['RW', 'update'], 2),
-  group: 'stream',
-  since: '5.0.0',
   summary: 'Sets the ID up to which a group has read.',
   complexity: 'O(1)',
   parse: a => parseGroupOptions(a, SETID_ARGC_MAX, rangeId),
@@ -156,13 +152,11 @@ interface DestroyOptions {
   group: string
 }
 
-const destroy = defineCommand<DestroyOptions>({
+const destroy = defineStreamCommand<DestroyOptions>({
   name: 'xgroup|destroy',
   arity: 4,
   flags: Flag.Write | Flag.Frees,
   keys: keysAt(['RW', 'delete'], 2),
-  group: 'stream',
-  since: '5.0.0',
   summary: 'Removes a consumer group with its consumers and pending entries.',
   complexity: 'O(1); consumers and pending entries are reclaimed in the background',
   parse: a => ({ key: a.key(), group: a.text() }),
@@ -189,12 +183,11 @@ function parseConsumer(a: Args): ConsumerOptions {
   return { key: a.key(), group: a.text(), consumer: a.text() }
 }
 
-const createConsumer = defineCommand<ConsumerOptions>({
+const createConsumer = defineStreamCommand<ConsumerOptions>({
   name: 'xgroup|createconsumer',
   arity: 5,
   flags: Flag.Write | Flag.DenyOom | Flag.UsesReserve | Flag.SetsUp,
   keys: keysAt(['RW', 'insert'], 2),
-  group: 'stream',
   since: '6.2.0',
   summary: 'Creates a consumer in a group; returns 0 when there is one of that name.',
   complexity: 'O(log C) in the consumers',
@@ -243,13 +236,11 @@ function firstOwned(consumer: GroupConsumer | undefined, max: number): StreamId[
   return ids
 }
 
-const deleteConsumer = defineCommand<ConsumerOptions>({
+const deleteConsumer = defineStreamCommand<ConsumerOptions>({
   name: 'xgroup|delconsumer',
   arity: 5,
   flags: Flag.Write | Flag.Frees,
   keys: keysAt(['RW', 'delete'], 2),
-  group: 'stream',
-  since: '5.0.0',
   summary: 'Deletes a consumer and its pending entries, which a policy retries; returns how many those were.',
   complexity: 'O(N) in its pending entries',
   parse: parseConsumer,

@@ -4,7 +4,7 @@ import type { ReplyError } from '../../../base/errors.js'
 import { addCounts, COUNT_MAX } from '../../../types/stream/count.js'
 import type { Count } from '../../../types/stream/stream-api.js'
 import { preloadExistence, preloadPending } from '../../../types/stream/preload.js'
-import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { defineStreamCommand, Flag, keysAt } from '../../table/spec.js'
 import { tryParse, unwrap } from '../arguments.js'
 import { commandExtension, extensionOf } from '../extension.js'
 import { withRoom } from '../forms.js'
@@ -46,12 +46,11 @@ export function releaseEntries({ stream, group }: FoundGroup, nack: Nack): numbe
   return released
 }
 
-export const xnack = defineCommand<NackCall>({
+export const xnack = defineStreamCommand<NackCall>({
   name: 'xnack',
   arity: -7,
   flags: Flag.Write | Flag.Fast | Flag.Delivers,
   keys: keysAt(['RW', 'update'], 1),
-  group: 'stream',
   since: '8.8.0',
   summary: 'Gives pending entries back to their group, for the next consumer that claims some.',
   complexity: 'O(log N) per ID',

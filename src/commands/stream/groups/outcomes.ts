@@ -10,7 +10,7 @@ import { getCount, putCount } from '../../../types/stream/count.js'
 import type { GroupConsumer, StreamGroup, Count } from '../../../types/stream/stream-api.js'
 import { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
-import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { defineStreamCommand, Flag, keysAt } from '../../table/spec.js'
 import type { CommandSpec } from '../../table/spec.js'
 import { withRoom } from '../forms.js'
 import { groupOf, streamToWrite } from '../lookup.js'
@@ -151,12 +151,11 @@ function applyClaim(group: StreamGroup, consumer: GroupConsumer, bytes: Buffer, 
 }
 
 function outcomeCommand(name: string, summary: string, apply: typeof applyClaim): CommandSpec<never> {
-  return defineCommand<Outcome>({
+  return defineStreamCommand<Outcome>({
     name,
     arity: 5,
     flags: Flag.Write | Flag.Internal,
     keys: keysAt(['RW', 'update'], 1),
-    group: 'stream',
     since: '7.0.0',
     summary,
     parse: parseOutcome,

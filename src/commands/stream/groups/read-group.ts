@@ -6,7 +6,7 @@ import { equalIds, ID_MAX } from '../../../base/stream-id.js'
 import type { Request } from '../../../resp/request.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
-import { defineCommand, Flag } from '../../table/spec.js'
+import { defineStreamCommand, Flag } from '../../table/spec.js'
 import { withRoom } from '../forms.js'
 import { streamAt } from '../lookup.js'
 import { BLOCK_NOT, ID_DOLLAR, ID_LAST, ID_MALFORMED, ID_NEW, parseRead } from '../read/options.js'
@@ -74,7 +74,7 @@ function requireProgress(ctx: CommandContext, options: ReadOptions, targets: rea
   for (const { group } of targets) requireNothingWithheld(ctx, group, options)
 }
 
-export const xreadgroup = defineCommand<ReadOptions>({
+export const xreadgroup = defineStreamCommand<ReadOptions>({
   name: 'xreadgroup',
   arity: -7,
   flags: Flag.Write | Flag.Blocking | Flag.MovableKeys | Flag.Delivers,
@@ -86,8 +86,6 @@ export const xreadgroup = defineCommand<ReadOptions>({
       locate: locateStreams,
     },
   ],
-  group: 'stream',
-  since: '5.0.0',
   summary: 'New or pending entries of one or more streams for a consumer of a group; can wait for new ones.',
   complexity: 'O(log N) per stream, then a copy of the bytes of the entries and a record per entry',
   syntax:

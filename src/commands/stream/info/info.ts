@@ -11,7 +11,7 @@ import type { CommandContext } from '../../table/context.js'
 import { defineContainer } from '../../shared/container.js'
 import { helpRow } from '../../shared/help.js'
 import { ListedReply } from '../../shared/long-reply.js'
-import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { defineStreamCommand, Flag, keysAt } from '../../table/spec.js'
 import { tryParse, COUNT_ALL, unwrap, subcommandSyntax } from '../arguments.js'
 import { streamAt } from '../lookup.js'
 import { writeEntry } from '../read/replies.js'
@@ -145,13 +145,11 @@ function writeListed<T>(
   for (const item of items) write(ctx.reply, item)
 }
 
-const stream = defineCommand<StreamOptions>({
+const stream = defineStreamCommand<StreamOptions>({
   name: 'xinfo|stream',
   arity: -3,
   flags: Flag.ReadOnly,
   keys: keysAt(['RO', 'access'], 2),
-  group: 'stream',
-  since: '5.0.0',
   summary: 'Facts about a stream; in full with its entries, groups, consumers and pending entries.',
   complexity: 'O(1); O(N) in what the full form lists',
   parse: a => ({ key: a.key(), fullCount: tryParse(a, parseFullCount) }),
@@ -163,13 +161,11 @@ const stream = defineCommand<StreamOptions>({
   },
 })
 
-const groups = defineCommand<string>({
+const groups = defineStreamCommand<string>({
   name: 'xinfo|groups',
   arity: 3,
   flags: Flag.ReadOnly,
   keys: keysAt(['RO', 'access'], 2),
-  group: 'stream',
-  since: '5.0.0',
   summary: 'The consumer groups of a stream: progress, lag and how much is pending.',
   complexity: 'O(G) in the groups',
   parse: a => a.key(),
@@ -202,13 +198,11 @@ interface ConsumersOptions {
   group: string
 }
 
-const consumers = defineCommand<ConsumersOptions>({
+const consumers = defineStreamCommand<ConsumersOptions>({
   name: 'xinfo|consumers',
   arity: 4,
   flags: Flag.ReadOnly,
   keys: keysAt(['RO', 'access'], 2),
-  group: 'stream',
-  since: '5.0.0',
   summary: 'The consumers of a group: what they have pending and when they were last seen and active.',
   complexity: 'O(C) in the consumers',
   tips: ['nondeterministic_output'],

@@ -12,7 +12,7 @@ import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { FilteredReply } from '../../shared/filtered-reply.js'
 import { ListedReply, ReadReply } from '../../shared/long-reply.js'
-import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { defineStreamCommand, Flag, keysAt } from '../../table/spec.js'
 import { groupAt } from '../lookup.js'
 import { stepEntries } from '../steps.js'
 import { endAt, startAt, takeCount } from '../arguments.js'
@@ -167,13 +167,11 @@ function runPending(ctx: CommandContext, options: PendingOptions): void {
   else writeRows(ctx, group, options)
 }
 
-export const xpending = defineCommand<PendingOptions>({
+export const xpending = defineStreamCommand<PendingOptions>({
   name: 'xpending',
   arity: -3,
   flags: Flag.ReadOnly,
   keys: keysAt(['RO', 'access'], 1),
-  group: 'stream',
-  since: '5.0.0',
   summary: 'Pending entries of a group: a summary, or the entries of a range, with owner, idle time and deliveries.',
   complexity: 'O(log N) to find the start, then O(1) per entry; O(C) in the owners for the summary',
   tips: ['nondeterministic_output'],

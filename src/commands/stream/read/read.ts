@@ -9,20 +9,18 @@ import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { LONG_REPLY_BYTES } from '../../shared/long-reply.js'
-import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { defineStreamCommand, Flag, keysAt } from '../../table/spec.js'
 import { COUNT_ALL, endAt, startAt, takeCount } from '../arguments.js'
 import { streamAt } from '../lookup.js'
 import { entriesReply, LongEntriesReply, writeEntries, rangeReply } from './replies.js'
 import type { RankRange } from './replies.js'
 import { atOnceBytesMax, requireRangeFits } from './reply-size.js'
 
-export const xlen = defineCommand<string>({
+export const xlen = defineStreamCommand<string>({
   name: 'xlen',
   arity: 2,
   flags: Flag.ReadOnly | Flag.Fast,
   keys: keysAt(['RO'], 1),
-  group: 'stream',
-  since: '5.0.0',
   summary: 'Number of entries in a stream.',
   complexity: 'O(1)',
   parse: a => a.key(),
@@ -130,13 +128,11 @@ export function preloadRangeOf(db: Database, key: string, start: StreamId, end: 
   if (entry?.type === 'stream') preloadRange(entry.value as StreamValue, start, end, count)
 }
 
-export const xrange = defineCommand<RangeOptions>({
+export const xrange = defineStreamCommand<RangeOptions>({
   name: 'xrange',
   arity: -4,
   flags: Flag.ReadOnly,
   keys: keysAt(['RO', 'access'], 1),
-  group: 'stream',
-  since: '5.0.0',
   summary: 'Entries between two IDs, ascending.',
   complexity: 'O(log N) to find the start, then a copy of the bytes of the entries',
   parse: a => parseRange(a, false),
@@ -144,13 +140,11 @@ export const xrange = defineCommand<RangeOptions>({
   run: (ctx, options) => runRange(ctx, options, false),
 })
 
-export const xrevrange = defineCommand<RangeOptions>({
+export const xrevrange = defineStreamCommand<RangeOptions>({
   name: 'xrevrange',
   arity: -4,
   flags: Flag.ReadOnly,
   keys: keysAt(['RO', 'access'], 1),
-  group: 'stream',
-  since: '5.0.0',
   summary: 'Entries between two IDs, descending; the higher ID comes first.',
   complexity: 'O(log N) to find the start, then a copy of the bytes of the entries',
   parse: a => parseRange(a, true),

@@ -10,7 +10,7 @@ import { firstIdOf } from '../../../types/stream/entries/entry-run.js'
 import { Stream } from '../../../types/stream/stream-api.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext, SharedResult, Wait } from '../../table/context.js'
-import { defineCommand, Flag } from '../../table/spec.js'
+import { defineStreamCommand, Flag } from '../../table/spec.js'
 import { streamAt, streamIfAny } from '../lookup.js'
 import { BLOCK_NOT, budgetOf, ID_DOLLAR, ID_LAST, ID_MALFORMED, ID_NEW, parseRead } from './options.js'
 import type { ReadOptions } from './options.js'
@@ -150,7 +150,7 @@ class ReadWait implements Wait {
   }
 }
 
-export const xread = defineCommand<ReadOptions>({
+export const xread = defineStreamCommand<ReadOptions>({
   name: 'xread',
   arity: -4,
   flags: Flag.ReadOnly | Flag.Blocking | Flag.MovableKeys,
@@ -161,8 +161,6 @@ export const xread = defineCommand<ReadOptions>({
       find: { lastKey: -1, step: 1, limit: 2 },
     },
   ],
-  group: 'stream',
-  since: '5.0.0',
   summary: 'Entries after given IDs of one or more streams; can wait until there are some.',
   complexity: 'O(log N) per stream, then a copy of the bytes of the entries',
   parse: a => parseRead(a, false),

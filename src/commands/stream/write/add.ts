@@ -18,7 +18,7 @@ import type { StreamValue } from '../../../types/stream/stream-api.js'
 import { windowRoom } from '../../../types/stream/packed/packed-idempotence.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
-import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { defineStreamCommand, Flag, keysAt } from '../../table/spec.js'
 import { idAt } from '../arguments.js'
 import { extensionToAdd } from '../extension.js'
 import { putStream, withRoom } from '../forms.js'
@@ -196,13 +196,11 @@ function answersDuplicate(
   return true
 }
 
-export const xadd = defineCommand<AddOptions>({
+export const xadd = defineStreamCommand<AddOptions>({
   name: 'xadd',
   arity: -5,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
   keys: keysAt(['RW', 'update'], 1),
-  group: 'stream',
-  since: '5.0.0',
   summary: 'Adds an entry at the end of a stream, which is created if needed, and trims it if asked.',
   complexity: 'O(1) to add; to trim, O(N) in the entries removed',
   tips: ['nondeterministic_output'],

@@ -11,7 +11,7 @@ import type { ReferencePolicy, StreamValue } from '../../../types/stream/stream-
 import { hasChunks, preloadDeletion, preloadPending } from '../../../types/stream/preload.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
-import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { defineStreamCommand, Flag, keysAt } from '../../table/spec.js'
 import { takeIds, tryParse, unwrap } from '../arguments.js'
 import { extensionOf } from '../extension.js'
 import { acknowledge } from '../groups/ack.js'
@@ -101,13 +101,11 @@ interface IdsOptions {
   ids: StreamId[] | ReplyError
 }
 
-export const xdel = defineCommand<IdsOptions>({
+export const xdel = defineStreamCommand<IdsOptions>({
   name: 'xdel',
   arity: -3,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
   keys: keysAt(['RW', 'delete'], 1),
-  group: 'stream',
-  since: '5.0.0',
   summary: 'Deletes entries by ID and returns how many there were; the key stays even when the stream becomes empty.',
   complexity: 'O(log N) per ID',
   parse: a => ({ key: a.key(), ids: tryParse(a, takeIds) }),
@@ -129,12 +127,11 @@ interface DeleteOptions {
   readonly deletion: Deletion | ReplyError
 }
 
-export const xdelex = defineCommand<DeleteOptions>({
+export const xdelex = defineStreamCommand<DeleteOptions>({
   name: 'xdelex',
   arity: -5,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
   keys: keysAt(['RW', 'delete'], 1),
-  group: 'stream',
   since: '8.2.0',
   summary: 'Deletes entries by ID with what refers to them, or only those that no group needs any more.',
   complexity: 'O(log N) per ID and group',
@@ -157,12 +154,11 @@ function preloadAckDelete({ stream, group }: FoundGroup, { ids, policy }: Deleti
   preloadDeletion(stream, unwrap(ids), policy)
 }
 
-export const xackdel = defineCommand<AckDeleteOptions>({
+export const xackdel = defineStreamCommand<AckDeleteOptions>({
   name: 'xackdel',
   arity: -6,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
   keys: keysAt(['RW', 'update', 'delete'], 1),
-  group: 'stream',
   since: '8.2.0',
   summary: 'Acknowledges entries for a group and deletes them, or only those that no other group needs any more.',
   complexity: 'O(log N) per ID and group',

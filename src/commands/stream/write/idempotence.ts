@@ -14,7 +14,7 @@ import { digestOfId, digestOfPairs } from '../../../types/stream/stream-api.js'
 import type { IdempotenceLimits, Stream } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
-import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import { defineStreamCommand, Flag, keysAt } from '../../table/spec.js'
 import { takeId } from '../arguments.js'
 import { inPages, pagedStream, withRoom } from '../forms.js'
 import { streamToWrite } from '../lookup.js'
@@ -144,12 +144,11 @@ function addedMsOf(id: StreamId, nowMs: number): number {
   return compareIds(id, now) < 0 ? id.msHi * 2 ** 32 + id.msLo : nowMs
 }
 
-export const xidmprecord = defineCommand<RecordOptions>({
+export const xidmprecord = defineStreamCommand<RecordOptions>({
   name: 'xidmprecord',
   arity: 5,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
   keys: keysAt(['RW', 'update'], 1),
-  group: 'stream',
   since: '8.6.2',
   summary: 'Records the idempotent ID of an existing entry, for tools that rebuild streams.',
   complexity: 'O(1)',

@@ -6,7 +6,7 @@ import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { JOURNALED_SETTINGS, replaySettings } from '../../table/settings.js'
 import type { WriteSettings } from '../../table/settings.js'
-import { defineCommand, Flag } from '../../table/spec.js'
+import { defineStreamCommand, Flag } from '../../table/spec.js'
 import type { CommandSpec } from '../../table/spec.js'
 
 export const NODE_LIMITS_COMMAND = 'XNODELIMITS'
@@ -29,12 +29,10 @@ export function nodeLimits(ctx: CommandContext): NodeLimits {
 }
 
 export const nodeLimitsCommands: readonly CommandSpec<never>[] = [
-  defineCommand({
+  defineStreamCommand({
     name: NODE_LIMITS_COMMAND.toLowerCase(),
     arity: -3,
     flags: Flag.Write | Flag.Internal,
-    keys: [],
-    group: 'stream',
     since: '7.0.0',
     summary: 'Sets the limits that the effects behind it were made under.',
     parse(args: Args) {

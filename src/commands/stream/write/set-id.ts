@@ -7,7 +7,7 @@ import type { StreamId } from '../../../base/stream-id.js'
 import type { Count } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
 import { Flag } from '../../table/metadata.js'
-import { defineCommand, keysAt } from '../../table/spec.js'
+import { defineStreamCommand, keysAt } from '../../table/spec.js'
 import { takeId } from '../arguments.js'
 import { extensionOf } from '../extension.js'
 import { streamToWrite } from '../lookup.js'
@@ -37,13 +37,11 @@ function parseSetId(a: Args): SetIdOptions {
   return options
 }
 
-export const xsetid = defineCommand<SetIdOptions>({
+export const xsetid = defineStreamCommand<SetIdOptions>({
   name: 'xsetid',
   arity: -3,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
   keys: keysAt(['RW', 'update'], 1),
-  group: 'stream',
-  since: '5.0.0',
   summary: 'Sets the last ID of a stream, and its counters, for tools that rebuild streams.',
   complexity: 'O(1)',
   parse: parseSetId,

@@ -12,7 +12,7 @@ import { trimWithReferences } from '../../../types/stream/stream-api.js'
 import type { SearchRange, StreamValue, Trim, Trimmable } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/metadata.js'
-import { defineCommand, keysAt } from '../../table/spec.js'
+import { defineStreamCommand, keysAt } from '../../table/spec.js'
 import { extensionOf } from '../extension.js'
 import type { RemovalObserver } from '../extension.js'
 import { noteRemoval } from '../forms.js'
@@ -175,13 +175,11 @@ interface TrimOptions {
   trim: TrimClause
 }
 
-export const xtrim = defineCommand<TrimOptions>({
+export const xtrim = defineStreamCommand<TrimOptions>({
   name: 'xtrim',
   arity: -4,
   flags: Flag.Write | Flag.Frees,
   keys: keysAt(['RW', 'delete'], 1),
-  group: 'stream',
-  since: '5.0.0',
   summary: 'Removes the oldest entries until a length or a lowest ID is reached; returns how many were removed.',
   complexity: 'O(N) in the entries removed; with ~ in the nodes removed',
   tips: ['nondeterministic_output'],
