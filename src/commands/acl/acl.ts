@@ -2,6 +2,7 @@
 // what a change means to clients that are connected: those of a user that is gone, and subscribers who lost a channel,
 // are closed.
 
+import { writeField, writeValue } from '../shared/reply-fields.js'
 import { randomBytes } from 'node:crypto'
 import { ReplyError, quoting, replyErrors } from '../../base/errors.js'
 import { WorkingMemory } from '../../base/working-memory.js'
@@ -113,9 +114,7 @@ function getUser({ reply, server }: CommandContext, name: string): void {
   reply.latin1('flags')
   reply.set(user.flags.length)
   for (const flag of user.flags) reply.latin1(flag)
-  reply.latin1('passwords')
-  reply.array(user.passwords.length)
-  for (const hash of user.passwords) reply.latin1(hash)
+  writeField(reply, 'passwords', user.passwords)
   writeSelector(reply, root.describe())
   reply.latin1('selectors')
   reply.array(more.length)
@@ -126,12 +125,9 @@ function getUser({ reply, server }: CommandContext, name: string): void {
 }
 
 function writeSelector(reply: Reply, { commands, keys, channels }: SelectorTexts): void {
-  reply.latin1('commands')
-  reply.latin1(commands)
-  reply.latin1('keys')
-  reply.latin1(keys)
-  reply.latin1('channels')
-  reply.latin1(channels)
+  writeField(reply, 'commands', commands)
+  writeField(reply, 'keys', keys)
+  writeField(reply, 'channels', channels)
 }
 
 // --- files
@@ -164,11 +160,7 @@ function save({ reply, server }: CommandContext): void {
 // --- what is allowed
 
 function listCategories({ reply, server }: CommandContext, category: string | undefined): void {
-  if (category === undefined) {
-    reply.array(CATEGORIES.length)
-    for (const name of CATEGORIES) reply.latin1(name)
-    return
-  }
+  if (category === undefined) return writeValue(reply, CATEGORIES)
   const rows = server.users.catalog.category(category)
   if (rows === undefined) throw new ReplyError(quoting`ERR Unknown category '${category.slice(0, 128)}'`)
   reply.array(rows.length)
@@ -218,22 +210,14 @@ function showLog({ reply, server }: CommandContext, wanted: number | 'reset'): v
   reply.array(shown.length)
   for (const { entry, count, id, createdMs } of shown) {
     reply.map(10)
-    reply.latin1('count')
-    reply.integer(count)
-    for (const field of ['reason', 'context', 'object', 'username'] as const) {
-      reply.latin1(field)
-      reply.latin1(entry[field])
-    }
+    writeField(reply, 'count', count)
+    for (const field of ['reason', 'context', 'object', 'username'] as const) writeField(reply, field, entry[field])
     reply.latin1('age-seconds')
     reply.double((nowMs - entry.atMs) / 1000)
-    reply.latin1('client-info')
-    reply.latin1(entry.clientInfo)
-    reply.latin1('entry-id')
-    reply.integer(id)
-    reply.latin1('timestamp-created')
-    reply.integer(createdMs)
-    reply.latin1('timestamp-last-updated')
-    reply.integer(entry.atMs)
+    writeField(reply, 'client-info', entry.clientInfo)
+    writeField(reply, 'entry-id', id)
+    writeField(reply, 'timestamp-created', createdMs)
+    writeField(reply, 'timestamp-last-updated', entry.atMs)
   }
 }
 
@@ -302,9 +286,8 @@ const subcommands: readonly CommandSpec<never>[] = [
     summary: 'All users, each as a line of an aclfile.',
     complexity: 'O(N) in the number of users',
     run({ reply, server }) {
-      const { all } = server.users
-      reply.array(all.length)
-      for (const user of all) reply.latin1(user.line())
+      const texts = server.users.all.map(user => user.line())
+      writeValue(reply, texts)
     },
   }),
   defineAclCommand({
@@ -346,9 +329,8 @@ const subcommands: readonly CommandSpec<never>[] = [
     summary: 'The names of all users.',
     complexity: 'O(N) in the number of users',
     run({ reply, server }) {
-      const { all } = server.users
-      reply.array(all.length)
-      for (const user of all) reply.latin1(user.name)
+      const texts = server.users.all.map(user => user.name)
+      writeValue(reply, texts)
     },
   }),
   defineAclCommand({

@@ -2,6 +2,7 @@
 // and who is told is exec/tracking's.
 
 import { ReplyError, quoting, replyErrors } from '../../base/errors.js'
+import { writeField } from '../shared/reply-fields.js'
 import type { Args } from '../table/args.js'
 import { clientRow } from './client-row.js'
 import type { CommandContext } from '../table/context.js'
@@ -136,11 +137,8 @@ function info({ session, reply }: CommandContext): void {
   reply.latin1('flags')
   reply.set(flags.length)
   for (const flag of flags) reply.latin1(flag)
-  reply.latin1('redirect')
-  reply.integer(redirectionOf(session))
-  reply.latin1('prefixes')
-  reply.array(prefixes.length)
-  for (const prefix of prefixes) reply.latin1(prefix)
+  writeField(reply, 'redirect', redirectionOf(session))
+  writeField(reply, 'prefixes', prefixes)
 }
 
 export const clientTrackingRows: readonly CommandSpec<never>[] = [

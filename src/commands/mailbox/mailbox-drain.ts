@@ -3,6 +3,7 @@
 //
 // Invariant: the watermark moves past a record only after all its groups and its dispatch id are written.
 
+import { writeValue } from '../shared/reply-fields.js'
 import { hashTag } from 'millrace-client/shared/hash-slot'
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { equalIds, ID_MAX, idOf } from '../../base/stream-id.js'
@@ -209,9 +210,7 @@ export const mbdrain = defineMailboxCommand<Drain>({
     requireMailboxAccess(ctx, drain)
     const counts = { records: 0, groups: 0, duplicates: 0, expired: 0, replayed: 0 }
     const stop = drainInto(counts, ctx, drain)
-    ctx.reply.array(6)
-    ctx.reply.latin1(stop)
-    for (const count of Object.values(counts)) ctx.reply.integer(count)
+    writeValue(ctx.reply, [stop, ...Object.values(counts)])
   },
 })
 

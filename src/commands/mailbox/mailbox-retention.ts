@@ -1,5 +1,6 @@
 // MBTRIM and MBINFO: removing a mailbox's old events, and asking what it has lost and holds.
 
+import { writeValue } from '../shared/reply-fields.js'
 import type { Args } from '../table/args.js'
 import { Flag, keysAt } from '../table/spec.js'
 import { checkAhead, defineMailboxCommand, OFFSET_MAX, takeAhead, takeBetween, takePlace } from './mailbox-arguments.js'
@@ -22,14 +23,8 @@ function parse(a: Args, takesBefore: boolean): Options {
 
 function writeRetention(mailbox: Mailbox): void {
   const { state, nowS } = mailbox
-  const { reply } = mailbox.ctx
   const days = state.days.filter(day => mailbox.isActive(day)).map(day => day.number)
-  reply.array(4)
-  reply.integer(state.gapAt(nowS))
-  reply.integer(state.trim)
-  reply.integer(state.highest)
-  reply.array(days.length)
-  for (const day of days.toSorted((a, b) => a - b)) reply.integer(day)
+  writeValue(mailbox.ctx.reply, [state.gapAt(nowS), state.trim, state.highest, days.toSorted((a, b) => a - b)])
 }
 
 export const mbtrim = defineMailboxCommand<Options>({

@@ -8,7 +8,7 @@ import { decodeLibraries, encodeLibraries } from '../../rdb/libraries-payload.js
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineContainer } from '../shared/container.js'
-import { writeMap } from '../shared/reply-fields.js'
+import { writeField, writeMap } from '../shared/reply-fields.js'
 import { parseKeyCount, runFlags, scriptKeys } from './script.js'
 import { SCRIPT_FLAG_NAMES } from '../table/scripts.js'
 import type { Library, LibraryFunction } from '../table/scripts.js'
@@ -73,12 +73,7 @@ function writeLibrary(reply: Reply, library: Library, withCode: boolean): void {
 }
 
 function writeFunction(reply: Reply, { name, description, flags }: LibraryFunction): void {
-  reply.map(3)
-  reply.latin1('name')
-  reply.latin1(name)
-  reply.latin1('description')
-  if (description === undefined) reply.nullBulk()
-  else reply.latin1(description)
+  writeMap(reply, { name, description }, 1)
   reply.latin1('flags')
   const names = SCRIPT_FLAG_NAMES.filter(([flag]) => (flags & flag) !== 0)
   reply.set(names.length)
@@ -96,13 +91,11 @@ function runStats(ctx: CommandContext): void {
   if (running === undefined) reply.nullBulk()
   else {
     reply.map(3)
-    reply.latin1('name')
-    reply.latin1(running.name)
+    writeField(reply, 'name', running.name)
     reply.latin1('command')
     reply.array(running.command.length)
     for (const word of running.command) reply.bulk(word)
-    reply.latin1('duration_ms')
-    reply.integer(running.durationMs)
+    writeField(reply, 'duration_ms', running.durationMs)
   }
   reply.latin1('engines')
   reply.map(1)

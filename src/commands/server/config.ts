@@ -5,6 +5,7 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { ConfigChange } from '../../config/config.js'
 import { CREDENTIALS } from '../../config/credentials.js'
 import type { Request } from '../../resp/request.js'
+import { writeFields } from '../shared/reply-fields.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { isLocal } from '../shared/local-client.js'
@@ -95,14 +96,7 @@ const subcommands: readonly CommandSpec<never>[] = [
     parse(args) {
       return args.texts()
     },
-    run({ reply, server }, patterns) {
-      const found = server.config.match(patterns)
-      reply.map(found.length)
-      for (const [name, text] of found) {
-        reply.latin1(name)
-        reply.latin1(text)
-      }
-    },
+    run: ({ reply, server }, patterns) => writeFields(reply, server.config.match(patterns)),
   }),
   defineConfigCommand({
     name: 'config|set',

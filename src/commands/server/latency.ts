@@ -1,6 +1,7 @@
 // LATENCY: spikes that the monitor has seen, and how long commands take. Samples are kept by exec/latency.
 
 import { ReplyError, quoting } from '../../base/errors.js'
+import { writeField, writeValue } from '../shared/reply-fields.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineContainer } from '../shared/container.js'
@@ -21,22 +22,12 @@ function latest({ reply, server }: CommandContext): void {
   reply.array(events.size)
   for (const [name, { samples, maxMs }] of events) {
     const last = samples[samples.length - 1]
-    reply.array(4)
-    reply.latin1(name)
-    reply.integer(last[0])
-    reply.integer(last[1])
-    reply.integer(maxMs)
+    writeValue(reply, [name, last[0], last[1], maxMs])
   }
 }
 
 function history({ reply, server }: CommandContext, event: string): void {
-  const samples = server.latency.events.get(event)?.samples ?? []
-  reply.array(samples.length)
-  for (const [second, ms] of samples) {
-    reply.array(2)
-    reply.integer(second)
-    reply.integer(ms)
-  }
+  writeValue(reply, server.latency.events.get(event)?.samples ?? [])
 }
 
 function graph({ reply, server }: CommandContext, event: string): void {
@@ -79,8 +70,7 @@ function histogram({ reply, server }: CommandContext, asked: readonly string[]):
   for (const { name, counted } of found) {
     reply.latin1(name)
     reply.map(2)
-    reply.latin1('calls')
-    reply.integer(counted.calls)
+    writeField(reply, 'calls', counted.calls)
     reply.latin1('histogram_usec')
     reply.map(counted.buckets.length)
     for (const [us, calls] of counted.buckets) {

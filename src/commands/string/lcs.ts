@@ -3,6 +3,7 @@
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { commonSubsequence, commonSubsequenceBytes } from '../../types/string/common-subsequence.js'
 import type { CommonRange } from '../../types/string/common-subsequence.js'
+import { writeField, writeValue } from '../shared/reply-fields.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineStringCommand, Flag, keysAt } from '../table/spec.js'
@@ -46,12 +47,8 @@ function replyRanges(ctx: CommandContext, ranges: readonly CommonRange[], option
   ctx.reply.array(wanted.length)
   for (const { aFrom, aTo, bFrom, bTo } of wanted) {
     ctx.reply.array(options.matchLengths ? 3 : 2)
-    ctx.reply.array(2)
-    ctx.reply.integer(aFrom)
-    ctx.reply.integer(aTo)
-    ctx.reply.array(2)
-    ctx.reply.integer(bFrom)
-    ctx.reply.integer(bTo)
+    writeValue(ctx.reply, [aFrom, aTo])
+    writeValue(ctx.reply, [bFrom, bTo])
     if (options.matchLengths) ctx.reply.integer(aTo - aFrom + 1)
   }
 }
@@ -79,7 +76,6 @@ export const lcs = defineStringCommand({
     ctx.reply.map(2)
     ctx.reply.latin1('matches')
     replyRanges(ctx, common.ranges, options)
-    ctx.reply.latin1('len')
-    ctx.reply.integer(common.bytes.length)
+    writeField(ctx.reply, 'len', common.bytes.length)
   },
 })

@@ -1,5 +1,6 @@
 // XTENANT: sets the limits of one tenant of a group with FAIRBY, shows it, and purges it.
 
+import { writeFields } from '../../shared/reply-fields.js'
 import { fieldsOfOption, optionsIn, TENANT_OPTIONS } from 'millrace-client/shared/policy-options'
 import type { GroupLimit, TenantOptions } from 'millrace-client/shared/policy-options'
 import { ReplyError, replyErrors } from '../../../base/errors.js'
@@ -27,7 +28,7 @@ import { parseTenantOptions, takeName } from '../policy/group-options.js'
 import { reindexPending } from './group-timer.js'
 import { absentPolicyOf, createForPause } from '../prefix/absent-streams.js'
 import { nextPolicyOf } from '../prefix/adoption.js'
-import { policyGroup, writeFields } from '../policy/policies.js'
+import { policyGroup } from '../policy/policies.js'
 
 const NEEDS_FAIRBY = 'ERR XTENANT needs a group with FAIRBY'
 

@@ -1,5 +1,6 @@
 // XTENANTS: the largest or oldest tenants of a group with FAIRBY.
 
+import { writeFields } from '../../shared/reply-fields.js'
 import type { FieldValue } from 'millrace-client/shared/policy-options'
 import { ReplyError } from '../../../base/errors.js'
 import { formatId } from '../../../base/stream-id.js'
@@ -14,7 +15,6 @@ import type { Args } from '../../table/args.js'
 import { Flag } from '../../table/spec.js'
 import { takeInRange } from '../../stream/arguments.js'
 import { defineQueueCommand, READS_KEY } from '../define.js'
-import { writeFields } from '../policy/policies.js'
 
 const COUNT_DEFAULT = 10
 const COUNT_MAX = 100

@@ -1,6 +1,7 @@
 // XJOBRETRY, XJOBPROMOTE and XJOBREMOVE act on jobs by their IDs, or on one step of those that match a filter.
 // XJOBREVOKE withdraws the tokens of requests that may still be on their way.
 
+import { writeValue } from '../../shared/reply-fields.js'
 import { isFinalState, JOB_STATES } from 'millrace-client/shared/job-limits'
 import type { JobState } from 'millrace-client/shared/job-limits'
 import { ReplyError } from '../../../base/errors.js'
@@ -17,7 +18,6 @@ import { Flag } from '../../table/metadata.js'
 import { keysAt } from '../../table/spec.js'
 import { takeInRange } from '../../stream/arguments.js'
 import { defineQueueCommand, UPDATES_KEY } from '../define.js'
-import { writeValue } from '../policy/policies.js'
 import { takeJobId, takeOnceToken, takeOwnToken } from './job-arguments.js'
 import { catchUp } from './job-catch-up.js'
 import { jobsNeeded } from './job-config.js'

@@ -1,5 +1,6 @@
 // XJOBSET and XJOBINFO: whether a stream keeps job records. Also the forms of XCFGRESTORE that store and remove them.
 
+import { writeFields } from '../../shared/reply-fields.js'
 import { KEEP_MS_DEFAULT } from 'millrace-client/shared/job-limits'
 import { quoting, ReplyError, unlessCorrupt } from '../../../base/errors.js'
 import { jobsOf, limitsOf, policyOf } from '../../../types/queue/accessors.js'
@@ -21,7 +22,7 @@ import { Flag } from '../../table/metadata.js'
 import { takeInRange } from '../../stream/arguments.js'
 import { defineQueueCommand, READS_KEY, UPDATES_KEY } from '../define.js'
 import { setPolicy } from '../policy/stream-options.js'
-import { EFFECT_FRAMING_BYTES, ensureStreamPolicy, writeFields } from '../policy/policies.js'
+import { EFFECT_FRAMING_BYTES, ensureStreamPolicy } from '../policy/policies.js'
 import { takeBounded } from './job-arguments.js'
 import { INDEX_BATCH } from './job-catch-up.js'
 import type { JobStream } from './job-store.js'

@@ -1,5 +1,6 @@
 // XJOBCOUNTS, XJOBHISTORY, XJOBSCAN and XJOBDETAILS: they count and list the jobs of a queue.
 
+import { writeFields, writeValue } from '../../shared/reply-fields.js'
 import { isFinalState, JOB_STATES } from 'millrace-client/shared/job-limits'
 import { causeOf } from '../../../base/error-cause.js'
 import { formatId } from '../../../base/stream-id.js'
@@ -15,7 +16,6 @@ import type { Args } from '../../table/args.js'
 import { Flag } from '../../table/metadata.js'
 import { takeInRange } from '../../stream/arguments.js'
 import { defineQueueCommand, READS_KEY } from '../define.js'
-import { writeFields, writeValue } from '../policy/policies.js'
 import { takeJobId } from './job-arguments.js'
 import { catchUp } from './job-catch-up.js'
 import { jobsNeeded } from './job-config.js'

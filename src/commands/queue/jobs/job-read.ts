@@ -1,5 +1,6 @@
 // XJOBGET, XJOBFIELDS, XJOBWAIT and XJOBENDED: they read job records, and wait for jobs to end.
 
+import { writeFields, writeValue } from '../../shared/reply-fields.js'
 import { isFinalState, JOBS_READ_MAX, RESULT_BYTES_MAX } from 'millrace-client/shared/job-limits'
 import type { FieldValue } from 'millrace-client/shared/policy-options'
 import { ReplyError } from '../../../base/errors.js'
@@ -15,7 +16,6 @@ import type { CommandContext, Wait } from '../../table/context.js'
 import { Flag } from '../../table/metadata.js'
 import { takeInRange } from '../../stream/arguments.js'
 import { defineQueueCommand, READS_KEY } from '../define.js'
-import { writeFields, writeValue } from '../policy/policies.js'
 import { takeJobId } from './job-arguments.js'
 import { jobsNeeded } from './job-config.js'
 import { ownFieldsOf } from './job-data.js'

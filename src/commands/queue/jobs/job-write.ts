@@ -1,5 +1,6 @@
 // XJOBDONE and XJOBCANCEL: the forms of XACK and XCANCEL that know about job records. They are journaled as those are.
 
+import { writeValue } from '../../shared/reply-fields.js'
 import { RESULT_BYTES_MAX } from 'millrace-client/shared/job-limits'
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import type { StreamId } from '../../../base/stream-id.js'
@@ -14,7 +15,7 @@ import { defineQueueCommand, UPDATES_KEY } from '../define.js'
 import { acknowledgeJobs } from '../policy/acknowledged.js'
 import { takeId } from '../../stream/arguments.js'
 import { cancelEntries } from '../delivery/cancel.js'
-import { EFFECT_FRAMING_BYTES, writeValue } from '../policy/policies.js'
+import { EFFECT_FRAMING_BYTES } from '../policy/policies.js'
 import { unscheduleEntry } from '../schedule/schedule.js'
 import { takeBounded, takeJobId, takeOnceToken, takeProgress } from './job-arguments.js'
 import { jobsNeeded } from './job-config.js'

@@ -1,5 +1,6 @@
 // XCFGSET and XCFGGET: the settings of a stream, which are Redis' idempotence limits and the stream's policy.
 
+import { writeFields } from '../../shared/reply-fields.js'
 import { GROUP_OPTIONS } from 'millrace-client/shared/policy-options'
 import type { GroupOptions } from 'millrace-client/shared/policy-options'
 import { ReplyError, replyErrors } from '../../../base/errors.js'
@@ -26,7 +27,7 @@ import { idempotenceDefaults } from '../../stream/write/idempotence.js'
 import { replyDigests } from './state-digest.js'
 import { parseStreamConfig, setPolicy } from './stream-options.js'
 import type { StreamConfig } from './stream-options.js'
-import { EFFECT_FRAMING_BYTES, policyStream, slowestGroup, STREAM_COUNTERS, writeFields } from './policies.js'
+import { EFFECT_FRAMING_BYTES, policyStream, slowestGroup, STREAM_COUNTERS } from './policies.js'
 import { nextDueMs } from '../schedule/due.js'
 
 const FORM_AT = 2

@@ -1,5 +1,6 @@
 // The GROUP forms of XCFGSET and XCFGGET.
 
+import { writeFields } from '../../shared/reply-fields.js'
 import { fieldsOfOption, GROUP_OPTIONS, optionsIn } from 'millrace-client/shared/policy-options'
 import type { FieldValue, GroupOptions } from 'millrace-client/shared/policy-options'
 import { ReplyError } from '../../../base/errors.js'
@@ -31,7 +32,7 @@ import { jobsToChange } from '../jobs/job-store.js'
 import { keepLetterStream } from '../jobs/letter-streams.js'
 import { absentPolicyOf, createForPause } from '../prefix/absent-streams.js'
 import { nextPolicyOf, profileOf } from '../prefix/adoption.js'
-import { policyGroup, writeFields } from './policies.js'
+import { policyGroup } from './policies.js'
 
 export const OWN_TARGET = 'ERR DEADLETTER must name another stream'
 const WEIGHTS_LISTED_MAX = 1000

@@ -1,10 +1,8 @@
 // What commands share about policies: their records, their counters and the MAXBACKLOG check.
 
-import type { FieldValue } from 'millrace-client/shared/policy-options'
 import { DiskLevel } from '../../../base/disk-headroom.js'
 import { CorruptionError, ReplyError, unlessCorrupt } from '../../../base/errors.js'
 import { STREAM_ID_TEXT_BYTES_MAX } from '../../../base/stream-id.js'
-import type { Reply } from '../../../resp/reply.js'
 import { isMember, limitsOf, policiesOf, policyOf, policyRecordOf } from '../../../types/queue/accessors.js'
 import type { PackedPolicies } from '../../../types/queue/packed/packed-policies.js'
 import { SECTION } from '../../../types/queue/packed/section.js'
@@ -144,27 +142,4 @@ export function addToCounter(
   counters.setCounter(name, value)
   ctx.effect('XCFGRESTORE', key, 'COUNTER', name, value)
   ctx.server.timers?.count(name, delta)
-}
-
-type ReplyValue = FieldValue | undefined | readonly ReplyValue[]
-
-/** Strings are latin1. */
-export function writeValue(reply: Reply, value: ReplyValue): void {
-  if (value === undefined || value === null) reply.nullBulk()
-  else if (typeof value === 'number') reply.integer(value)
-  else if (typeof value === 'string') reply.latin1(value)
-  else {
-    reply.array(value.length)
-    for (const item of value) writeValue(reply, item)
-  }
-}
-
-/** As a map. @param further how many more fields the caller writes */
-export function writeFields(
-  reply: Reply,
-  fields: readonly (readonly [string, FieldValue | undefined])[],
-  further = 0,
-): void {
-  reply.map(fields.length + further)
-  for (const field of fields) for (const value of field) writeValue(reply, value)
 }

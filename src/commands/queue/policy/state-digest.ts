@@ -1,6 +1,7 @@
 // XCFGGET … DIGEST: a checksum for each kind of state that no command lists in full. It works in short steps. Each
 // is a sum over items, so it does not depend on the order in which a server keeps them.
 
+import { writeFields } from '../../shared/reply-fields.js'
 import { createHash } from 'node:crypto'
 import { formatId } from '../../../base/stream-id.js'
 import { GROUP_TREES, IDEMPOTENT_IDS, RECEIPTS } from '../../../rdb/losses.js'
@@ -17,7 +18,6 @@ import type { ProducerWindow } from '../../../types/stream/idempotence-window.js
 import { Stream } from '../../../types/stream/stream-api.js'
 import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
-import { writeFields } from './policies.js'
 
 /** The work of one step, in items of up to so many bytes. Reading a producer counts as several. */
 const STEP_ITEMS = 1024

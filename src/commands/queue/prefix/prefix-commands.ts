@@ -1,5 +1,6 @@
 // XPREFIXSET, XPREFIXGET, XPREFIXDEL and XPREFIXLIST.
 
+import { writeFields } from '../../shared/reply-fields.js'
 import { fieldsOfOption, GROUP_OPTIONS, optionsIn, STREAM_OPTIONS } from 'millrace-client/shared/policy-options'
 import type { GroupOptions } from 'millrace-client/shared/policy-options'
 import { familyOf } from '../../../base/dead-letter-key.js'
@@ -20,7 +21,6 @@ import { parseGroupOptions } from '../policy/group-options.js'
 import type { GroupConfig } from '../policy/group-options.js'
 import { parseStreamConfig } from '../policy/stream-options.js'
 import type { StreamConfig } from '../policy/stream-options.js'
-import { writeFields } from '../policy/policies.js'
 import { queuesOf } from '../queues-of.js'
 import { adoptSome, mayAdopt } from './adoption-pass.js'
 import { deleteDefinition, PREFIX_LIMITS, setGroupOptions, setStreamOptions } from './catalog-changes.js'

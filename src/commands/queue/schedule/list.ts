@@ -8,12 +8,12 @@ import { decodeScheduled, dueMsOf, firstItems, keyAfter, tokenOf } from '../../.
 import { scheduledFields, withinBytes } from '../../../types/queue/policy/schedule-data.js'
 import { requestFields } from '../../../types/queue/policy/schedule-preload.js'
 import type { StreamPolicy } from '../../../types/queue/policy/stream-policy.js'
+import { writeValue } from '../../shared/reply-fields.js'
 import { streamAt } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/spec.js'
 import { takeInRange } from '../../stream/arguments.js'
 import { defineQueueCommand, READS_KEY } from '../define.js'
-import { writeValue } from '../policy/policies.js'
 import { takeToken } from './schedule.js'
 import { takeName } from './rules.js'
 

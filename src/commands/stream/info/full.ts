@@ -8,6 +8,7 @@ import { ID_MAX, ID_MIN } from '../../../base/stream-id.js'
 import type { Reply } from '../../../resp/reply.js'
 import { ConsumerGroup } from '../../../types/stream/stream-api.js'
 import type { Consumer, GroupConsumer, StreamGroup, Pending, StreamValue } from '../../../types/stream/stream-api.js'
+import { writeField } from '../../shared/reply-fields.js'
 import type { CommandContext } from '../../table/context.js'
 import { JoinedReply, ReadReply, ShortReply, SteppedReply } from '../../shared/long-reply.js'
 import type { LongReply, WritePart } from '../../shared/long-reply.js'
@@ -128,15 +129,11 @@ function writeGroup(
   many: number,
 ): LongReply | undefined {
   reply.map(8)
-  reply.latin1('name')
-  reply.latin1(group.name)
-  reply.latin1('last-delivered-id')
-  reply.streamId(group.lastDeliveredId)
+  writeField(reply, 'name', group.name)
+  writeField(reply, 'last-delivered-id', group.lastDeliveredId)
   writeProgress(reply, group, facts)
-  reply.latin1('pel-count')
-  reply.integer(group.pendingCount)
-  reply.latin1('nacked-count')
-  reply.integer(group.releasedCount)
+  writeField(reply, 'pel-count', group.pendingCount)
+  writeField(reply, 'nacked-count', group.releasedCount)
   reply.latin1('pending')
   const rows = group.dropped ? 0 : Math.min(group.pendingCount, count)
   reply.array(rows)
@@ -164,14 +161,10 @@ function writeConsumer(
 ): LongReply | undefined {
   group.catchUp()
   reply.map(5)
-  reply.latin1('name')
-  reply.latin1(consumer.name)
-  reply.latin1('seen-time')
-  reply.integer(consumer.seenMs)
-  reply.latin1('active-time')
-  reply.integer(consumer.activeMs ?? NEVER)
-  reply.latin1('pel-count')
-  reply.integer(consumer.pendingCount)
+  writeField(reply, 'name', consumer.name)
+  writeField(reply, 'seen-time', consumer.seenMs)
+  writeField(reply, 'active-time', consumer.activeMs ?? NEVER)
+  writeField(reply, 'pel-count', consumer.pendingCount)
   reply.latin1('pending')
   const rows = group.dropped ? 0 : Math.min(consumer.pendingCount, count)
   reply.array(rows)

@@ -6,6 +6,7 @@ import { streamErrors } from '../../../base/stream-errors.js'
 import { versionNumber } from '../../../base/version.js'
 import type { Reply } from '../../../resp/reply.js'
 import type { GroupConsumer, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
+import { writeField, writeFields } from '../../shared/reply-fields.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineContainer } from '../../shared/container.js'
@@ -49,20 +50,13 @@ function parseFullCount(a: Args): number | undefined {
 /** The fields that both forms of XINFO STREAM begin with; how many says streamFields(). */
 function writeStreamFields(ctx: CommandContext, stream: StreamValue): void {
   const { reply } = ctx
-  reply.latin1('length')
-  reply.integer(stream.length)
-  reply.latin1('radix-tree-keys')
-  reply.integer(stream.nodeCount)
-  reply.latin1('radix-tree-nodes')
-  reply.integer(stream.nodeCount + 1)
-  reply.latin1('last-generated-id')
-  reply.streamId(stream.lastId)
-  reply.latin1('max-deleted-entry-id')
-  reply.streamId(stream.maxDeletedId)
-  reply.latin1('entries-added')
-  reply.integer(stream.entriesAdded)
-  reply.latin1('recorded-first-entry-id')
-  reply.streamId(stream.firstId)
+  writeField(reply, 'length', stream.length)
+  writeField(reply, 'radix-tree-keys', stream.nodeCount)
+  writeField(reply, 'radix-tree-nodes', stream.nodeCount + 1)
+  writeField(reply, 'last-generated-id', stream.lastId)
+  writeField(reply, 'max-deleted-entry-id', stream.maxDeletedId)
+  writeField(reply, 'entries-added', stream.entriesAdded)
+  writeField(reply, 'recorded-first-entry-id', stream.firstId)
   if (showsIdempotence(ctx, stream)) writeIdempotence(ctx, stream)
 }
 
@@ -77,18 +71,12 @@ function writeIdempotence(ctx: CommandContext, stream: StreamValue): void {
   const { durationS, sizeMax, producers, ids, added, duplicates } = stream.usesIdempotence
     ? stream.idempotence.figures(ctx.nowMs, defaults)
     : { ...defaults, producers: 0, ids: 0, added: 0, duplicates: 0 }
-  reply.latin1('idmp-duration')
-  reply.integer(durationS)
-  reply.latin1('idmp-maxsize')
-  reply.integer(sizeMax)
-  reply.latin1('pids-tracked')
-  reply.integer(producers)
-  reply.latin1('iids-tracked')
-  reply.integer(ids)
-  reply.latin1('iids-added')
-  reply.integer(added)
-  reply.latin1('iids-duplicates')
-  reply.integer(duplicates)
+  writeField(reply, 'idmp-duration', durationS)
+  writeField(reply, 'idmp-maxsize', sizeMax)
+  writeField(reply, 'pids-tracked', producers)
+  writeField(reply, 'iids-tracked', ids)
+  writeField(reply, 'iids-added', added)
+  writeField(reply, 'iids-duplicates', duplicates)
 }
 
 const streamFields = (ctx: CommandContext, stream: StreamValue): number => (showsIdempotence(ctx, stream) ? 13 : 7)
@@ -97,8 +85,7 @@ function writeShort(ctx: CommandContext, stream: StreamValue): void {
   const { reply } = ctx
   reply.map(streamFields(ctx, stream) + 3)
   writeStreamFields(ctx, stream)
-  reply.latin1('groups')
-  reply.integer(stream.groupCount)
+  writeField(reply, 'groups', stream.groupCount)
   reply.latin1('first-entry')
   writeEntry(reply, stream.first())
   reply.latin1('last-entry')
@@ -117,7 +104,8 @@ function writeFull(ctx: CommandContext, stream: StreamValue, count: number): voi
 
 function writeCapacity(reply: Reply, stream: StreamValue): void {
   const capacity = stream.capacity()
-  const facts = [
+  reply.latin1('capacity')
+  writeFields(reply, [
     ['payload-entries', capacity.payloadEntries],
     ['payload-bytes', capacity.payloadBytes],
     ['payload-bytes-cached', capacity.payloadBytesCached],
@@ -125,13 +113,7 @@ function writeCapacity(reply: Reply, stream: StreamValue): void {
     ['consumers', capacity.consumers],
     ['pending', capacity.pending],
     ['delivery-bytes', capacity.deliveryBytes],
-  ] as const
-  reply.latin1('capacity')
-  reply.map(facts.length)
-  for (const [name, value] of facts) {
-    reply.latin1(name)
-    reply.integer(value)
-  }
+  ])
 }
 
 /** Many items are written as the client takes them, each as it is then. */
@@ -181,14 +163,10 @@ const groups = defineStreamCommand<string>({
 
 function writeGroup(reply: Reply, group: StreamGroup, facts: InfoFacts, ages: boolean): void {
   reply.map(ages ? 8 : 6)
-  reply.latin1('name')
-  reply.latin1(group.name)
-  reply.latin1('consumers')
-  reply.integer(group.consumerCount)
-  reply.latin1('pending')
-  reply.integer(group.pendingCount)
-  reply.latin1('last-delivered-id')
-  reply.streamId(group.lastDeliveredId)
+  writeField(reply, 'name', group.name)
+  writeField(reply, 'consumers', group.consumerCount)
+  writeField(reply, 'pending', group.pendingCount)
+  writeField(reply, 'last-delivered-id', group.lastDeliveredId)
   writeProgress(reply, group, facts)
   if (ages) writeAges(reply, group, facts)
 }
@@ -224,14 +202,10 @@ const consumers = defineStreamCommand<ConsumersOptions>({
 function writeConsumer(reply: Reply, consumer: GroupConsumer, nowMs: number): void {
   const { activeMs } = consumer
   reply.map(4)
-  reply.latin1('name')
-  reply.latin1(consumer.name)
-  reply.latin1('pending')
-  reply.integer(consumer.pendingCount)
-  reply.latin1('idle')
-  reply.integer(Math.max(nowMs - consumer.seenMs, 0))
-  reply.latin1('inactive')
-  reply.integer(activeMs === undefined ? NEVER : Math.max(nowMs - activeMs, 0))
+  writeField(reply, 'name', consumer.name)
+  writeField(reply, 'pending', consumer.pendingCount)
+  writeField(reply, 'idle', Math.max(nowMs - consumer.seenMs, 0))
+  writeField(reply, 'inactive', activeMs === undefined ? NEVER : Math.max(nowMs - activeMs, 0))
 }
 
 const help = helpRow('xinfo', 'stream', [
