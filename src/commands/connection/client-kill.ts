@@ -26,9 +26,7 @@ export function parseKill(args: Args): KillFilter {
   while (args.remaining > 0) {
     if (args.remaining < 2) throw new ReplyError(replyErrors.syntax)
     if (args.take('ID')) {
-      const error = 'ERR client-id should be greater than 0'
-      filter.id = args.integer(error)
-      if (filter.id < 1) throw new ReplyError(error)
+      filter.id = args.integerIn(1, Infinity, 'ERR client-id should be greater than 0')
     } else if (args.take('MAXAGE')) {
       filter.maxAge = args.integer('ERR maxage is not an integer or out of range')
       if (filter.maxAge < 1) throw new ReplyError('ERR maxage should be greater than 0')

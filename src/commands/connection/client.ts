@@ -2,6 +2,7 @@
 
 import { ReplyError, quoting, replyErrors } from '../../base/errors.js'
 import type { Request } from '../../resp/request.js'
+import { takeTimeoutMs } from '../stream/read/options.js'
 import type { Args } from '../table/args.js'
 import { checkName } from '../acl/authentication.js'
 import { kill, parseKill } from './client-kill.js'
@@ -57,8 +58,7 @@ function sizeOf(request: Request): number {
 
 function parsePause(args: Args): { timeoutMs: number; mode: 'write' | 'all' } {
   if (args.remaining > 2) throw subcommandSyntax('CLIENT', args)
-  const timeoutMs = args.integer('ERR timeout is not an integer or out of range')
-  if (timeoutMs < 0) throw new ReplyError('ERR timeout is negative')
+  const timeoutMs = takeTimeoutMs(args)
   if (args.remaining === 0 || args.take('ALL')) return { timeoutMs, mode: 'all' }
   if (args.take('WRITE')) return { timeoutMs, mode: 'write' }
   throw new ReplyError('ERR CLIENT PAUSE mode must be WRITE or ALL')

@@ -46,9 +46,7 @@ export const transactionCommands: readonly CommandSpec<never>[] = [
     since: '2.2.0',
     summary: 'Makes the next EXEC run nothing if one of the keys changes before it.',
     complexity: 'O(1) for every key',
-    parse(args: Args) {
-      return args.texts()
-    },
+    parse: (args: Args) => args.texts(),
     run(ctx, keys) {
       ctx.transaction.watch(keys)
       ctx.reply.ok()

@@ -110,10 +110,7 @@ const hdel = defineHashCommand({
   keys: keysAt(['RW', 'delete'], 1),
   summary: 'Removes fields from a hash and returns how many there were.',
   complexity: 'O(log N) for each field',
-  parse(args: Args) {
-    const key = args.key()
-    return { key, fields: args.texts() }
-  },
+  parse: (args: Args) => ({ key: args.key(), fields: args.texts() }),
   preload: (db, { key, fields }) => preloadMembers(db, key, fields),
   run(ctx, { key, fields }) {
     const hash = hashToWrite(ctx, key)

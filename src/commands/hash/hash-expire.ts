@@ -27,6 +27,10 @@ interface FieldsOf<T> {
   readonly rest: T | ReplyError
 }
 
+function parseKeyAndFields(args: Args): FieldsOf<string[]> {
+  return { key: args.key(), rest: tryParse(args, parseFields) }
+}
+
 /** A field without expiry counts as one that never expires. */
 function mayExpire(condition: Condition | undefined, atMs: number, oldMs: number): boolean {
   if (condition === undefined) return true
@@ -112,10 +116,7 @@ function ttlCommand(name: string, summary: string, read: Reading): CommandSpec<n
     summary,
     complexity: 'O(log N) for each field',
     ...(name.endsWith('ttl') ? { tips: ['nondeterministic_output'] } : {}),
-    parse: (args: Args): FieldsOf<string[]> => ({
-      key: args.key(),
-      rest: tryParse(args, parseFields),
-    }),
+    parse: parseKeyAndFields,
     run(ctx, { key, rest }) {
       const hash = hashAt(ctx, key)
       const fields = unwrap(rest)
@@ -138,10 +139,7 @@ const hpersist = defineHashCommand({
   since: '7.4.0',
   summary: 'Removes the expiry from fields of a hash.',
   complexity: 'O(log N) for each field',
-  parse: (args: Args): FieldsOf<string[]> => ({
-    key: args.key(),
-    rest: tryParse(args, parseFields),
-  }),
+  parse: parseKeyAndFields,
   run(ctx, { key, rest }) {
     const hash = hashToWrite(ctx, key)
     const fields = unwrap(rest)
@@ -150,12 +148,10 @@ const hpersist = defineHashCommand({
     hash.readMembers(fields)
     ctx.reply.array(fields.length)
     for (const field of fields) {
-      if (hash.persist(field)) persisted.push(field)
-      else {
-        ctx.reply.integer(hash.has(field) ? NO_EXPIRY : NO_FIELD)
-        continue
-      }
-      ctx.reply.integer(DONE)
+      if (hash.persist(field)) {
+        persisted.push(field)
+        ctx.reply.integer(DONE)
+      } else ctx.reply.integer(hash.has(field) ? NO_EXPIRY : NO_FIELD)
     }
     if (persisted.length === 0) return
     ctx.changed(persisted.length)

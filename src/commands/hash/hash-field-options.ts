@@ -10,6 +10,7 @@ import type { Args } from '../table/args.js'
 
 /** Redis keeps such times in 46 bits. */
 const EXPIRE_AT_MS_MAX = 2 ** 46 - 1
+const FIELDS_MAX = 2 ** 31 - 1
 const REPEATED_FIELDS = 'ERR FIELDS keyword specified multiple times'
 const MISSING_FIELDS = 'ERR missing FIELDS argument'
 const TOO_FEW_FIELDS = 'ERR wrong number of arguments'
@@ -44,12 +45,6 @@ function parseTime(args: Args, command: string, unit: 's' | 'ms', absolute: bool
   return time
 }
 
-function parseCount(args: Args, error: string, max = 2 ** 31 - 1): number {
-  const count = args.integer(error)
-  if (count < 1 || count > max) throw new ReplyError(error)
-  return count
-}
-
 function unknownArgument(args: Args): ReplyError {
   return new ReplyError(quoting`ERR unknown argument: ${args.text()}`)
 }
@@ -58,7 +53,7 @@ function unknownArgument(args: Args): ReplyError {
 export function parseFields(args: Args): string[] {
   if (!args.take('FIELDS'))
     throw new ReplyError('ERR Mandatory argument FIELDS is missing or not at the right position')
-  if (parseCount(args, 'ERR Number of fields must be a positive integer', Infinity) !== args.remaining) {
+  if (args.integerIn(1, Infinity, 'ERR Number of fields must be a positive integer') !== args.remaining) {
     throw new ReplyError('ERR The `numfields` parameter must match the number of arguments')
   }
   return args.texts()
@@ -78,7 +73,7 @@ export function parseExpire(args: Args, command: string, unit: 's' | 'ms', absol
     if (!args.take('FIELDS')) throw unknownArgument(args)
     if (fields !== undefined) throw new ReplyError(REPEATED_FIELDS)
     if (args.remaining < 2) throw new ReplyError('ERR FIELDS requires at least numfields and one field argument')
-    const length = parseCount(args, 'ERR Parameter `numFields` should be greater than 0')
+    const length = args.integerIn(1, FIELDS_MAX, 'ERR Parameter `numFields` should be greater than 0')
     if (length > args.remaining) throw new ReplyError(TOO_FEW_FIELDS)
     fields = Array.from({ length }, () => args.text())
   }
@@ -102,7 +97,7 @@ export function parseAccess(args: Args, command: 'hgetex' | 'hsetex'): AccessOpt
     } else if (args.take('FIELDS')) {
       if (options.fields.length > 0) throw new ReplyError(REPEATED_FIELDS)
       if (args.remaining === 0) throw new ReplyError(replyErrors.wrongArity(command))
-      const count = parseCount(args, 'ERR invalid number of fields')
+      const count = args.integerIn(1, FIELDS_MAX, 'ERR invalid number of fields')
       if (count * (sets ? 2 : 1) > args.remaining) throw new ReplyError(TOO_FEW_FIELDS)
       for (let i = 0; i < count; i++) {
         options.fields.push(args.text())

@@ -79,10 +79,7 @@ const hmget = defineHashCommand({
   keys: keysAt(['RO', 'access'], 1),
   summary: 'Values of several fields of a hash.',
   complexity: 'O(log N) for each field',
-  parse(args: Args) {
-    const key = args.key()
-    return { key, fields: args.texts() }
-  },
+  parse: (args: Args) => ({ key: args.key(), fields: args.texts() }),
   preload: (db, { key, fields }) => preloadMembers(db, key, fields),
   run(ctx, { key, fields }) {
     const hash = hashAt(ctx, key)

@@ -78,10 +78,7 @@ const flushall = defineServerCommand({
 })
 
 function parseIndex(args: Args, which: 'first' | 'second'): number {
-  const error = `ERR invalid ${which} DB index`
-  const value = args.integer(error)
-  if (value !== (value | 0)) throw new ReplyError(error)
-  return value
+  return args.integerIn(-(2 ** 31), 2 ** 31 - 1, `ERR invalid ${which} DB index`)
 }
 
 const swapdb = defineServerCommand({

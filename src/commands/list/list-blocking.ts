@@ -37,8 +37,7 @@ interface WaitingPop {
 }
 
 function parseWaitingPop(args: Args): WaitingPop {
-  const keys: string[] = []
-  while (args.remaining > 1) keys.push(args.key())
+  const keys = args.keys(args.remaining - 1)
   return { keys, timeoutMs: takeTimeout(args) }
 }
 

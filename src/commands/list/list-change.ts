@@ -65,10 +65,7 @@ const lrem = defineListCommand({
   keys: keysAt(['RW', 'delete'], 1),
   summary: 'Removes elements from a list by value: the first ones, the last ones or all.',
   complexity: 'O(N + M log N) for N elements and M runs of equal ones removed',
-  parse(args: Args) {
-    const key = args.key()
-    return { key, count: args.int64(), value: args.bytes() }
-  },
+  parse: (args: Args) => ({ key: args.key(), count: args.int64(), value: args.bytes() }),
   run(ctx, { key, count: exactCount, value }) {
     // An older journal may hold this count.
     if (exactCount === -(2n ** 63n) && !ctx.replaying) throw new ReplyError(replyErrors.notNegatable)

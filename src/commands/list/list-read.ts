@@ -104,20 +104,15 @@ function parsePosition(args: Args): PositionOptions {
       options.backwards = rank < 0
       options.skip = Math.abs(Number(rank)) - 1
     } else if (args.take('COUNT')) {
-      options.count = unlimitedByZero(args.integer(COUNT_NEGATIVE), COUNT_NEGATIVE)
+      options.count = args.integerIn(0, Infinity, COUNT_NEGATIVE) || Infinity
     } else if (args.take('MAXLEN')) {
-      options.lengthMax = unlimitedByZero(args.integer(MAXLEN_NEGATIVE), MAXLEN_NEGATIVE)
+      options.lengthMax = args.integerIn(0, Infinity, MAXLEN_NEGATIVE) || Infinity
     } else {
       break
     }
   }
   args.end()
   return options
-}
-
-function unlimitedByZero(value: number, negative: string): number {
-  if (value < 0) throw new ReplyError(negative)
-  return value === 0 ? Infinity : value
 }
 
 /** Indexes of the elements looked for, in the order met. */

@@ -72,9 +72,7 @@ export function takeKeys(a: Args, leading: number): string[] {
       `ERR numkeys must be ${leading % 2 === 0 ? 'even' : 'odd'}: each group has a state and a stream`,
     )
   }
-  const keys: string[] = []
-  while (keys.length < count) keys.push(a.key())
-  return keys
+  return a.keys(count)
 }
 
 export function takeRetention(a: Args): number {

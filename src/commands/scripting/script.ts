@@ -88,9 +88,7 @@ const subcommands: readonly CommandSpec<never>[] = [
     summary: 'Tells for each digest whether its script is cached.',
     complexity: 'O(N) in the number of digests',
     tips: ['request_policy:all_shards', 'response_policy:agg_logical_and'],
-    parse(args) {
-      return args.texts()
-    },
+    parse: args => args.texts(),
     run(ctx, digests) {
       ctx.reply.array(digests.length)
       for (const sha of digests) ctx.reply.integer(ctx.server.scripts.knows(sha) ? 1 : 0)

@@ -93,9 +93,7 @@ const subcommands: readonly CommandSpec<never>[] = [
     arity: -3,
     summary: 'Directives whose names match one of the patterns, with their values.',
     complexity: 'O(N) in the number of directives times the number of patterns',
-    parse(args) {
-      return args.texts()
-    },
+    parse: args => args.texts(),
     run: ({ reply, server }, patterns) => writeFields(reply, server.config.match(patterns)),
   }),
   defineConfigCommand({

@@ -2,7 +2,7 @@
 // checkpoint takes the place of Redis' dump and of its rewritten append-only file.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import type { Args } from '../table/args.js'
+import { takeTimeoutMs } from '../stream/read/options.js'
 import type { CommandContext } from '../table/context.js'
 import type { WaitRequest } from '../table/replication.js'
 import type { Server } from '../table/server.js'
@@ -32,12 +32,6 @@ export function answerWhenDone(ctx: CommandContext, work: Promise<void>, prefix 
 /** Starts a checkpoint that nobody waits for; its failure shows in INFO. */
 function startCheckpoint(server: Server): void {
   checkpointOfNow(server).catch(() => undefined)
-}
-
-function timeoutMsOf(args: Args): number {
-  const ms = args.integer('ERR timeout is not an integer or out of range')
-  if (ms < 0) throw new ReplyError('ERR timeout is negative')
-  return ms
 }
 
 const NOT_ON_REPLICAS = {
@@ -133,7 +127,7 @@ export const durabilityCommands: readonly CommandSpec<never>[] = [
     summary: 'Waits until a number of replicas have journaled everything executed before.',
     complexity: 'O(1)',
     tips: ['request_policy:all_shards', 'response_policy:agg_min'],
-    parse: args => ({ replicas: args.integer(), timeoutMs: timeoutMsOf(args) }),
+    parse: args => ({ replicas: args.integer(), timeoutMs: takeTimeoutMs(args) }),
     run: wait,
   }),
   defineKeyCommand({
@@ -148,9 +142,8 @@ export const durabilityCommands: readonly CommandSpec<never>[] = [
     parse(args): WaitRequest {
       const local = args.integer()
       if (local < 0 || local > 1) throw new ReplyError('ERR value is out of range, value must between 0 and 1')
-      const replicas = args.integer('ERR value is out of range, must be positive')
-      if (replicas < 0) throw new ReplyError('ERR value is out of range, must be positive')
-      return { local, replicas, timeoutMs: timeoutMsOf(args) }
+      const replicas = args.integerIn(0, Infinity, 'ERR value is out of range, must be positive')
+      return { local, replicas, timeoutMs: takeTimeoutMs(args) }
     },
     run: wait,
   }),

@@ -167,9 +167,7 @@ export const infoCommand = defineServerCommand({
   summary: 'Server information and statistics, by section.',
   complexity: 'O(1)',
   tips: ['nondeterministic_output', 'request_policy:all_shards', 'response_policy:special'],
-  parse(args: Args) {
-    return args.texts().map(name => name.toLowerCase())
-  },
+  parse: (args: Args) => args.texts().map(name => name.toLowerCase()),
   run({ reply, server, activity }, names) {
     const mayReuse = names.length === 0 && activity !== undefined
     reply.verbatim('txt', mayReuse ? bareText(server, activity) : infoText(server, names))

@@ -153,19 +153,16 @@ function storing(name: string, summary: string, operation: Operation): CommandSp
 function parseCard(args: Args): { keys: string[]; limit: number } {
   const count = takePositive(args, 'numkeys')
   if (count > args.remaining) throw new ReplyError("ERR Number of keys can't be greater than number of args")
-  const keys: string[] = []
-  while (keys.length < count) keys.push(args.key())
+  const keys = args.keys(count)
   return { keys, limit: parseLimit(args) }
 }
 
 /** `[LIMIT limit]`, to the end; 0 for none. */
 export function parseLimit(args: Args): number {
   let limit = 0
-  const negative = "ERR LIMIT can't be negative"
   while (args.remaining > 0) {
     if (args.remaining < 2 || !args.take('LIMIT')) throw new ReplyError(replyErrors.syntax)
-    limit = args.integer(negative)
-    if (limit < 0) throw new ReplyError(negative)
+    limit = args.integerIn(0, Infinity, "ERR LIMIT can't be negative")
   }
   return limit
 }

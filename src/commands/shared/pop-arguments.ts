@@ -16,17 +16,13 @@ export function parsePop(args: Args, surplus: string = replyErrors.syntax): PopO
   const key = args.key()
   if (args.remaining === 0) return { key, count: undefined }
   if (args.remaining > 1) throw new ReplyError(surplus)
-  const count = args.integer(MUST_BE_POSITIVE)
-  if (count < 0) throw new ReplyError(MUST_BE_POSITIVE)
+  const count = args.integerIn(0, Infinity, MUST_BE_POSITIVE)
   return { key, count }
 }
 
 /** The next argument, which must be at least 1. @param name as Redis' error has it */
 export function takePositive(args: Args, name: 'count' | 'numkeys'): number {
-  const error = `ERR ${name} should be greater than 0`
-  const value = args.integer(error)
-  if (value < 1) throw new ReplyError(error)
-  return value
+  return args.integerIn(1, Infinity, `ERR ${name} should be greater than 0`)
 }
 
 export interface ManyPop<End> {
@@ -39,8 +35,7 @@ export interface ManyPop<End> {
 export function parseManyPop<End>(args: Args, takeEnd: (args: Args) => End): ManyPop<End> {
   const keyCount = takePositive(args, 'numkeys')
   if (keyCount >= args.remaining) throw new ReplyError(replyErrors.syntax)
-  const keys: string[] = []
-  while (keys.length < keyCount) keys.push(args.key())
+  const keys = args.keys(keyCount)
   const end = takeEnd(args)
   const count = args.remaining > 1 && args.take('COUNT') ? takePositive(args, 'count') : 1
   args.end()

@@ -114,8 +114,5 @@ export function subcommandSyntax(container: string, a: Args): ReplyError {
 
 /** @throws ReplyError naming `what` */
 export function takeInRange(a: Args, what: string, min: number, max: number): number {
-  const error = `ERR ${what} must be an integer from ${min} to ${max}`
-  const value = a.integer(error)
-  if (value < min || value > max) throw new ReplyError(error)
-  return value
+  return a.integerIn(min, max, `ERR ${what} must be an integer from ${min} to ${max}`)
 }

@@ -27,12 +27,6 @@ const BAD_BIT = 'ERR bit is not an integer or out of range'
 
 const defineBitmapCommand = withDefaults({ group: 'bitmap' })
 
-function parseOffset(args: Args): number {
-  const offset = args.integer(BAD_OFFSET)
-  if (offset < 0) throw new ReplyError(BAD_OFFSET)
-  return offset
-}
-
 export function checkOffset(ctx: CommandContext, offset: number): void {
   if (Math.floor(offset / 8) >= ctx.settings.protoMaxBulkLen) throw new ReplyError(BAD_OFFSET)
 }
@@ -47,7 +41,7 @@ const setbit = defineBitmapCommand({
   complexity: 'O(1)',
   parse(args: Args) {
     const key = args.key()
-    const offset = parseOffset(args)
+    const offset = args.integerIn(0, Infinity, BAD_OFFSET)
     // The limit of the offset is a setting, so a wrong bit is told when it runs, behind a wrong offset.
     return { key, offset, bit: args.text() }
   },
@@ -82,7 +76,7 @@ const getbit = defineBitmapCommand({
   since: '2.2.0',
   summary: 'A bit of the string value of a key.',
   complexity: 'O(1)',
-  parse: (args: Args) => ({ key: args.key(), offset: parseOffset(args) }),
+  parse: (args: Args) => ({ key: args.key(), offset: args.integerIn(0, Infinity, BAD_OFFSET) }),
   run(ctx, { key, offset }) {
     checkOffset(ctx, offset)
     const entry = ctx.db.findToRead(key)

@@ -48,6 +48,13 @@ export class Args {
     return names.existingName(request.buffer, request.starts[at], request.lengths[at])
   }
 
+  /** The next `count` arguments as keys. */
+  keys(count: number): string[] {
+    const keys: string[] = []
+    while (keys.length < count) keys.push(this.key())
+    return keys
+  }
+
   /** The next argument as a latin1 string. */
   text(): string {
     return this.request.text(this.#next())
@@ -96,6 +103,13 @@ export class Args {
   integer(error: string = replyErrors.notAnInteger): number {
     const value = this.int64(error)
     return typeof value === 'number' ? value : Number(value)
+  }
+
+  /** As integer(), from `min` to `max`. Redis has one error for what is no integer and what is out of range. */
+  integerIn(min: number, max: number, error: string): number {
+    const value = this.integer(error)
+    if (value < min || value > max) throw new ReplyError(error)
+    return value
   }
 
   double(error: string = replyErrors.notAFloat): number {

@@ -35,9 +35,7 @@ function parseCountedKeys(args: Args, name: string): string[] {
   const count = args.integer()
   if (count < 1) throw new ReplyError(`ERR at least 1 input key is needed for '${name}' command`)
   if (count > args.remaining) throw new ReplyError(replyErrors.syntax)
-  const keys: string[] = []
-  while (keys.length < count) keys.push(args.key())
-  return keys
+  return args.keys(count)
 }
 
 function takeAggregate(args: Args): Aggregate {

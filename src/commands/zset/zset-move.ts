@@ -138,8 +138,7 @@ export function parseZmovemember(args: Args): ZsetMove {
 }
 
 function takeMembers(args: Args): string[] {
-  const count = args.integer(MUST_HAVE_MEMBERS)
-  if (count < 1) throw new ReplyError(MUST_HAVE_MEMBERS)
+  const count = args.integerIn(1, Infinity, MUST_HAVE_MEMBERS)
   if (count > args.remaining) throw new ReplyError(MEMBERS_MISMATCH)
   return Array.from({ length: count }, () => args.text())
 }

@@ -143,8 +143,7 @@ function parseBlocking(args: Args, end: End): BlockingPop {
   args.at = args.request.argc - 1
   const timeoutMs = takeTimeout(args)
   args.at = first
-  const keys: string[] = []
-  while (args.remaining > 1) keys.push(args.key())
+  const keys = args.keys(args.remaining - 1)
   return { pop: { keys, end, count: undefined }, timeoutMs }
 }
 

@@ -43,8 +43,7 @@ export function takeSelection(a: Args, hasOneSource: boolean): LetterSelection {
   const selection: Partial<LetterSelection> = {}
   while (a.remaining > 0) {
     if (selection.count === undefined && a.take('COUNT')) {
-      selection.count = a.integer(BAD_COUNT)
-      if (selection.count < 1) throw new ReplyError(BAD_COUNT)
+      selection.count = a.integerIn(1, Infinity, BAD_COUNT)
     } else if (selection.tenant === undefined && a.take('TENANT')) {
       if (a.remaining === 0) throw new ReplyError(replyErrors.syntax)
       selection.tenant = takeName(a, 'TENANT')

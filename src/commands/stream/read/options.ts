@@ -111,14 +111,13 @@ export function parseRead(a: Args, grouped: boolean): ReadOptions {
 /** Takes an option that is younger than Redis 7, with its value. @throws ReplyError */
 function takeNewerOption(a: Args, options: ReadOptions, grouped: boolean): boolean {
   if (a.take('MAXCOUNT')) {
-    options.countMax = takePositive(a, streamErrors.maxCountNotPositive)
+    options.countMax = a.integerIn(1, Infinity, streamErrors.maxCountNotPositive)
   } else if (a.take('MAXSIZE')) {
-    options.sizeMax = takePositive(a, streamErrors.maxSizeNotPositive)
+    options.sizeMax = a.integerIn(1, Infinity, streamErrors.maxSizeNotPositive)
   } else if (grouped && a.take('TIMESLICE')) {
     options.sliceMs = takeSliceMs(a)
   } else if (grouped && a.take('LASTATTEMPTS')) {
-    options.lastAttempts = a.integer(BAD_LAST_ATTEMPTS)
-    if (options.lastAttempts < 0) throw new ReplyError(BAD_LAST_ATTEMPTS)
+    options.lastAttempts = a.integerIn(0, Infinity, BAD_LAST_ATTEMPTS)
   } else if (a.take('CLAIM')) {
     if (!grouped) throw new ReplyError(streamErrors.claimInRead)
     // Bounded, so that the journal can spell it: nothing is idle for so long.
@@ -128,12 +127,6 @@ function takeNewerOption(a: Args, options: ReadOptions, grouped: boolean): boole
     return false
   }
   return true
-}
-
-function takePositive(a: Args, error: string): number {
-  const value = a.integer(error)
-  if (value < 1) throw new ReplyError(error)
-  return value
 }
 
 /** What MAXCOUNT and MAXSIZE leave of the reply; undefined when neither is given. */
