@@ -17,7 +17,7 @@ import type { Args } from '../table/args.js'
 import { notifyOverwrite } from '../shared/overwrite-events.js'
 import type { CommandContext } from '../table/context.js'
 import { createList } from '../list/list-store.js'
-import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { Flag, keysAt, withDefaults } from '../table/spec.js'
 import type { CommandSpec, KeySpec } from '../table/spec.js'
 import { stringOf } from '../string/string-store.js'
 import { checkSortPattern } from '../cluster/restrictions.js'
@@ -280,29 +280,26 @@ const SORTED = keysAt(['RO', 'access'], 1)
 const DERIVED: KeySpec = { flags: ['RO', 'access'], begin: 'unknown', find: 'unknown' }
 const STORED: KeySpec = { flags: ['OW', 'update'], begin: 'unknown', find: 'unknown', locate: storeKeyAt }
 
-const COMMON = {
+const defineSortCommand = withDefaults({
   arity: -2,
   group: 'generic',
   complexity: 'O(N+M*log(M)): N elements, M answered; O(N) when nothing is sorted',
-} as const
+  categories: ['set', 'sortedset', 'list', 'dangerous'],
+})
 
 export const sortCommands: readonly CommandSpec<never>[] = [
-  defineCommand({
-    ...COMMON,
+  defineSortCommand({
     name: 'sort',
     flags: Flag.Write | Flag.DenyOom | Flag.MovableKeys,
-    categories: ['set', 'sortedset', 'list', 'dangerous'],
     keys: [...SORTED, DERIVED, STORED],
     since: '1.0.0',
     summary: 'Sorts a list, set or sorted set, and returns the elements or stores them as a list.',
     parse: args => parseSort(args, true),
     run,
   }),
-  defineCommand({
-    ...COMMON,
+  defineSortCommand({
     name: 'sort_ro',
     flags: Flag.ReadOnly | Flag.MovableKeys,
-    categories: ['set', 'sortedset', 'list', 'dangerous'],
     keys: [...SORTED, DERIVED],
     since: '7.0.0',
     summary: 'Sorts a list, set or sorted set, and returns the elements.',

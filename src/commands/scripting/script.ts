@@ -33,15 +33,9 @@ export function parseKeyCount(args: Args, notANumber?: string): number {
   return keys
 }
 
-interface RunRow {
-  readonly name: string
-  readonly since: string
-  readonly summary: string
-  readonly readOnly: boolean
-  readonly byDigest: boolean
-}
-
-function runRow({ name, since, summary, readOnly, byDigest }: RunRow): CommandSpec<never> {
+function runRow(name: string, since: string, summary: string): CommandSpec<never> {
+  const readOnly = name.endsWith('_ro')
+  const byDigest = name.startsWith('evalsha')
   return defineCommand({
     name,
     arity: -3,
@@ -131,34 +125,10 @@ const subcommands: readonly CommandSpec<never>[] = [
 ]
 
 export const scriptCommands: readonly CommandSpec<never>[] = [
-  runRow({
-    name: 'eval',
-    since: '2.6.0',
-    summary: 'Runs a Lua script.',
-    readOnly: false,
-    byDigest: false,
-  }),
-  runRow({
-    name: 'eval_ro',
-    since: '7.0.0',
-    summary: 'Runs a Lua script that may not write.',
-    readOnly: true,
-    byDigest: false,
-  }),
-  runRow({
-    name: 'evalsha',
-    since: '2.6.0',
-    summary: 'Runs a cached Lua script by its digest.',
-    readOnly: false,
-    byDigest: true,
-  }),
-  runRow({
-    name: 'evalsha_ro',
-    since: '7.0.0',
-    summary: 'Runs a cached Lua script by its digest; it may not write.',
-    readOnly: true,
-    byDigest: true,
-  }),
+  runRow('eval', '2.6.0', 'Runs a Lua script.'),
+  runRow('eval_ro', '7.0.0', 'Runs a Lua script that may not write.'),
+  runRow('evalsha', '2.6.0', 'Runs a cached Lua script by its digest.'),
+  runRow('evalsha_ro', '7.0.0', 'Runs a cached Lua script by its digest; it may not write.'),
   defineContainer({
     name: 'script',
     group: 'scripting',

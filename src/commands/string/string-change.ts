@@ -116,7 +116,6 @@ interface Increment {
 function incrementCommand(
   name: string,
   arity: number,
-  since: string,
   summary: string,
   parse: (args: Args) => Increment,
 ): CommandSpec<never> {
@@ -125,7 +124,6 @@ function incrementCommand(
     arity,
     flags: Flag.Write | Flag.DenyOom | Flag.Fast,
     keys: keysAt(['RW', 'access', 'update'], 1),
-    since,
     summary,
     complexity: 'O(1)',
     parse,
@@ -170,15 +168,15 @@ const incrbyfloat = defineStringCommand({
 export const stringChangers: readonly CommandSpec<never>[] = [
   append,
   setrange,
-  incrementCommand('incr', 2, '1.0.0', 'Adds one to the integer that a key holds.', args => {
-    return { key: args.key(), delta: 1 }
-  }),
-  incrementCommand('decr', 2, '1.0.0', 'Subtracts one from the integer that a key holds.', args => {
-    return { key: args.key(), delta: -1 }
-  }),
-  incrementCommand('incrby', 3, '1.0.0', 'Adds to the integer that a key holds.', args => {
-    return { key: args.key(), delta: args.int64() }
-  }),
-  incrementCommand('decrby', 3, '1.0.0', 'Subtracts from the integer that a key holds.', parseDecrement),
+  incrementCommand('incr', 2, 'Adds one to the integer that a key holds.', args => ({ key: args.key(), delta: 1 })),
+  incrementCommand('decr', 2, 'Subtracts one from the integer that a key holds.', args => ({
+    key: args.key(),
+    delta: -1,
+  })),
+  incrementCommand('incrby', 3, 'Adds to the integer that a key holds.', args => ({
+    key: args.key(),
+    delta: args.int64(),
+  })),
+  incrementCommand('decrby', 3, 'Subtracts from the integer that a key holds.', parseDecrement),
   incrbyfloat,
 ]

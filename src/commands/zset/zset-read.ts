@@ -56,13 +56,13 @@ const zmscore = defineZsetCommand({
   },
 })
 
-function ranking(name: string, since: string, summary: string, isDescending: boolean): CommandSpec<never> {
+function ranking(name: string, summary: string, isDescending: boolean): CommandSpec<never> {
   return defineZsetCommand({
     name,
     arity: -3,
     flags: Flag.ReadOnly | Flag.Fast,
     keys: keysAt(['RO', 'access'], 1),
-    since,
+    since: '2.0.0',
     summary,
     complexity: 'O(log N)',
     parse(args: Args) {
@@ -108,7 +108,7 @@ export const zsetReaders: readonly CommandSpec<never>[] = [
   zcard,
   zscore,
   zmscore,
-  ranking('zrank', '2.0.0', 'The rank of a member, counted from the lowest score.', false),
-  ranking('zrevrank', '2.0.0', 'The rank of a member, counted from the highest score.', true),
+  ranking('zrank', 'The rank of a member, counted from the lowest score.', false),
+  ranking('zrevrank', 'The rank of a member, counted from the highest score.', true),
   zscan,
 ]

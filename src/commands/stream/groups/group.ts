@@ -147,12 +147,7 @@ const setId = defineStreamCommand<GroupOptions>({
   },
 })
 
-interface DestroyOptions {
-  key: string
-  group: string
-}
-
-const destroy = defineStreamCommand<DestroyOptions>({
+const destroy = defineStreamCommand({
   name: 'xgroup|destroy',
   arity: 4,
   flags: Flag.Write | Flag.Frees,

@@ -171,12 +171,7 @@ function writeGroup(reply: Reply, group: StreamGroup, facts: InfoFacts, ages: bo
   if (ages) writeAges(reply, group, facts)
 }
 
-interface ConsumersOptions {
-  key: string
-  group: string
-}
-
-const consumers = defineStreamCommand<ConsumersOptions>({
+const consumers = defineStreamCommand({
   name: 'xinfo|consumers',
   arity: 4,
   flags: Flag.ReadOnly,

@@ -96,12 +96,7 @@ function writeAnswers(ctx: CommandContext, answers: readonly number[]): void {
 
 const allAbsent = (count: number): number[] => Array<number>(count).fill(ANSWER.absent)
 
-interface IdsOptions {
-  key: string
-  ids: StreamId[] | ReplyError
-}
-
-export const xdel = defineStreamCommand<IdsOptions>({
+export const xdel = defineStreamCommand({
   name: 'xdel',
   arity: -3,
   flags: Flag.Write | Flag.Fast | Flag.Frees,

@@ -170,12 +170,7 @@ export class PlannedTrim {
   }
 }
 
-interface TrimOptions {
-  key: string
-  trim: TrimClause
-}
-
-export const xtrim = defineStreamCommand<TrimOptions>({
+export const xtrim = defineStreamCommand({
   name: 'xtrim',
   arity: -4,
   flags: Flag.Write | Flag.Frees,
