@@ -2,12 +2,12 @@
 // what a change means to clients that are connected: those of a user that is gone, and subscribers who lost a channel,
 // are closed.
 
+import { describeDenial } from '../shared/denial-text.js'
 import { writeField, writeValue } from '../shared/reply-fields.js'
 import { randomBytes } from 'node:crypto'
 import { ReplyError, quoting, replyErrors } from '../../base/errors.js'
 import { WorkingMemory } from '../../base/working-memory.js'
 import type { Reply } from '../../resp/reply.js'
-import type { Request } from '../../resp/request.js'
 import { AclFault, Denied } from './acl-selector.js'
 import type { SelectorTexts } from './acl-selector.js'
 import { joinSelectors } from './acl-user.js'
@@ -179,15 +179,11 @@ function dryRun({ reply, server, request }: CommandContext): void {
   if (!command.takes(inner.argc)) throw new ReplyError(replyErrors.wrongArity(command.name))
   const denial = user.check(command, inner)
   if (denial === undefined) reply.ok()
-  else if (denial.reason === Denied.Command) {
-    reply.latin1(`User ${user.name} has no permissions to run the '${command.name}' command`)
-  } else {
-    reply.latin1(refusedArgument(user.name, inner, denial.at, denial.reason === Denied.Key ? 'key' : 'channel'))
+  else if (denial.reason === Denied.Command) reply.latin1(describeDenial(denial, command, user.name))
+  else {
+    const what = denial.reason === Denied.Key ? 'key' : 'channel'
+    reply.latin1(quoting`User ${user.name} has no permissions to access the '${inner.text(denial.at)}' ${what}`)
   }
-}
-
-function refusedArgument(username: string, request: Request, at: number, what: string): string {
-  return quoting`User ${username} has no permissions to access the '${request.text(at)}' ${what}`
 }
 
 // --- the log

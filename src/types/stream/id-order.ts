@@ -35,7 +35,7 @@ export function eachAmong(ids: readonly StreamId[], some: StreamIdList): boolean
   })
 }
 
-function ascends(ids: readonly StreamId[]): boolean {
+export function ascends(ids: readonly StreamId[]): boolean {
   for (let i = 1; i < ids.length; i++) if (compareIds(ids[i - 1], ids[i]) >= 0) return false
   return true
 }

@@ -10,7 +10,7 @@ export type { PelMatches } from './pel/pel-search.js'
 export type { ReferencePolicy } from './groups/references.js'
 export type { IdempotenceLimits } from './idempotence-window.js'
 export type { StreamGroup, StreamValue } from './stream-value.js'
-export { ascending, eachAmong, eachOnce } from './id-order.js'
+export { ascending, ascends, eachAmong, eachOnce } from './id-order.js'
 export { digestOfId, digestOfPairs } from './idempotence.js'
 export type { SearchRange, Trimmable } from './groups/references.js'
 export {

@@ -1,7 +1,6 @@
 // Removes jobs from every place that has a part of them: the records, the group, the schedule, the stream and the
 // dead-letter stream. Each place is journaled as by its own command.
 
-import { compareIds } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { deliveryOf, policyOf } from '../../../types/queue/accessors.js'
 import { entryIdOf, entryLocation, LETTER } from '../../../types/queue/jobs/job-record.js'
@@ -48,7 +47,7 @@ function storedEntryOf({ stream, jobs }: JobStream, job: JobRecord, letter: Lett
 function deletionOf(ctx: CommandContext, key: string, ids: readonly StreamId[]): (() => void) | undefined {
   if (ids.length === 0) return undefined
   const stream: Stream = pagedStream(ctx, key)!
-  const distinct = ascending(ids).filter((id, i, all) => i === 0 || compareIds(all[i - 1], id) !== 0)
+  const distinct = [...ascending(ids)]
   preloadDeletion(stream, distinct, 'keep')
   const remove = prepareDeletion(ctx, key, stream, distinct)
   return () => ctx.db.fenced(key, remove)

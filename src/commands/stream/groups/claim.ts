@@ -8,6 +8,7 @@ import { oneMore } from '../../../types/stream/count.js'
 import { listedIds } from '../../../types/stream/id-source.js'
 import type { Count, Pending } from '../../../types/stream/stream-api.js'
 import { findPending } from '../../../types/stream/preload.js'
+import { ascends } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineStreamCommand, Flag, keysAt } from '../../table/spec.js'
@@ -110,7 +111,7 @@ function entriesOf(
   const isSent = (i: number): boolean => !justId && (rows[i]?.isIdle(ctx.nowMs, minIdleMs) ?? force)
   const isProbed = (i: number): boolean => !isSent(i) && (force || rows[i] !== undefined)
   const sentIds = ids.filter((_, i) => isSent(i))
-  const sent = findEntries(ctx, target, sentIds, ascend(sentIds) ? 'send' : 'hold')
+  const sent = findEntries(ctx, target, sentIds, ascends(sentIds) ? 'send' : 'hold')
   if (sentIds.length === ids.length) return sent
   const probedIds = ids.filter((_, i) => isProbed(i))
   const probed = findEntries(ctx, target, probedIds, 'probe')
@@ -129,7 +130,7 @@ function planClaim(ctx: CommandContext, target: KeyedGroup, options: ClaimOption
   const [claims, removed, entries]: [PlannedClaim[], StreamId[], FoundEntry[]] = [[], [], []]
   const claimedMs = deliveryTimeMs(claim, ctx.nowMs)
   /** The count of deliveries that each ID has got so far, if it was claimed. */
-  const named = ascend(ids) ? undefined : new Map<string, Count | undefined>()
+  const named = ascends(ids) ? undefined : new Map<string, Count | undefined>()
   for (let i = 0; i < ids.length; i++) {
     const [id, row] = [ids[i], rows[i]]
     // A row that FORCE makes has been delivered once already in Redis' eyes.
@@ -161,10 +162,6 @@ function planClaim(ctx: CommandContext, target: KeyedGroup, options: ClaimOption
   plan.impliesConsumer = true
   plan.extension = rules
   return [plan, entries]
-}
-
-function ascend(ids: readonly StreamId[]): boolean {
-  return ids.every((id, i) => i === 0 || compareIds(ids[i - 1], id) < 0)
 }
 
 function runClaim(ctx: CommandContext, options: ClaimOptions): void {

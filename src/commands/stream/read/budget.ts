@@ -21,11 +21,6 @@ export class ReadBudget {
     this.#entriesLeft = entriesMax
   }
 
-  /** Entries that may be added yet, whatever their size. */
-  get entriesLeft(): number {
-    return this.#entriesLeft
-  }
-
   /** Nothing more may be added. */
   get spent(): boolean {
     return this.#entriesLeft <= 0 || (this.#any && this.#used >= this.bytesMax)

@@ -1,6 +1,6 @@
 // Ranges of entries: XLEN, XRANGE and XREVRANGE, and the ranges that other reads reply with.
 
-import { ID_MAX, nextId } from '../../../base/stream-id.js'
+import { nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Database } from '../../../keyspace/keyspace.js'
 import { preloadRange } from '../../../types/stream/preload.js'
@@ -12,7 +12,7 @@ import { LONG_REPLY_BYTES } from '../../shared/long-reply.js'
 import { defineStreamCommand, Flag, keysAt } from '../../table/spec.js'
 import { COUNT_ALL, endAt, startAt, takeCount } from '../arguments.js'
 import { streamAt } from '../lookup.js'
-import { entriesReply, LongEntriesReply, writeEntries, rangeReply } from './replies.js'
+import { entriesReply, writeEntries, rangeReply } from './replies.js'
 import type { RankRange } from './replies.js'
 import { atOnceBytesMax, requireRangeFits } from './reply-size.js'
 
@@ -57,21 +57,6 @@ export function rangeOf(
   const from = stream.rank(start)
   const to = Math.max(from, afterEnd === undefined ? stream.length : stream.rank(afterEnd))
   return reverse ? { from: Math.max(from, to - count), to } : { from, to: Math.min(to, from + count) }
-}
-
-/** At most `count` entries after `after`; undefined when they are few. */
-export function longRead(
-  ctx: CommandContext,
-  key: string,
-  stream: StreamValue,
-  after: StreamId,
-  count: number,
-  streams: number,
-): LongEntriesReply | undefined {
-  const start = nextId(after)!
-  if (!isLong(ctx, stream, start, count, streams)) return undefined
-  const range = rangeOf(stream, start, ID_MAX, count, false)
-  return range.to > range.from ? new LongEntriesReply(key, stream, range) : undefined
 }
 
 interface RangeOptions {
