@@ -168,7 +168,7 @@ t.test('each sign of a disturbance is on the first screen, and beside its figure
 t.test('captions state the sizes of the scale', async t => {
   t.match(CASES['log-1k'].describe(0.02), 'add 20 MB to 8 streams')
   t.match(CASES['log-many'].describe(0.001), 'add 20 MB to 20,000 streams', 'each stream gets an entry')
-  t.match(CASES['take-over'].describe(0.001), ' 1,000 pending')
+  t.match(CASES['take-over'].describe(0.001), ' 2,000 pending')
   t.match(CASES['queue-library'].describe(0.02), ' 1,000 messages')
   for (const [name, each] of Object.entries(CASES)) t.not(each.describe(0.02), each.describe(1), name)
 })

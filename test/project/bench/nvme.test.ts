@@ -261,6 +261,6 @@ t.test('the case of a restart needs no fio', SLOW, async t => {
   t.equal(status, 0, stderr)
   const { limits, results } = runIn(out)
   t.same(limits, [])
-  t.has(results[0], { name: 'restart', figures: { entries: 1000 } })
+  t.has(results[0], { name: 'restart', figures: { entries: 5000 } })
   t.ok(results[0].figures!.restartedMib > 0)
 })
