@@ -96,11 +96,17 @@ for (const [name, { sizes, batch, ms }] of Object.entries(SHAPES)) {
           ],
           [[`XREAD COUNT ${count} STREAMS s ${id}`], `*1\r\n*2\r\n${bulk('s')}${next}`],
           [
+            ['XUNFOLLOW STREAMS s', `XFOLLOW STREAMS s ${id}`, `XREADFOLLOWED COUNT ${count} MAXSIZE ${64 * MIB}`],
+            `*1\r\n*3\r\n${bulk('s')}${next}`,
+          ],
+          [
             [`XGROUP SETID s g ${id}`, `XREADGROUP GROUP g c COUNT ${count} NOACK STREAMS s >`],
             `*1\r\n*2\r\n${bulk('s')}${next}`,
           ],
         ] as [string[], string][])
-        if ((await client.lines(lines)).at(-1) !== wanted) return void t.fail(`step ${step}: ${lines.at(-1)}`)
+        // A report ends with its gap, which is the subject of other tests.
+        const reply = (await client.lines(lines)).at(-1)!.replace(/:[01]\r\n$/, '')
+        if (reply !== wanted) return void t.fail(`step ${step}: ${lines.at(-1)}`)
         if (rng.chance(0.7)) from += count
       }
     }
@@ -130,6 +136,23 @@ t.test('readers that share a cold stream read each page once, on threads, and ca
   await until('idle windows are given back', () => server.keyspace.rows.windows!.bytes === 0)
   t.ok(server.keyspace.rows.cache.bytesUsed < MIB)
 })
+
+for (const [read, end] of [
+  ['XREADFOLLOWED COUNT 150', ':0\r\n'],
+  ['XREADPREFIX s g c COUNT 150 NOACK', ''],
+]) {
+  t.test(`a read that names no key leaves a cold stream out of the cache: ${read}`, async t => {
+    const { server, client, ask } = await started(t)
+    const entries = entriesOf(6000, 1000)
+    await client.lines(['XPREFIXSET s GROUP g', ...adding('s', entries), 'XFOLLOW STREAMS s 0'])
+    await unloadEverything(server)
+    for (let from = 0; from < entries.length; from += 150) {
+      if (!(await ask(read)).endsWith(wireOf(entries.slice(from, from + 150)) + end)) t.fail(`the read from ${from}`)
+    }
+    const { bytesUsed } = server.keyspace.rows.cache
+    t.ok(bytesUsed < MIB / 4, `${bytesUsed} bytes are cached`)
+  })
+}
 
 t.test('one job reads all chunks of a cold inbox, and a second read caches them', async t => {
   const { server, ask, stat } = await started(t)

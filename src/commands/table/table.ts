@@ -65,8 +65,9 @@ export class CommandEntry {
     this.unqueued = UNQUEUED.has(spec.name)
     this.whileSubscribed = WHILE_SUBSCRIBED.has(spec.name)
     this.runsCommands = spec.name === 'exec' || (spec.group === 'scripting' && spec.keys.length > 0)
-    this.isData =
-      spec.keys.length > 0 && !OTHER_GROUPS.has(spec.group) && (spec.flags & (Flag.Internal | Flag.Admin)) === 0
+    // XREADFOLLOWED and XREADPREFIX name no keys, but find them while they run.
+    const hasKeys = spec.keys.length > 0 || (spec.group === 'stream' && (spec.flags & Flag.Blocking) !== 0)
+    this.isData = hasKeys && !OTHER_GROUPS.has(spec.group) && (spec.flags & (Flag.Internal | Flag.Admin)) === 0
     this.isHandshake = HANDSHAKE.has(spec.name)
     this.isStable = this.isData || spec.name === 'ping'
     this.mayScan = (spec.flags & Flag.ReadOnly) !== 0 && !this.runsCommands

@@ -321,9 +321,12 @@ export class Entries implements LiveEntries {
 
   /** Number of entries below `id`. */
   rank(id: StreamId): number {
-    const coldIds = this.coldIdsAround(id)
-    if (coldIds === undefined) return this.#tree.rank(id)
-    return this.#tree.countBefore(this.#tree.nodeFor(id)!) + coldIds.filter(one => compareIds(one, id) < 0).length
+    const node = this.#tree.nodeFor(id)
+    if (node === undefined) return 0
+    const before = this.#tree.countBefore(node)
+    if (compareIds(id, node.firstKey) <= 0) return before
+    const coldIds = this.coldIdsAround(id)?.filter(one => compareIds(one, id) < 0)
+    return before + (coldIds?.length ?? peekPage(this.#tree, node).lowerBound(id))
   }
 
   /** Number of entries in [start, end]. */
