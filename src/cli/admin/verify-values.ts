@@ -65,7 +65,7 @@ async function* compareParts(pair: ServerPair, key: string, tolerance: Tolerance
     side => pair.call<number>(side, [lengthCommand!, key]),
     value => [{ what: 'the length', value }],
   )
-  yield* compare(pair, key, Math.max(...lengths))
+  yield* compare(pair, key, Math.max(lengths[0], lengths[1]))
 }
 
 async function* compareStrings(pair: ServerPair, key: string, length: number): Checks {
