@@ -31,7 +31,8 @@ for (let first = 0; first < jobs; first += BATCH) {
   // After a server restart ann may still be reconnecting.
   while (inTheMiddle && (await consumerInfo('ann')).idle > 100) await sleep(10)
   if (inTheMiddle) workers[0].kill('SIGSTOP')
-  await addMany(redis, 'jobs', batch)
+  // The IDs make a resend safe, should the connection break before the replies.
+  await addMany(redis, 'jobs', batch, ({ job }) => ({ producer: 'run', id: String(job) }))
   if (inTheMiddle) annLives = !(await killIfItHolds(added))
 }
 if (annLives) throw new Error('ann held no job whenever it was looked at: nothing to recover')
