@@ -238,7 +238,7 @@ export const benchmark: Benchmark<Options> = {
       'scale',
       'only',
     ]),
-    option('--quick', 'a tenth of each size, in about three minutes instead of twenty'),
+    option('--quick', 'a tenth of each size, in a few minutes instead of twenty'),
     option('--scale <x>', 'multiply the full sizes by this', positive).conflicts('quick'),
     onlyOption(Object.keys(CASES)),
     option('--valkey <program>', 'the Valkey server (default: valkey-server on the PATH)', executable),
