@@ -17,7 +17,7 @@ const ENTRIES = Object.keys(JSON.parse(read(root, 'package.json')).exports).flat
   path => /(?<=^\.\/)\w+$/.exec(path) ?? [],
 )
 const SHARED = fs.readdirSync(join(root, 'src/shared')).map(file => file.replace(/\.ts$/, ''))
-const TARGET = { platform: 'node', target: 'node20', logOverride: { 'empty-import-meta': 'error' } }
+const TARGET = { platform: 'node', target: 'node26', logOverride: { 'empty-import-meta': 'error' } }
 const LUA_DIRECTORY = /(?<== )LuaScripts\.from(?:<\w+>)?\(new URL\('[./]+lua\/(\w+)\/', import\.meta\.url\)\)/g
 /** Removing these keeps the includes, and the line numbers that errors name. */
 const LUA_COMMENT = /^ *--(?! include \S+\.lua$)(?!\[).*/gm
@@ -69,7 +69,8 @@ async function writeLibraries(outdir) {
 
 /** The compiler writes a declaration for each module, also for those that no exported type refers to. */
 function writeTypes(directory) {
-  execFileSync(process.execPath, [resolve('typescript/bin/tsc'), '--noCheck'], { cwd: root, stdio: 'inherit' })
+  const compiler = join(dirname(resolve('typescript/package.json')), 'bin/tsc')
+  execFileSync(process.execPath, [compiler, '--noCheck'], { cwd: root, stdio: 'inherit' })
   const entries = [...ENTRIES.map(name => `${name}/index`), ...SHARED.map(name => `shared/${name}`)]
   const used = new Set(entries.map(name => join(directory, `${name}.d.ts`)))
   for (const file of used) {

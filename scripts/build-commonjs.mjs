@@ -1,15 +1,14 @@
 // Writes dist/cjs: the package's entry point and its types as CommonJS, for a Node or a tool without require(esm).
 
-import { cpSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { rollup } from 'rollup'
-import { listTree } from './list-tree.mjs'
 import { isExternalPackage, sharedModules } from './shared-modules.mjs'
 
 export async function buildCommonJs(dist) {
   const directory = join(dist, 'cjs')
   rmSync(directory, { recursive: true, force: true })
-  for (const path of listTree(dist)) {
+  for (const path of readdirSync(dist, { recursive: true })) {
     if (path.endsWith('.d.ts')) cpSync(join(dist, path), join(directory, path))
   }
   writeFileSync(join(directory, 'package.json'), '{ "type": "commonjs" }\n')

@@ -24,4 +24,4 @@ CFLAGS='-O0 -fno-lto -w' CXXFLAGS='-O0 -fno-lto -w' node --input-type=module --e
     await addonTarget.build()
     await lmdbTarget.build()
   })"
-"$root/node_modules/.bin/esbuild" 'src/**/*.ts' --outbase=src --outdir=dist --format=esm --target=node20 --log-level=warning
+"$root/node_modules/.bin/esbuild" 'src/**/*.ts' --outbase=src --outdir=dist --format=esm --target=node26 --log-level=warning

@@ -4,7 +4,7 @@
 
 import { spawnSync } from 'node:child_process'
 import { chmodSync, cpSync, rmSync, writeFileSync } from 'node:fs'
-import { createRequire, SourceMap } from 'node:module'
+import { SourceMap } from 'node:module'
 import { isAbsolute, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { setFlagsFromString } from 'node:v8'
@@ -13,6 +13,7 @@ import { rollup } from 'rollup'
 import { buildBundles, bundledChildren } from './build-bundles.mjs'
 import { buildCommonJs } from './build-commonjs.mjs'
 import { buildConsole } from './build-console.mjs'
+import { packageDirectory } from './install/npm-packages.mjs'
 import { programTarget } from './install/program.mjs'
 import { withPlainMembers } from './plain-members.mjs'
 import { isExternalPackage, sharedModules } from './shared-modules.mjs'
@@ -33,7 +34,7 @@ const pathInDist = path => `./${relative(dist, path).replaceAll('\\', '/')}`
 programTarget.stamp().clear()
 for (const copy of CLIENT_COPIES) rmSync(copy, { recursive: true, force: true })
 
-const compiler = createRequire(import.meta.url).resolve('typescript/bin/tsc')
+const compiler = join(packageDirectory('typescript'), 'bin/tsc')
 const flags = ['-p', 'tsconfig.build.json', ...(process.argv.includes('--no-check') ? ['--noCheck'] : [])]
 for (const args of [['client/build.mjs'], [compiler, ...flags]]) {
   if (spawnSync(process.execPath, args, { cwd: root, stdio: 'inherit' }).status !== 0) process.exit(1)

@@ -33,7 +33,7 @@ export async function compileTests(root, folder) {
     for (const [, name] of startsPrograms ? text.matchAll(PROGRAM_NAME) : [])
       programs.add(join(moduleOf(path), '..', name))
     const define = { 'import.meta.url': JSON.stringify(pathToFileURL(startsPrograms ? moduleOf(path) : source).href) }
-    const options = { loader: 'ts', format: 'esm', target: 'node20', sourcefile: path, define, tsconfigRaw }
+    const options = { loader: 'ts', format: 'esm', target: 'node26', sourcefile: path, define, tsconfigRaw }
     const shared = relative(dirname(path), 'client/src/shared')
     const { code } = await transform(text.replace(SHARED_MODULE, `./${shared}/$1.js`), options)
     mkdirSync(dirname(moduleOf(path)), { recursive: true })

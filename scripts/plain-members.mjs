@@ -2,59 +2,71 @@
 // uses them; V8 would check again at each call, and box every number in a field that began as undefined.
 // Also turns `const [a, b] = [x, y]` into `const a = x, b = y`, which needs no array and no iterator.
 
-import ts from 'typescript'
+import { parseAst } from 'rollup/parseAst'
+
+const childrenOf = node =>
+  Object.values(node)
+    .flat()
+    .filter(child => child?.type !== undefined)
+    .sort((a, b) => a.start - b.start)
 
 /**
  * @param {string} code a module in JavaScript
  * @param {string} tag letters and digits that no other module has: a subclass may have members of the same names
  */
 export function withPlainMembers(code, tag) {
-  const file = ts.createSourceFile('module.js', code, ts.ScriptTarget.Latest, true)
   let plain = ''
   let copied = 0
   const replaceSpan = (from, to, text) => {
     plain += code.slice(copied, from) + text
     copied = to
   }
-  const replace = (node, text) => replaceSpan(node.getStart(), node.end, text)
+  const replace = (node, text) => replaceSpan(node.start, node.end, text)
   // Stack traces need the line breaks.
   const replaceSyntax = (from, to, text) => replaceSpan(from, to, text + code.slice(from, to).replace(/[^\n]/g, ''))
-  const splitDeclaration = node => {
-    let from = node.getStart()
-    for (const [i, value] of node.initializer.elements.entries()) {
-      replaceSyntax(from, value.getStart(), `${i === 0 ? '' : ', '}${node.name.elements[i].getText()} = `)
-      visit(value)
+  const splitDeclaration = (node, classes) => {
+    let from = node.start
+    for (const [i, value] of node.init.elements.entries()) {
+      replaceSyntax(from, value.start, `${i === 0 ? '' : ', '}${node.id.elements[i].name} = `)
+      visit(value, node, classes)
       from = value.end
     }
     replaceSyntax(from, node.end, '')
   }
-  const visit = node => {
-    if (declaresPairwise(node)) return splitDeclaration(node)
-    if (isSetByConstructor(node)) return replace(node, '')
-    if (!ts.isPrivateIdentifier(node)) return ts.forEachChild(node, visit)
-    const declares = one => ts.isClassLike(one) && one.members.some(({ name }) => name?.getText() === node.text)
-    const name = `${node.text.slice(1)}$${tag}_${ts.findAncestor(node, declares).pos}`
-    replace(node, ts.isBinaryExpression(node.parent) ? `'${name}'` : name)
+  /** @param classes the bodies of the classes around `node`, the innermost first */
+  const visit = (node, parent, classes) => {
+    if (declaresPairwise(node, parent)) return splitDeclaration(node, classes)
+    if (isSetByConstructor(node, parent, code)) return replace(node, '')
+    if (node.type === 'PrivateIdentifier') {
+      const owner = classes.find(({ body }) =>
+        body.some(({ key }) => key?.type === node.type && key.name === node.name),
+      )
+      const name = `${node.name}$${tag}_${owner.start}`
+      return replace(node, parent.type === 'BinaryExpression' ? `'${name}'` : name)
+    }
+    // A shorthand property is its own key and value.
+    for (const child of node.shorthand ? [node.value] : childrenOf(node))
+      visit(child, node, node.type === 'ClassBody' ? [node, ...classes] : classes)
   }
-  visit(file)
+  visit(parseAst(code), undefined, [])
   return plain + code.slice(copied)
 }
 
 /** Whether it is the bare declaration of a private field that every run of the constructor gives a value. */
-function isSetByConstructor(node) {
-  if (!ts.isPropertyDeclaration(node) || !ts.isPrivateIdentifier(node.name) || node.initializer) return false
-  const statements = node.parent.members.find(ts.isConstructorDeclaration)?.body.statements ?? []
-  return statements.some(statement => statement.getText().startsWith(`this.${node.name.text} = `))
+function isSetByConstructor(node, parent, code) {
+  if (node.type !== 'PropertyDefinition' || node.key.type !== 'PrivateIdentifier' || node.value) return false
+  const statements = parent.body.find(({ kind }) => kind === 'constructor')?.value.body.body ?? []
+  return statements.some(({ start }) => code.startsWith(`this.#${node.key.name} = `, start))
 }
 
 /** Whether it declares plain names from an array literal with one value for each. */
-function declaresPairwise(node) {
-  if (!ts.isVariableDeclaration(node) || !ts.isArrayBindingPattern(node.name) || !node.initializer) return false
+function declaresPairwise(node, parent) {
+  if (node.type !== 'VariableDeclarator' || node.id.type !== 'ArrayPattern') return false
   // A `var` can be read by a later value before it is set.
-  if (!ts.isArrayLiteralExpression(node.initializer) || (node.parent.flags & ts.NodeFlags.BlockScoped) === 0)
-    return false
-  const [names, values] = [node.name.elements, node.initializer.elements]
-  const isName = one => ts.isBindingElement(one) && ts.isIdentifier(one.name) && !one.initializer && !one.dotDotDotToken
-  const isValue = one => !ts.isSpreadElement(one) && !ts.isOmittedExpression(one)
+  if (node.init?.type !== 'ArrayExpression' || parent.kind === 'var') return false
+  const [names, values] = [node.id.elements, node.init.elements]
+  const isName = one => one?.type === 'Identifier'
+  // A sequence needs its parentheses, which lie outside its node.
+  const isValue = one => one !== null && one.type !== 'SpreadElement' && one.type !== 'SequenceExpression'
   return names.length > 0 && names.length === values.length && names.every(isName) && values.every(isValue)
 }

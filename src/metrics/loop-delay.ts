@@ -5,7 +5,7 @@
 // other processes of a busy machine do not disturb.
 
 import { monitorEventLoopDelay } from 'node:perf_hooks'
-import type { IntervalHistogram } from 'node:perf_hooks'
+import type { ELDHistogram } from 'node:perf_hooks'
 import { LoopCpuMeter } from '../native/loop-cpu-meter.js'
 import { COUNTERS, LatencyHistogram } from './latency-histogram.js'
 
@@ -14,7 +14,7 @@ const RESOLUTION_MS = 100
 const NS_PER_US = 1000
 
 export class LoopDelay {
-  readonly #histogram: IntervalHistogram
+  readonly #histogram: ELDHistogram
   readonly #meter = new LoopCpuMeter(COUNTERS)
   #metered = false
 

@@ -84,7 +84,7 @@ function cacheSessions(server: Server, sessionsMax: number): void {
   })
   server.on('resumeSession', (id, done) => {
     const session = sessions.get(id.toString('latin1'))
-    done(null, session === undefined ? null : Buffer.from(session, 'latin1'))
+    done(null, session === undefined ? undefined : Buffer.from(session, 'latin1'))
   })
 }
 

@@ -122,7 +122,7 @@ export class CheckpointThread {
       else if ('run' in message) this.#over(message)
       else this.#returned(message)
     })
-    worker.on('error', error => this.#died(worker, error.message))
+    worker.on('error', (error: Error) => this.#died(worker, error.message))
     worker.on('exit', code => this.#died(worker, `its thread ended with status ${code}`))
     worker.unref()
     return worker

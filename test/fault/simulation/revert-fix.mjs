@@ -50,7 +50,7 @@ await build({
   bundle: true,
   platform: 'node',
   format: 'esm',
-  target: 'node20',
+  target: 'node26',
   packages: 'external',
   keepNames: true,
   plugins: [{ name: 'revert', setup: ({ onLoad }) => onLoad({ filter: /\.ts$/ }, load) }],
