@@ -82,6 +82,13 @@ function redirectTap(folder) {
   writeFileSync(join(folder, 'package.json'), JSON.stringify({ type: 'module', exports: './index.js' }))
 }
 
+/** tap would load its own React to print elements, which no test compares. */
+const withoutReact = {
+  name: 'without-react',
+  setup: ({ onLoad }) =>
+    onLoad({ filter: /react-element-to-jsx-string\.js$/ }, () => ({ contents: 'export default String' })),
+}
+
 /** Every test process loads tap. Only its default export is kept. */
 export async function bundleTap(root, folder) {
   mkdirSync(folder, { recursive: true })
@@ -92,6 +99,7 @@ export async function bundleTap(root, folder) {
       tcompare: join(root, 'scripts/tap-compare.mjs'),
       'original-tcompare': fileURLToPath(import.meta.resolve('tcompare')),
     },
+    plugins: [withoutReact],
   })
   writeFileSync(join(folder, 'package.json'), JSON.stringify({ type: 'module', exports: `./${basename(loader)}` }))
 }
