@@ -7,6 +7,10 @@
 import { assert } from './assert.js'
 import { viewOf } from './copy-bytes.js'
 
+// A short Buffer that stays keeps the whole slab of Node's own pool that it is cut from. The memory bounds allow for
+// slabs of 8 KiB with their alignment, and Node's default is 64 KiB.
+Buffer.poolSize = 8 * 1024 - 64
+
 export const enum Holder {
   Pool,
   /** A reader thread is writing to the buffer. */

@@ -1,6 +1,6 @@
 // fast-check with the seed of this run.
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { SEED } from './seeded.js'
 
 fc.configureGlobal({ seed: SEED })

@@ -62,7 +62,7 @@ t.test('byte order of the text, numeric order, and order of (epoch, offset) are 
     const parts = Math.sign(a.epoch - b.epoch || a.offset - b.offset)
     return numeric === bytes && numeric === parts && maxSeq(x, y) === (numeric < 0 ? y : x)
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 500 }))
+  await t.resolves(fc.assert(property, { numRuns: 500 }))
 })
 
 t.test('a later epoch lies above all of an earlier one, its beginning just below its first event', async t => {

@@ -16,7 +16,7 @@ t.test('JSON is indented without changing a value', async t => {
     fc.array(fc.jsonValue({ maxDepth: 5 })),
     value => indentJson(JSON.stringify(value)) === JSON.stringify(value, null, 2),
   )
-  t.doesNotThrow(() => fc.assert(agrees))
+  await t.resolves(fc.assert(agrees))
   t.equal(indentJson('{"a":1.0, "a":1e999}'), '{\n  "a": 1.0,\n  "a": 1e999\n}')
   t.equal(indentJson('{"cut'), undefined)
 })

@@ -29,7 +29,7 @@ t.test('any names in a filter or in weights survive the form', async t => {
     const parsed = [filter!.field, ...filter!.values, ...Object.keys(weights!)].map(fromName)
     return JSON.stringify(parsed) === JSON.stringify([field, ...values, ...values])
   })
-  t.doesNotThrow(() => fc.assert(property))
+  await t.resolves(fc.assert(property))
 })
 
 t.test('only the weights that were edited are sent', async t => {

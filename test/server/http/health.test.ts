@@ -102,13 +102,13 @@ t.test('the index stays bounded, and two scans find the worst groups whatever it
           .join()
     )
   })
-  t.doesNotThrow(() => fc.assert(property))
+  await t.resolves(fc.assert(property))
 })
 
 t.test('any name becomes printable text and comes back', async t => {
   const byte = fc.nat(255).map(code => String.fromCharCode(code))
   const piece = fc.oneof(byte, fc.constantFrom('\\', 'x41', '\xed\xa0\x80', utf8Bytes('é😀\u202e\ufeff\ufffd')))
   const property = fc.property(fc.string({ unit: piece }), raw => fromName(printable(toName(raw))) === raw)
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 2000 }))
+  await t.resolves(fc.assert(property, { numRuns: 2000 }))
   t.equal(toName(`${utf8Bytes('größe')}\xff\n`), 'größe\\xff\\x0a')
 })

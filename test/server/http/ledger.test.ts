@@ -47,7 +47,7 @@ t.test('marks and lines stay with their keys as records move, and their memory g
     db.generation.dispose()
     return keyspace.directoryBytes === 0 && statsTable.pages.every(page => page === undefined)
   })
-  t.doesNotThrow(() => fc.assert(property))
+  await t.resolves(fc.assert(property))
 })
 
 t.test('a line is due from its time on, or after an hour', async t => {
@@ -61,5 +61,5 @@ t.test('a line is due from its time on, or after an hour', async t => {
     const found = [Math.floor(atMs / 1000), dueS - 1, dueS, dueS + 3600].map(nowS => isDue(tag, nowS))
     return found.join() === 'false,false,true,true' && levelOf(tag) === level && queueOf(tag) === QUEUE_MAX
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 1000, examples: [[1, 1e7, 0]] }))
+  await t.resolves(fc.assert(property, { numRuns: 1000, examples: [[1, 1e7, 0]] }))
 })

@@ -129,7 +129,7 @@ t.test('a trim deletes exactly what its preview shows', async t => {
     fc.nat(300),
     fc.boolean(),
   ] as const
-  const property = fc.asyncProperty(...cases, async (length, readers, maxLen, ackedOnly) => {
+  const property = fc.property(...cases, async (length, readers, maxLen, ackedOnly) => {
     await run('DEL s')
     await fill('s', length)
     for (const [name, { read, acked, every, isFair }] of readers.entries()) {

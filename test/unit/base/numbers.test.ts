@@ -22,7 +22,7 @@ t.test('integers of the whole 64-bit range are read, as numbers while they are s
   t.equal(int64('9007199254740992'), 9007199254740992n)
   t.equal(int64('9223372036854775807'), 2n ** 63n - 1n)
   t.equal(int64('-9223372036854775808'), -(2n ** 63n))
-  fc.assert(fc.property(fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n), v => BigInt(int64(String(v))!) === v))
+  await fc.assert(fc.property(fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n), v => BigInt(int64(String(v))!) === v))
 })
 
 t.test('what is no canonical integer is refused', async t => {
@@ -87,7 +87,7 @@ t.test('what is no double, or overflows, or vanishes, is refused', async t => {
 
 t.test('any double survives printing and reading', async t => {
   const roundTrips = fc.property(fc.double({ noNaN: true }), v => Object.is(double(formatDouble(v)), v))
-  t.doesNotThrow(() => fc.assert(roundTrips, { numRuns: 500 }))
+  await t.resolves(fc.assert(roundTrips, { numRuns: 500 }))
 })
 
 t.test('doubles are printed with the shortest digits, in the layout of Redis', async t => {

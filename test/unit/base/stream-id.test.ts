@@ -35,7 +35,7 @@ function read(text: string, missingSeq: 0 | 'max' = 0): string | undefined {
 }
 
 t.test('the order of IDs, of their numbers and of their bytes is the same', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(ID, ID, (a, b) => {
       const numbers = bigOf(a) < bigOf(b) ? -1 : bigOf(a) > bigOf(b) ? 1 : 0
       const left = Buffer.alloc(STREAM_ID_BYTES)
@@ -57,7 +57,7 @@ t.test('the order of IDs, of their numbers and of their bytes is the same', asyn
 })
 
 t.test('the next and the previous ID differ by one, and stop at the ends', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(ID, id => {
       const next = nextId(id)
       const previous = previousId(id)
@@ -74,7 +74,7 @@ t.test('the next and the previous ID differ by one, and stop at the ends', async
 })
 
 t.test('what is printed is read back', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(ID, id => {
       const text = formatId(id)
       return (

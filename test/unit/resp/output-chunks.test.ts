@@ -76,6 +76,8 @@ t.test('deferred arrays are closed in reverse order, and before the output is ta
 })
 
 t.test('chunks grow with large output and stay small for small replies', async t => {
+  // Node has made its first slab before any module ran.
+  for (let i = 0; i < 64; i++) Buffer.allocUnsafe(1024)
   const writer = new ReplyWriter()
   writer.ok()
   const small = writer.take()[0].buffer.byteLength

@@ -101,7 +101,7 @@ t.test('a split at any byte boundary changes nothing', async t => {
 
 t.test('any sequence of commands in any pieces is read back', async t => {
   const command = fc.array(fc.uint8Array({ maxLength: 40 }), { minLength: 1, maxLength: 12 })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(command, { maxLength: 8 }), fc.integer({ min: 1, max: 64 }), (commands, size) => {
       const bytes = Buffer.concat(commands.map(args => encodeCommand(args.map(a => Buffer.from(a)))))
       const expected = commands.map(args => args.map(a => Buffer.from(a).toString('latin1')))
@@ -120,7 +120,7 @@ t.test('line ends that Redis does not check are made canonical', async t => {
 const ALPHABET = ['*', '$', '1', '2', '0', '-', '+', '\r\n', '\r', '\n', ' ', '"', "'", '\\', 'x41', 'PING', '\0', 'é']
 
 t.test('random bytes neither hang nor grow, and do not depend on how they are cut', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.constantFrom(...ALPHABET), { maxLength: 60 }), fc.nat(20), (words, size) => {
       const bytes = latin1(words.join(''))
       const whole = parseChunks([bytes])

@@ -5,7 +5,7 @@ import { fc } from '../../../support/fast-check.js'
 const COUNT = fc.oneof(fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n), fc.bigInt(-100n, 100n)).map(countOf)
 
 t.test('counts are int64, in memory and in bytes', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(COUNT, COUNT, (a, b) => {
       const bytes = Buffer.alloc(9)
       putCount(bytes, 1, a)
