@@ -12,8 +12,7 @@ type Word = string | number | Buffer
 type Entry = [id: string, fields: string[], idleMs: number, deliveries: number]
 
 const HOUR_MS = 3_600_000
-/** What the client makes of the highest count. */
-const HIGHEST = String(2 ** 63)
+const HIGHEST = String(2n ** 63n - 1n)
 const LONG_MS = 10 * HOUR_MS
 
 let server: RunningServer = await startServer()
@@ -65,8 +64,13 @@ async function claims(options: string, consumer = 'bob'): Promise<Entry[]> {
 }
 
 const idsOf = (entries: Entry[]) => entries.map(([id]) => id)
-const rows = async () =>
-  ((await run('XPENDING s g - + 1000')) as Word[][]).map(([id, owner, , count]) => `${id} ${owner} ${count}`)
+
+/** The counts are read as text, because the client rounds a large number. */
+async function rows(): Promise<string[]> {
+  const exact = redis.duplicate({ stringNumbers: true })
+  const reply = await exact.xpending('s', 'g', '-', '+', 1000).finally(() => exact.disconnect())
+  return (reply as Word[][]).map(([id, owner, , count]) => `${id} ${owner} ${count}`)
+}
 
 t.test('CLAIM: deliveries count up from claim to claim, whoever claims', SLOW, async t => {
   await pending(1)
