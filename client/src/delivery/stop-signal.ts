@@ -4,21 +4,12 @@
 import { getEventListeners } from 'node:events'
 
 const used = new WeakSet<object>()
-/** Every member through which code can learn of an abort. */
-const MEMBERS = ['aborted', 'reason', 'throwIfAborted', 'addEventListener', 'onabort']
 
-const RECORDING: object = Object.create(AbortSignal.prototype)
-for (const name of MEMBERS) {
-  Object.defineProperty(RECORDING, name, {
-    configurable: true,
-    get(this: AbortSignal): unknown {
-      return Reflect.get(AbortSignal.prototype, name, markUsed(this))
-    },
-    set(this: AbortSignal, value: unknown): void {
-      Reflect.set(AbortSignal.prototype, name, value, markUsed(this))
-    },
-  })
-}
+/** Records the lookup of any name, because a runtime's own functions, like AbortSignal.any(), use no public member. */
+const RECORDING: object = new Proxy(Object.create(AbortSignal.prototype), {
+  get: (target, name, signal) => Reflect.get(target, name, markUsed(signal)),
+  set: (target, name, value, signal) => Reflect.set(target, name, value, markUsed(signal)),
+})
 
 function markUsed(signal: AbortSignal): AbortSignal {
   used.add(signal)
@@ -36,15 +27,20 @@ export class StopSignal {
   }
 
   abort(reason: Error): void {
-    if (getEventListeners(this.signal, 'abort').length > 0) markUsed(this.signal)
+    const wasUsed = used.has(this.signal) || getEventListeners(this.signal, 'abort').length > 0
     this.#isAborted = true
     this.#controller.abort(reason)
+    // The lookups of the abort itself are not the handler's.
+    if (!wasUsed) used.delete(this.signal)
   }
 }
 
-/** If a runtime's AbortSignal.any() reads no member of its sources, every signal must count as used. */
+/** If AbortSignal.any() leaves no record, before or after the abort of its source, every signal must count as used. */
 function recordsDerivedSignals(): boolean {
-  const { signal } = new StopSignal()
-  AbortSignal.any?.([signal])
-  return used.has(signal)
+  const sources = [new StopSignal(), new StopSignal()]
+  sources[1].abort(new Error('a trial'))
+  return sources.every(({ signal }) => {
+    AbortSignal.any([signal])
+    return used.has(signal)
+  })
 }

@@ -1,7 +1,9 @@
 // A job's outcome over real connections: late successes, timeouts, causes, rates and sizes.
 
-import { once } from 'node:events'
+import { addAbortListener, once } from 'node:events'
+import { readFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { aborted } from 'node:util'
 import t from 'tap'
 import { add, addMany } from '../../src/delivery/index.js'
 import { reasonOf } from '../../src/delivery/error-texts.js'
@@ -13,31 +15,38 @@ import { ACK_WAIT_MS, manualJobs, queue } from './queue.js'
 const block = (ms: number) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
 const numbered = (count: number) => Array.from({ length: count }, (_, n) => ({ n }))
 
-t.test('a handler counts as told to stop after any use of its signal', async t => {
-  const isTold = (use: (signal: AbortSignal) => unknown) => {
-    const stop = new StopSignal()
-    use(stop.signal)
-    stop.abort(new Error('stop'))
-    return stop.hasTold
-  }
-  for (const use of [
-    signal => signal.aborted,
-    signal => signal.reason,
-    signal => signal.throwIfAborted(),
-    signal => (signal.onabort = () => undefined),
-    signal => once(signal, 'abort'),
-    signal => AbortSignal.any([signal]),
-    signal => new Request('http://127.0.0.1/', { signal }),
-    signal => sleep(1, 0, { signal }).catch(() => undefined),
-    signal => EventTarget.prototype.addEventListener.call(signal, 'abort', () => undefined),
-  ]) {
-    t.equal(isTold(use), true, String(use))
-  }
-  t.equal(
-    isTold(signal => t.type(signal, AbortSignal)),
-    false,
-  )
-})
+for (const when of ['before', 'after']) {
+  t.test(`a handler counts as told to stop by any use of its signal ${when} the abort, and only by that`, async t => {
+    const isTold = (use: (signal: AbortSignal) => unknown) => {
+      const stop = new StopSignal()
+      if (when === 'after') stop.abort(new Error('stop'))
+      // A use may throw or reject with the reason.
+      Promise.try(use, stop.signal).catch(() => undefined)
+      stop.abort(new Error('stop'))
+      return stop.hasTold
+    }
+    for (const use of [
+      signal => signal.aborted,
+      signal => signal.reason,
+      signal => signal.throwIfAborted(),
+      signal => (signal.onabort = () => undefined),
+      signal => once(signal, 'abort'),
+      signal => addAbortListener(signal, () => undefined),
+      signal => aborted(signal, t),
+      signal => AbortSignal.any([signal]),
+      signal => AbortSignal.any([new AbortController().signal, signal]),
+      signal => new Request('http://127.0.0.1/', { signal }),
+      signal => sleep(1, 0, { signal }),
+      signal => readFile(process.execPath + '.absent', { signal }),
+      signal => new ReadableStream().pipeTo(new WritableStream(), { signal }),
+      signal => new EventTarget().addEventListener('other', () => undefined, { signal }),
+      signal => EventTarget.prototype.addEventListener.call(signal, 'abort', () => undefined),
+    ]) {
+      t.equal(isTold(use), true, String(use))
+    }
+    t.same([isTold(() => undefined), isTold(signal => t.ok(signal instanceof AbortSignal))], [false, false])
+  })
+}
 
 for (const extendMs of [10, Infinity]) {
   t.test(`with extendMs ${extendMs}, a late success counts however the handler is written`, async t => {
