@@ -113,6 +113,8 @@ export async function connectTool(
     retryStrategy: null,
     maxRetriesPerRequest: 0,
     disableClientInfo: true,
+    // The server would count the request for them as an error.
+    maintNotifications: 'disabled',
   })
   let timer: NodeJS.Timeout | undefined
   // ioredis reports the cause as an event, and after a failed SELECT would go on in database 0.

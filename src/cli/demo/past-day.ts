@@ -54,7 +54,7 @@ export async function writePastDay(dir: string): Promise<void> {
   }
   const config = new Config({ dir, bind: ['127.0.0.1'], port: 0 })
   const server = await MillraceServer.start({ config, log: silentLog(), clock })
-  const redis = new Redis(server.tcpPort, '127.0.0.1')
+  const redis = new Redis(server.tcpPort, '127.0.0.1', { maintNotifications: 'disabled' })
   const queues = ['invoices', 'webhooks'] as const
   try {
     for (const queue of queues) await redis.call('XCFGSET', queue, 'QUEUE', 'MAXDELIVER', 3)

@@ -204,7 +204,7 @@ export class Workload {
 
   #connect(): Redis {
     // Connection errors also reject the commands that they affect.
-    const redis = new Redis(this.#port, '127.0.0.1').on('error', () => undefined)
+    const redis = new Redis(this.#port, '127.0.0.1', { maintNotifications: 'disabled' }).on('error', () => undefined)
     this.#clients.push(redis)
     return redis
   }

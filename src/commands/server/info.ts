@@ -79,7 +79,8 @@ function slowFigures({ slowCalls, slowUsec, slowUsecMax }: CommandStat): string 
 }
 
 function errorFields({ stats }: Server): Fields {
-  return Object.fromEntries([...stats.errors].map(([code, count]) => [`errorstat_${code}`, `count=${count}`]))
+  const codes = [...stats.errors.keys()].sort()
+  return Object.fromEntries(codes.map(code => [`errorstat_${code}`, `count=${stats.errors.get(code)}`]))
 }
 
 function latencyFields({ stats, latency, config }: Server): Fields {

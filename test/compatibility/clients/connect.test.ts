@@ -6,6 +6,8 @@ import { promisify } from 'node:util'
 import { Redis } from 'ioredis'
 import { createClient } from 'redis'
 import t from 'tap'
+import { Connection } from '../../../client/src/common/connection.js'
+import { connectTool } from '../../../src/cli/admin/tool-connection.js'
 import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 
@@ -57,6 +59,25 @@ for (const protocol of [2, 3] as const) {
     t.match(await cli('--memkeys'), /Biggest stream found '"s"'/)
   })
 }
+
+t.test("the tools and libraries connect without an error, and ioredis' defaults with Redis' one", SLOW, async t => {
+  const server = await startServer()
+  t.teardown(async () => void (await server.stop()))
+  const address = { port: server.port, host: '127.0.0.1' }
+  const tool = await connectTool({ ...address, label: 'the server' } as never)
+  const errors = async () => (await tool.info('errorstats')).match(/errorstat_.*/g) ?? []
+  const library = Connection.open(address)
+  t.teardown(() => [tool.disconnect(), library.close()])
+  await library.send('PING')
+  t.same(await errors(), [])
+
+  // Redis 8.8 has no CLIENT MAINT_NOTIFICATIONS either, and lists the codes by name.
+  await t.rejects(tool.call('AUTH', 'nobody', 'wrong'))
+  const redis = new Redis(address).on('error', error => t.error(error))
+  t.teardown(() => redis.disconnect())
+  t.equal(await redis.ping(), 'PONG')
+  t.same(await errors(), ['errorstat_ERR:count=1', 'errorstat_WRONGPASS:count=1'])
+})
 
 t.test('redis-benchmark runs its stream and string rows', SLOW, async t => {
   const server = await startServer()
