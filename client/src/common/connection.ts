@@ -131,8 +131,7 @@ export class Connection {
     const address = this.primaryAddress(key)
     const node = cluster.nodes('master').find(one => addressOf(one) === address)
     if (node === undefined || (node.status !== 'ready' && !cluster.options.enableOfflineQueue)) return this.nodeOf(key)
-    if (!this.#nodes.has(node)) this.#nodes.set(node, new Connection(node, false, this.#prefix))
-    return this.#nodes.get(node)
+    return this.#nodes.getOrInsertComputed(node, () => new Connection(node, false, this.#prefix))
   }
 
   /** As `send`, for a command that begins with its keys. ioredis would neither prefix nor route an unknown one. */

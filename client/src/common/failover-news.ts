@@ -46,8 +46,7 @@ function subscribeAll(client: Redis): void {
   for (const address of learnSentinels(client)!.slice(0, options.sentinelMaxConnections)) {
     const { host, port = SENTINEL_PORT } = address
     const name = JSON.stringify([host, port, options.sentinelUsername, options.sentinelPassword, !options.sentinelTLS])
-    if (!subscriptions.has(name)) subscriptions.set(name, subscribe({ ...address, port }, options))
-    subscriptions.get(name)!.followers.add(client)
+    subscriptions.getOrInsertComputed(name, () => subscribe({ ...address, port }, options)).followers.add(client)
     names.add(name)
   }
 }

@@ -52,9 +52,9 @@ export class Links<Member, State = never> {
   /** The share has no other member if, and only if, the server is yet to follow the key for it. */
   add(node: RedisClient, storedKey: string, member: Member): Share<Member, State> {
     const address = addressOf(node)
-    if (!this.#links.has(address)) this.#links.set(address, new Link(this, node, () => this.#links.delete(address)))
+    const link = this.#links.getOrInsertComputed(address, () => new Link(this, node, () => this.#links.delete(address)))
     // UTF-8 turns every lone surrogate into the same character.
-    const share = this.#links.get(address)!.shareOf(Buffer.from(storedKey).toString())
+    const share = link.shareOf(Buffer.from(storedKey).toString())
     if (share.members.size === 0) share.link.update(share)
     share.members.add(member)
     this.#shares.set(member, share)
@@ -101,8 +101,7 @@ export class Link<Member, State = never> {
   }
 
   shareOf(key: string): Share<Member, State> {
-    if (!this.shares.has(key)) this.shares.set(key, { key, link: this, members: new Set(), state: undefined })
-    return this.shares.get(key)!
+    return this.shares.getOrInsertComputed(key, () => ({ key, link: this, members: new Set(), state: undefined }))
   }
 
   /** The share's position has changed. It gets no report until the server has the new one. */

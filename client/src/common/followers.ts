@@ -75,8 +75,7 @@ export class Followers<One extends Follower> {
     if (!this.isOpen(follower)) return
     if (follower.busy !== undefined) return void follower.busy.then(() => this.pullLater(follower))
     const name = this.host.queueOf(follower)
-    const queue = this.#queues.get(name) ?? { behind: new Set(), pulls: 0 }
-    this.#queues.set(name, queue)
+    const queue = this.#queues.getOrInsertComputed(name, () => ({ behind: new Set(), pulls: 0 }))
     queue.behind.add(follower)
     if (queue.pulls < PULLS_MAX) void this.#pullInTurns(name)
   }

@@ -9,12 +9,11 @@ const ownCommands = new WeakMap<Redis, WeakSet<object>>()
 /** Call before the client gets the command. */
 export function failIfForgotten(client: Redis, command: Command): void {
   if (client.options.autoResendUnfulfilledCommands !== false) return
-  ;(ownCommands.get(client) ?? watch(client)).add(command)
+  ownCommands.getOrInsertComputed(client, watch).add(command)
 }
 
 function watch(client: Redis): WeakSet<object> {
   const own = new WeakSet<object>()
-  ownCommands.set(client, own)
   client.on('close', () => {
     for (const { command } of client.commandQueue.toArray()) if (own.has(command)) command.reject(new Error(CLOSED))
   })

@@ -20,8 +20,7 @@ export class KnownNodes {
 
   /** All duplicates of one client share what they learn. */
   static of(source: Cluster): KnownNodes {
-    const nodes = known.get(source) ?? new KnownNodes(source)
-    known.set(source, nodes)
+    const nodes = known.getOrInsertComputed(source, () => new KnownNodes(source))
     if (source.status === 'ready') nodes.#learn(source, nodes.#learnt)
     return nodes
   }

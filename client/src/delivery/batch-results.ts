@@ -24,7 +24,8 @@ export async function verdictsOf<Item>(
   onAmbiguous: (reading: string) => void = () => undefined,
 ): Promise<Verdict[]> {
   const { entries } = batch
-  const result = types.isGeneratorObject(returned) ? await yieldsOf(returned) : returned
+  // A generator does its work only when it is read.
+  const result = types.isGeneratorObject(returned) ? await Array.fromAsync(returned) : returned
   const parts = partsOf(result) ?? (isRecord(result) && !isSettled(result) ? Object.values(result) : [result])
   // Only assignments by index leave holes, and such an array ends at the last index that was assigned.
   const isSparse = hasHoles(result)
@@ -63,13 +64,6 @@ async function provenByMap<Item>(batch: BatchArray<Item>, verdicts: Verdict[]): 
   const source = mappings.find((_, i) => made[i]?.every((verdict, at) => isSame(verdict, verdicts[at])))
   const byEntry = new Map(source?.order.map((entry, i) => [entry, verdicts[i]]))
   return source && batch.entries.map(entry => byEntry.get(entry)!)
-}
-
-/** A generator does its work only when it is read. */
-async function yieldsOf(generator: Iterable<unknown> | AsyncIterable<unknown>): Promise<unknown[]> {
-  const values: unknown[] = []
-  for await (const value of generator) values.push(value)
-  return values
 }
 
 function verdictsOfParts(parts: readonly unknown[]): Promise<Verdict[]> {

@@ -28,8 +28,7 @@ export class ClusterCertificates {
   }
 
   static of(cluster: Cluster): ClusterCertificates {
-    if (!watched.has(cluster)) watched.set(cluster, new ClusterCertificates(cluster))
-    return watched.get(cluster)!
+    return watched.getOrInsertComputed(cluster, () => new ClusterCertificates(cluster))
   }
 
   /** The number of refusals so far. They say nothing about a later request, since a certificate can be replaced. */

@@ -11,14 +11,13 @@ const holdersOf = new WeakMap<RedisClient, Set<Holder>>()
 
 /** Returns a function that removes the holder. */
 export function delayQuit(target: RedisClient, holder: Holder): () => void {
-  const holders = holdersOf.get(target) ?? wrapQuit(target)
+  const holders = holdersOf.getOrInsertComputed(target, wrapQuit)
   holders.add(holder)
   return () => void holders.delete(holder)
 }
 
 function wrapQuit(target: RedisClient): Set<Holder> {
   const holders = new Set<Holder>()
-  holdersOf.set(target, holders)
   const client = target as Redis | Cluster
   const { quit } = client
   const value = (...args: unknown[]): Promise<unknown> => {

@@ -147,8 +147,7 @@ export class Leases {
   async #extend(alike: readonly Delivery[], sentMs: number): Promise<Error | undefined> {
     const [{ number }] = alike
     const records = alike.map(delivery => {
-      const unanswered = this.#unanswered.get(delivery) ?? { ticks: 0, inFlight: 0 }
-      this.#unanswered.set(delivery, unanswered)
+      const unanswered = this.#unanswered.getOrInsert(delivery, { ticks: 0, inFlight: 0 })
       unanswered.inFlight++
       return unanswered
     })

@@ -49,14 +49,10 @@ export function fieldWords(fields: object): Argument[] {
 /** As JSON.stringify, but an object whose contents JSON would drop is stored in another form, or else throws. */
 export function toJson(value: unknown): string {
   // An error maps to the same object each time, so that JSON.stringify notices a cycle.
-  let errors: Map<object, object> | undefined
+  let errors: Map<Error, object> | undefined
   return JSON.stringify(value, (_, part: unknown) => {
     if (typeof part !== 'object' || part === null || Array.isArray(part)) return part
-    if (isError(part)) {
-      errors ??= new Map()
-      if (!errors.has(part)) errors.set(part, membersOf(part))
-      return errors.get(part)
-    }
+    if (isError(part)) return (errors ??= new Map()).getOrInsertComputed(part, membersOf)
     if (showsContents(part)) return part
     const text = ownTextOf(part)
     if (text !== undefined || isEmpty(part)) return text ?? part
@@ -66,7 +62,7 @@ export function toJson(value: unknown): string {
 
 /** Also true for an error of another context. */
 export function isError(value: unknown): value is Error {
-  return value instanceof Error || types.isNativeError(value)
+  return value instanceof Error || Error.isError(value)
 }
 
 /** The members of an error that are stored. The standard ones are not enumerable. */

@@ -31,8 +31,7 @@ export class SentinelCertificates {
   }
 
   static of(client: Redis): SentinelCertificates {
-    if (!watched.has(client)) watched.set(client, new SentinelCertificates(client))
-    return watched.get(client)!
+    return watched.getOrInsertComputed(client, () => new SentinelCertificates(client))
   }
 
   /** The number of refusals so far. */

@@ -166,9 +166,7 @@ export class StreamGateway extends Events<{ error: Error }> {
     // A pull that is under way may have found the head before the call of follow().
     if (position === undefined) return read()
     const name = `${position} ${key}`
-    const page = this.#pages.get(name) ?? read().finally(() => this.#pages.delete(name))
-    this.#pages.set(name, page)
-    return page
+    return this.#pages.getOrInsertComputed(name, () => read().finally(() => this.#pages.delete(name)))
   }
 
   #join(follower: Follower, { head, startedMs }: Page): void {

@@ -34,7 +34,7 @@ const ownersLogs = new WeakMap<MailboxStore, Map<number, DispatchLog>>()
 
 /** Lets an erasure in the owner's process find a log that does not lie beside the mailboxes. */
 export function noteOwnersLog(store: MailboxStore, shard: number, log: DispatchLog): void {
-  ownersLogs.set(store, (ownersLogs.get(store) ?? new Map()).set(shard, log))
+  ownersLogs.getOrInsert(store, new Map()).set(shard, log)
 }
 
 export async function eraseUser(eraser: Eraser, request: EraseRequest): Promise<Erasure> {

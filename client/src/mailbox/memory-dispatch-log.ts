@@ -68,8 +68,6 @@ export class MemoryDispatchLog implements DispatchLog {
   }
 
   #of(partition: number): Partition {
-    let found = this.#partitions.get(partition)
-    if (found === undefined) this.#partitions.set(partition, (found = { next: 0, records: [] }))
-    return found
+    return this.#partitions.getOrInsertComputed(partition, () => ({ next: 0, records: [] }))
   }
 }

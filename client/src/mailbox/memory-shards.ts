@@ -24,21 +24,16 @@ export class MemoryShards {
   readonly #shards = new Map<number, MemoryShard>()
 
   of(shard: number): MemoryShard {
-    let found = this.#shards.get(shard)
-    if (found === undefined) {
-      found = {
-        epoch: 0,
-        owner: '',
-        isWaiting: false,
-        lanes: Array.from({ length: LANES }, () => undefined),
-        dispatches: new Map(),
-        earlierDispatches: new Set(),
-        boundaries: [],
-        splits: [],
-      }
-      this.#shards.set(shard, found)
-    }
-    return found
+    return this.#shards.getOrInsertComputed(shard, () => ({
+      epoch: 0,
+      owner: '',
+      isWaiting: false,
+      lanes: Array.from({ length: LANES }, () => undefined),
+      dispatches: new Map(),
+      earlierDispatches: new Set(),
+      boundaries: [],
+      splits: [],
+    }))
   }
 
   /** The shard, if `epoch` may write it. @throws ShardNotOpen, Fenced */

@@ -258,11 +258,7 @@ export class MemoryMailboxStore implements MailboxStore, StoreUpkeep {
   }
 
   #add(box: Box, dayNumber: number, expiresAtS: number, seq: MailboxSeq, events: readonly MailboxEvent[]): void {
-    let day = box.days.get(dayNumber)
-    if (day === undefined) {
-      day = { expiresAtS, max: seq, groups: new Map() }
-      box.days.set(dayNumber, day)
-    }
+    const day = box.days.getOrInsertComputed(dayNumber, () => ({ expiresAtS, max: seq, groups: new Map() }))
     day.groups.set(seq, events.map(copyOfEvent))
     day.max = seq
     box.highest = seq

@@ -61,13 +61,7 @@ export class ServerFeed<Member extends FeedMember> implements Feed<Member> {
   }
 
   async #follow(link: Link<Member>, shares: readonly Share<Member>[]): Promise<void> {
-    const calls = new Map<string, Share<Member>[]>()
-    for (const share of shares) {
-      const [{ cursor }] = share.members
-      const call = `${cursor.shard} ${cursor.shardEpoch}`
-      if (!calls.has(call)) calls.set(call, [])
-      calls.get(call)!.push(share)
-    }
+    const calls = Map.groupBy(shares, ({ members: [{ cursor }] }) => `${cursor.shard} ${cursor.shardEpoch}`)
     await Promise.all(Array.from(calls.values(), mailboxes => this.#followAll(link, mailboxes)))
   }
 

@@ -21,11 +21,10 @@ export class WakeChannels {
    */
   async listen(channel: string, hear: Hear): Promise<() => Promise<void>> {
     const redis = this.#connection()
-    let entry = this.#channels.get(channel)
-    if (entry === undefined) {
-      const subscribed = waitAtMost(this.#subscribe(redis, channel), SUBSCRIBE_MS)
-      this.#channels.set(channel, (entry = { listeners: new Set(), subscribed }))
-    }
+    const entry = this.#channels.getOrInsertComputed(channel, () => ({
+      listeners: new Set(),
+      subscribed: waitAtMost(this.#subscribe(redis, channel), SUBSCRIBE_MS),
+    }))
     const { listeners, subscribed } = entry
     listeners.add(hear)
     await subscribed

@@ -15,8 +15,8 @@ export class MemoryAuthority implements CompletionAuthority {
   }
 
   async enroll(stream: string, group: string): Promise<[string, string]> {
-    if (!this.#firstGroups.has(stream)) this.#firstGroups.set(stream, group)
-    return [this.#firstGroups.keys().next().value!, this.#firstGroups.get(stream)!]
+    const firstGroup = this.#firstGroups.getOrInsert(stream, group)
+    return [this.#firstGroups.keys().next().value!, firstGroup]
   }
 
   async isDone(jobId: string): Promise<boolean> {
@@ -24,7 +24,7 @@ export class MemoryAuthority implements CompletionAuthority {
   }
 
   async markDone(jobId: string, result: unknown): Promise<void> {
-    if (!this.results.has(jobId)) this.results.set(jobId, result)
+    this.results.getOrInsert(jobId, result)
     this.#unfinished.delete(jobId)
   }
 

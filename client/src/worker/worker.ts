@@ -57,10 +57,10 @@ export class Worker extends Events<WorkerEvents> {
   /** The group was lost, and its policy with it. */
   #isPolicyDue = false
   #prefixes: IdPrefixes | undefined
-  #resolveEnded!: () => void
+  readonly #end = Promise.withResolvers<void>()
 
   /** Resolves when the worker has stopped. */
-  readonly ended: Promise<void> = new Promise(resolve => (this.#resolveEnded = resolve))
+  readonly ended: Promise<void> = this.#end.promise
 
   private constructor(options: WorkerOptions) {
     super()
@@ -325,7 +325,7 @@ export class Worker extends Events<WorkerEvents> {
     }
     this.#group.close()
     this.emit('stopped', undefined)
-    this.#resolveEnded()
+    this.#end.resolve()
   }
 
   async #handBack(jobs: readonly LeftJob[]): Promise<void> {

@@ -73,20 +73,18 @@ export class JobResults<Result> {
 
   async wait(id: string, timeoutMs: number): Promise<Result> {
     this.#closed.signal.throwIfAborted()
-    const waiters = this.#waiters.get(id) ?? new Set()
-    let waiter: Waiter<Result>
+    const { promise, resolve, reject } = Promise.withResolvers<Result>()
+    const waiter = { resolve, reject, firstRound: this.#fresh.get(id) ?? Infinity }
+    const waiters = this.#waiters.getOrInsert(id, new Set()).add(waiter)
     let timer: NodeJS.Timeout | undefined
     try {
-      return await new Promise<Result>((resolve, reject) => {
-        waiter = { resolve, reject, firstRound: this.#fresh.get(id) ?? Infinity }
-        this.#waiters.set(id, waiters.add(waiter))
-        if (timeoutMs < Infinity) timer = setTimeout(() => reject(new RequestTimeoutError(timeoutMs)), timeoutMs)
-        if (!this.#fresh.has(id)) this.#check(id)
-        if (!this.#isFollowing) untraced(() => void this.#follow())
-      })
+      if (timeoutMs < Infinity) timer = setTimeout(() => reject(new RequestTimeoutError(timeoutMs)), timeoutMs)
+      if (!this.#fresh.has(id)) this.#check(id)
+      if (!this.#isFollowing) untraced(() => void this.#follow())
+      return await promise
     } finally {
       clearTimeout(timer)
-      waiters.delete(waiter!)
+      waiters.delete(waiter)
       if (waiters.size === 0 && this.#waiters.get(id) === waiters) this.#waiters.delete(id)
       if (!this.#waiters.has(id)) this.#due.delete(id)
     }
