@@ -2,7 +2,7 @@
 // may spread only lists whose length no client controls. Use a loop, or pass the array (`ctx.effect` takes one).
 
 import t from 'tap'
-import ts from 'typescript'
+import * as ts from 'typescript/ast'
 import { SLOW } from '../support/slow.js'
 import { filesIn, textOf } from '../support/sources.js'
 import { parse } from '../support/syntax.js'
@@ -60,7 +60,7 @@ t.test('no list of unbounded length is spread into a call', SLOW, async t => {
       if (ts.isSpreadElement(node) && ts.isCallOrNewExpression(node.parent)) {
         if (!bounded.includes(/\w+/.exec(node.getText())![0])) unreviewed.push(`${path}: ${node.getText()}`)
       }
-      ts.forEachChild(node, visit)
+      node.forEachChild(visit)
     }
     visit(parse(path))
   }

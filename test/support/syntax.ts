@@ -1,14 +1,15 @@
-// What the project's files import, and what functions they hold. Loading the compiler takes most of a second.
+// What the project's files import, and what functions they hold. The compiler parses them in a process of its own.
 
 import { dirname, join, relative } from 'node:path'
-import ts from 'typescript'
+import * as ts from 'typescript/ast'
+import { API } from 'typescript/sync'
 import { ROOT, textOf } from './sources.js'
 
+const compiler = new API()
 const parsed = new Map<string, ts.SourceFile>()
 
 export function parse(path: string): ts.SourceFile {
-  if (!parsed.has(path)) parsed.set(path, ts.createSourceFile(path, textOf(path), ts.ScriptTarget.ES2022, true))
-  return parsed.get(path)!
+  return parsed.getOrInsertComputed(path, () => compiler.createSourceFile(join(ROOT, path), textOf(path)).sourceFile)
 }
 
 /** Files of this project that `path` imports (type imports too), and packages. */
@@ -30,7 +31,7 @@ export function importsOf(path: string): { files: string[]; packages: string[] }
     if (ts.isImportTypeNode(node) && ts.isLiteralTypeNode(node.argument)) {
       take((node.argument.literal as ts.StringLiteral).text)
     }
-    ts.forEachChild(node, visit)
+    node.forEachChild(visit)
   }
   visit(parse(path))
   return { files, packages }
@@ -42,7 +43,9 @@ export function runtimeImportsOf(path: string): string[] {
   for (const node of parse(path).statements) {
     if (!(ts.isImportDeclaration(node) || ts.isExportDeclaration(node)) || !node.moduleSpecifier) continue
     const specifier = (node.moduleSpecifier as ts.StringLiteral).text
-    const typeOnly = ts.isImportDeclaration(node) ? node.importClause?.isTypeOnly : node.isTypeOnly
+    const typeOnly = ts.isImportDeclaration(node)
+      ? node.importClause?.phaseModifier === ts.SyntaxKind.TypeKeyword
+      : node.isTypeOnly
     if (typeOnly || !specifier.startsWith('.')) continue
     files.push(relative(ROOT, join(ROOT, dirname(path), specifier)).replace(/\.js$/, '.ts'))
   }
@@ -87,7 +90,7 @@ export function longFunctions(path: string, linesMax: number): string[] {
       const name = (node as { name?: ts.Node }).name?.getText() ?? 'function'
       if (lines > linesMax) long.push(`${path}:${from + 1} ${name} (${lines})`)
     }
-    ts.forEachChild(node, visit)
+    node.forEachChild(visit)
   }
   visit(source)
   return long
