@@ -1,15 +1,18 @@
 // Runs test files side by side so that no core is idle, and measures their CPU time.
 
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { availableParallelism, cpus } from 'node:os'
 
 const LANES = Number(process.env.TEST_JOBS ?? availableParallelism() + 1)
 /** For when the running files wait for servers and timers. They may all get busy again, so there are few. */
 const SPARE_LANES = process.env.TEST_JOBS === undefined ? 2 : 0
+/** While this file exists, other tests need the machine, so there is one lane besides the spare ones. */
+const YIELD_FILE = process.env.TEST_YIELD_FILE
 const POLL_MS = 500
 const IDLE_CORES_MIN = 0.4
 const TICKS_PER_SECOND = 100
 
+const fixedLanes = () => (YIELD_FILE !== undefined && existsSync(YIELD_FILE) ? 1 : LANES)
 const idleMs = () => cpus().reduce((sum, { times }) => sum + times.idle, 0)
 
 /** Starts the tasks in order, and resolves when all have ended. */
@@ -29,14 +32,16 @@ export function inLanes(tasks) {
     }
     const ended = () => {
       running--
-      fill(LANES)
+      fill(fixedLanes())
     }
     const timer = setInterval(() => {
       const idle = idleMs()
-      if (idle - idleBefore > IDLE_CORES_MIN * POLL_MS) fill(Math.min(running + 1, LANES + SPARE_LANES))
+      const lanes = fixedLanes()
+      const hasIdleCore = idle - idleBefore > IDLE_CORES_MIN * POLL_MS
+      fill(hasIdleCore && running >= lanes ? Math.min(running + 1, lanes + SPARE_LANES) : lanes)
       idleBefore = idle
     }, POLL_MS)
-    fill(LANES)
+    fill(fixedLanes())
   })
 }
 

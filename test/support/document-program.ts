@@ -1,7 +1,7 @@
 // Runs a program of a document, as it stands, the way a reader would.
 
 import { execFile } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { ROOT, textOf } from './sources.js'
@@ -40,8 +40,9 @@ export async function runProgramOf(
 ): Promise<{ stdout: string; lines: number }> {
   const program = blocksOf(path, 'js').at(index)
   if (program === undefined) throw new Error(`${path} holds no program`)
-  // A package knows itself by its name only from inside its own folder.
-  const folder = mkdtempSync(join(ROOT, 'dist/program-'))
+  // A package knows itself by its name only from inside its own folder. Other tests copy dist/ and the sources.
+  mkdirSync(join(ROOT, '.tap'), { recursive: true })
+  const folder = mkdtempSync(join(ROOT, '.tap/program-'))
   try {
     const file = join(folder, 'program.mjs')
     writeFileSync(file, program)
