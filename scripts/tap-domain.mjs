@@ -4,8 +4,8 @@
 
 import { createHook, executionAsyncResource } from 'node:async_hooks'
 
-// tap makes a domain in one scope of an AsyncResource and runs the test in a later scope. On Node 24, AsyncLocalStorage
-// forgets a store between those scopes, so the resource itself holds the domain.
+// tap makes a domain in one scope of an AsyncResource and runs the test in a later scope. AsyncLocalStorage forgets a
+// store between those scopes, so the resource itself holds the domain.
 const DOMAIN = Symbol('domain')
 const current = () => executionAsyncResource()[DOMAIN]
 createHook({ init: (id, type, triggerId, resource) => void (resource[DOMAIN] = current()) }).enable()

@@ -15,7 +15,7 @@ jobs:
     timeout-minutes: 90
     # As root on Debian 12, .ci/run installs what it needs. Some tests mount small file systems.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --init --privileged
     steps:
       - uses: actions/checkout@v4

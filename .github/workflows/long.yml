@@ -55,7 +55,7 @@ jobs:
           - conformance conformance-paged conformance-mixed conformance-spawn
     # As root on Debian 12, the tests install what they need. Some mount small file systems.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --init --privileged
     env:
       SEED: ${{ needs.seed.outputs.seed }}

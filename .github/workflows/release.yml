@@ -15,7 +15,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     # This sets the oldest glibc that the tarball runs on, and the Node that its bytecode fits.
-    container: node:24-bookworm
+    container: node:26-bookworm
     steps:
       - uses: actions/checkout@v4
       - name: Check that the tag names the package's version

@@ -59,9 +59,9 @@ t.test('the image', { skip }, async t => {
   const ids = async ({ client }: { client: NodeClient }): Promise<string[]> =>
     (await client.call<[string][]>('XRANGE', 'jobs', '-', '+')).map(([id]) => id)
 
-  await t.test('has this version on Node 24, and no compiler', async t => {
+  await t.test('has this version on Node 26, and no compiler', async t => {
     t.match(await tool([], '--version'), MILLRACE_VERSION)
-    t.match(await run(image.command([], ['node', '--version'])), /^v24\./)
+    t.match(await run(image.command([], ['node', '--version'])), /^v26\./)
     t.equal(await run(image.command([], ['sh', '-c', 'command -v g++ make python3 || true'])), '')
     t.same([image.config.User, image.config.Volumes], ['1000:1000', { '/data': {} }])
   })
