@@ -11,7 +11,6 @@ import { setFlagsFromString } from 'node:v8'
 import { Script } from 'node:vm'
 import { rollup } from 'rollup'
 import { buildBundles, bundledChildren } from './build-bundles.mjs'
-import { buildCommonJs } from './build-commonjs.mjs'
 import { buildConsole } from './build-console.mjs'
 import { packageDirectory } from './install/npm-packages.mjs'
 import { programTarget } from './install/program.mjs'
@@ -41,7 +40,6 @@ for (const args of [['client/build.mjs'], [compiler, ...flags]]) {
 }
 
 writeFileSync(join(dist, 'main.js'), "import './cli/main.js'\n")
-await buildCommonJs(dist)
 await buildConsole()
 await buildBundles(dist)
 for (const copy of CLIENT_COPIES) {

@@ -2,6 +2,7 @@
 // not when it installs a tarball. Inside an installed package it rebuilds the native code for that machine.
 // With --if-missing, any existing build is left alone.
 
+import './install/node-version.mjs'
 import { existsSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'

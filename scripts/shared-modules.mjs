@@ -1,5 +1,4 @@
-// Lets rollup inline the modules that the server shares with the client package. Some of them are on the hot path, and
-// a CommonJS bundle could not require() them on every Node 20.
+// Lets rollup inline the modules that the server shares with the client package. Some of them are on the hot path.
 
 import { createRequire } from 'node:module'
 import { isAbsolute } from 'node:path'
@@ -12,7 +11,7 @@ export const isExternalPackage = id => !isAbsolute(id) && !id.startsWith('.') &&
 export const sharedModules = errors => ({
   name: 'shared-modules',
   resolveId(id) {
-    if (errors !== undefined && /\/usage-error(\.js)?$/.test(id)) return { id: errors, external: true }
+    if (/\/usage-error(\.js)?$/.test(id)) return { id: errors, external: true }
     return id.startsWith(SHARED) ? createRequire(import.meta.url).resolve(id) : null
   },
 })

@@ -10,6 +10,12 @@ import { fileURLToPath } from 'node:url'
 import { Script } from 'node:vm'
 import * as errors from './base/errors.js'
 
+// An older Node may not even parse what is loaded below.
+if (parseInt(process.versions.node) < 26) {
+  console.error(`millrace: Node.js 26 or later is needed, and this is ${process.version}`)
+  process.exit(1)
+}
+
 /** The build makes this bundle from cli/tools.ts. */
 const tools: unknown = await import(new URL('bundles/tools.js', import.meta.url).href)
 /** Subcommands are loaded when they are asked for, and throw errors that the program must know by their classes. */

@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process'
 import { cpSync, readFileSync, symlinkSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { buildSync } from 'esbuild'
@@ -17,6 +18,30 @@ t.test('the package installs on any system, from any registry, without a script'
     readFileSync(join(ROOT, 'package-lock.json'), 'utf8'),
     /"resolved": "(?!client"|https:\/\/registry\.npmjs\.org\/)/,
   )
+})
+
+t.test('npm is told to skip the install script of every dependency', async t => {
+  const { packages } = JSON.parse(textOf('package-lock.json'))
+  const withScripts = Object.keys(packages).filter(path => packages[path].hasInstallScript)
+  t.same(
+    manifest.allowScripts,
+    Object.fromEntries(withScripts.map(path => [path.split('node_modules/').at(-1), false])),
+  )
+})
+
+t.test('an older Node is told which version the installation and the program need', async t => {
+  const needed = Number(manifest.engines.node.slice('>='.length))
+  const older = `data:text/javascript,Object.defineProperty(process.versions, 'node', { value: '${needed - 1}.9.0' })`
+  for (const args of [
+    ['scripts/install.mjs', '--if-missing'],
+    ['dist/millrace.js', '--version'],
+  ]) {
+    const { status, stderr } = spawnSync(process.execPath, ['--import', older, ...args], {
+      cwd: ROOT,
+      encoding: 'utf8',
+    })
+    t.same([status, stderr], [1, `millrace: Node.js ${needed} or later is needed, and this is ${process.version}\n`])
+  }
 })
 
 t.test('the package holds the files that its pages link to', async t => {

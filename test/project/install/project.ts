@@ -41,10 +41,8 @@ export function run(
 /** Runs a job from ESM and from CommonJS, on an embedded server unless a port is given. */
 export function checkLibraries(t: Test, project: string, node = process.execPath, port = ''): void {
   copyFileSync(join(ROOT, 'test/project/install/consumer.cjs'), join(project, 'consumer.cjs'))
-  const canRequireEsm = run(project, [node, '-p', 'process.features.require_module']).stdout.includes('true')
-  const flags = canRequireEsm ? ['--no-experimental-require-module'] : []
   for (const loader of ['import', 'require']) {
-    const { stdout } = run(project, [node, ...flags, 'consumer.cjs', loader, port].filter(Boolean))
+    const { stdout } = run(project, [node, 'consumer.cjs', loader, port].filter(Boolean))
     t.equal(stdout, 'handled OK MessageQueue Materializer true\n', loader)
   }
 }

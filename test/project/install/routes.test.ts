@@ -83,8 +83,8 @@ function checkTypes(t: Test, project: string): void {
     Worker.start(1)`
   for (const name of ['a.cts', 'b.mts', 'c.ts']) fs.writeFileSync(join(project, name), program)
   const tsc = [join(ROOT, 'node_modules/.bin/tsc'), '--noEmit', '--strict', '--target', 'es2022', '--lib', 'es2023']
-  tsc.push('--typeRoots', join(ROOT, 'node_modules/@types'), '--types', 'node', '--esModuleInterop')
-  t.equal(run(project, [...tsc, '--module', 'node16', 'a.cts', 'b.mts']).stdout, '')
+  tsc.push('--typeRoots', join(ROOT, 'node_modules/@types'), '--types', 'node')
+  t.equal(run(project, [...tsc, '--module', 'nodenext', 'a.cts', 'b.mts']).stdout, '')
   t.equal(run(project, [...tsc, '--module', 'commonjs', '--skipLibCheck', 'c.ts']).stdout, '')
 }
 
