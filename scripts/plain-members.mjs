@@ -27,8 +27,11 @@ export function withPlainMembers(code, tag) {
   const splitDeclaration = (node, classes) => {
     let from = node.start
     for (const [i, value] of node.init.elements.entries()) {
-      replaceSyntax(from, value.start, `${i === 0 ? '' : ', '}${node.id.elements[i].name} = `)
+      // A sequence needs its parentheses, which lie outside its node.
+      const [open, close] = value.type === 'SequenceExpression' ? '()' : ['', '']
+      replaceSyntax(from, value.start, `${i === 0 ? '' : ', '}${node.id.elements[i].name} = ${open}`)
       visit(value, node, classes)
+      replaceSpan(value.end, value.end, close)
       from = value.end
     }
     replaceSyntax(from, node.end, '')
@@ -66,7 +69,6 @@ function declaresPairwise(node, parent) {
   if (node.init?.type !== 'ArrayExpression' || parent.kind === 'var') return false
   const [names, values] = [node.id.elements, node.init.elements]
   const isName = one => one?.type === 'Identifier'
-  // A sequence needs its parentheses, which lie outside its node.
-  const isValue = one => one !== null && one.type !== 'SpreadElement' && one.type !== 'SequenceExpression'
+  const isValue = one => one !== null && one.type !== 'SpreadElement'
   return names.length > 0 && names.length === values.length && names.every(isName) && values.every(isValue)
 }
