@@ -37,4 +37,4 @@ export async function buildConsole() {
   writeFileSync(join(outdir, 'licenses.txt'), licenses.join(`\n${'-'.repeat(80)}\n\n`))
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) await buildConsole()
+if (import.meta.main) await buildConsole()

@@ -83,8 +83,7 @@ const CONTAINER =
   '-e MILLRACE_DEFAULT_REQUIREPASS=secret millrace" in a clone'
 
 function hasGlibc(): boolean {
-  // The types of Node 20 call the report a string.
-  return 'glibcVersionRuntime' in (process.report.getReport() as unknown as { header: object }).header
+  return 'glibcVersionRuntime' in (process.report.getReport() as { header: object }).header
 }
 
 function refusal(reason: string): string {
