@@ -12,7 +12,7 @@ import * as errors from './base/errors.js'
 
 // An older Node may not even parse what is loaded below.
 if (parseInt(process.versions.node) < 26) {
-  console.error(`millrace: Node.js 26 or later is needed, and this is ${process.version}`)
+  process.stderr.write(`millrace: Node.js 26 or later is needed, and this is ${process.version}\n`)
   process.exit(1)
 }
 
