@@ -1,7 +1,7 @@
 #!/usr/bin/env -S node --v8-pool-size=1 --max-semi-space-size=4
 // The built program: runs main and all that it imports, which scripts/build.mjs has joined and compiled to bytecode
 // (docs/internals/execution.md#runtime). Under another Node, or with other flags, the source is compiled instead.
-// With more helper threads than one, V8's collections wait for those that have no core. Node 24 would let the young
+// With more helper threads than one, V8's collections wait for those that have no core. Node would let the young
 // generation take 128 MiB.
 
 import { readFileSync } from 'node:fs'

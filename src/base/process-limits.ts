@@ -20,7 +20,7 @@ export function openFilesLimit(): number {
 export function memoryLimit(): number {
   const cgroups = cgroup.limits(process.constrainedMemory()).map(({ limitBytes }) => limitBytes)
   const status = readProc('status')
-  // `ulimit -d` also counts unused mappings, such as the 512 MiB that Node 24 reserves for compiled code.
+  // `ulimit -d` also counts unused mappings, such as the 512 MiB that Node reserves for compiled code.
   const unusedBytes = Math.max(statusBytes(status, 'VmData') - statusBytes(status, 'RssAnon'), 0)
   return Math.min(totalmem(), ...cgroups, softLimit(readProc('limits'), 'data size') - unusedBytes)
 }

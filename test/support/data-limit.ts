@@ -1,4 +1,4 @@
-// Limits on a process's data (`ulimit -d`) that leave the same room on every Node release. Node 24 maps 512 MiB for
+// Limits on a process's data (`ulimit -d`) that leave the same room on every Node release. Node maps 512 MiB for
 // compiled code at startup, and the limit counts that mapping.
 
 import { execFileSync } from 'node:child_process'
