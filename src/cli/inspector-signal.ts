@@ -1,8 +1,5 @@
 // Keeps SIGUSR1, which log rotation commonly sends, from opening Node's inspector: a local user could run code in
-// the process through its port. Node 20 lacks --disable-sigusr1, and a flag would depend on how the program is started.
-
-import { createRequire } from 'node:module'
-import type * as Inspector from 'node:inspector'
+// the process through its port. The flag --disable-sigusr1 would depend on how the program is started.
 
 /** An inspector that the operator asked for with --inspect stays open. */
 export function ignoreInspectorSignal(): void {
@@ -10,7 +7,7 @@ export function ignoreInspectorSignal(): void {
   const options = [process.env.NODE_OPTIONS, ...process.execArgv].join(' ')
   if (!process.features.inspector || /--inspect([-_](brk|wait))?(?![-\w])/.test(options)) return
   // Node has acted on any signal that arrived while it was still loading the program.
-  const inspector = createRequire(import.meta.url)('node:inspector') as typeof Inspector
+  const inspector = process.getBuiltinModule('node:inspector')
   const close = (): void => {
     if (inspector.url() !== undefined) inspector.close()
   }

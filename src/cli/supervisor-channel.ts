@@ -37,8 +37,7 @@ export async function connectToSupervisor(): Promise<SupervisorChannel | undefin
   const end = (): void => void process.kill(process.pid, 'SIGKILL')
   if (!process.on('disconnect', end).connected) end()
   const send = (message: FromNode): void => void process.send!(message, () => undefined)
-  let attach!: (server: MillraceServer) => void
-  const attached = new Promise<MillraceServer>(resolve => (attach = resolve))
+  const { promise: attached, resolve: attach } = Promise.withResolvers<MillraceServer>()
   const { commandLine, relaysHttp } = await new Promise<StartMessage>(resolve => {
     process.on('message', (message: ToNode) => {
       if (message.kind === 'start') resolve(message)

@@ -29,11 +29,8 @@ export async function walkInChild(
   onEvent: (event: WalkEvent) => void,
 ): Promise<void> {
   signal.throwIfAborted()
-  // Node has AbortSignal.any() only from 20.3 on.
   const stop = new AbortController()
-  const either = stop.signal
-  const forward = (): void => stop.abort(signal.reason)
-  signal.addEventListener('abort', forward)
+  const either = AbortSignal.any([signal, stop.signal])
   const watchdog = setTimeout(() => stop.abort(new Error('the check of the store is stuck')), SILENCE_MS_MAX).unref()
   let hasBegun = false
   try {
@@ -52,7 +49,6 @@ export async function walkInChild(
     throw new WalkCrash(`the store cannot be read: its reader ended with ${error.signal}`)
   } finally {
     clearTimeout(watchdog)
-    signal.removeEventListener('abort', forward)
   }
 }
 

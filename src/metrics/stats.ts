@@ -57,10 +57,8 @@ export class ServerStats extends Counters implements Stats {
     return this.#lookups.misses
   }
 
-  /** 0 before Node 20.18. */
   get loopCycles(): number {
-    const timing = performance.nodeTiming as { uvMetricsInfo?: { loopCount: number } }
-    return (timing.uvMetricsInfo?.loopCount ?? 0) - this.#loopCyclesAtReset
+    return performance.nodeTiming.uvMetricsInfo.loopCount - this.#loopCyclesAtReset
   }
   get loopUs(): number {
     return Math.round(performance.eventLoopUtilization().active * 1000) - this.#loopUsAtReset

@@ -32,11 +32,9 @@ export async function importRdb(
     runtimeTuning: values.runtimeTuning,
   }
   const program = new URL('../server/import/import-main.js', import.meta.url)
-  const chunks: Buffer[] = []
-  await budget.withReserved(settings.memoryBudget, async () => {
-    const job: ImportJob = { file, dir, settings }
-    for await (const chunk of childOutput(program, job, { log, signal })) chunks.push(chunk)
-  })
+  const job: ImportJob = { file, dir, settings }
+  const run = (): Promise<Buffer[]> => Array.fromAsync(childOutput(program, job, { log, signal }))
+  const chunks = await budget.withReserved(settings.memoryBudget, run)
   const result = JSON.parse(Buffer.concat(chunks).toString()) as ImportResult
   if ('rejection' in result) throw new RejectedError(result.rejection)
   return result.streamDatabase

@@ -22,8 +22,7 @@ export const demoTool: ToolRun = async (argv, output) => {
   if (!parsed(command, argv)) return 0
   const options = command.opts<{ port?: number; httpPort?: number }>()
 
-  let finish: (status: number) => void = () => undefined
-  const finished = new Promise<number>(resolve => (finish = resolve))
+  const { promise: finished, resolve: finish } = Promise.withResolvers<number>()
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => finish(0))
   const dir = mkdtempSync(join(tmpdir(), 'millrace-demo-'))
   // Unlike `finally`, this also runs after an uncaught error such as a closed output pipe.

@@ -1,7 +1,6 @@
 // The TLS files for etcd. They are renewed in place, so each new connection reads them again.
 
 import { readFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
 import type * as Tls from 'node:tls'
 import { UsageError } from '../../base/errors.js'
 
@@ -37,7 +36,7 @@ export class Certificates {
 
 function load({ caCertFile, certFile, keyFile }: CertificateFiles): Tls.SecureContext {
   // Loaded on first use, so that a single node does not pay for it.
-  const tls: typeof Tls = createRequire(import.meta.url)('node:tls')
+  const tls = process.getBuiltinModule('node:tls')
   const [ca, cert, key] = [caCertFile, certFile, keyFile].map(readPem)
   try {
     return tls.createSecureContext({ ca, cert, key })

@@ -3,7 +3,6 @@
 import { closeSync, openSync } from 'node:fs'
 import type { Agent, IncomingMessage } from 'node:http'
 import type * as Https from 'node:https'
-import { createRequire } from 'node:module'
 import { connect as connectSocket } from 'node:net'
 import type { Socket } from 'node:net'
 import { basename, dirname } from 'node:path'
@@ -140,14 +139,13 @@ export class Gateway {
 
   async #post(url: URL, path: string, body: object, token: string | undefined, ms: number): Promise<IncomingMessage> {
     // Loaded on first use, so that a single node does not pay for them. The bundle cannot use import().
-    const http: typeof Https = createRequire(import.meta.url)(url.protocol === 'https:' ? 'node:https' : 'node:http')
+    const http = process.getBuiltinModule(url.protocol === 'https:' ? 'node:https' : 'node:http') as typeof Https
     if (this.#closed) throw new Error('the client is closed')
-    if (!this.#agents.has(url)) this.#agents.set(url, newAgent(http, this.#certificates, this.#socketPath))
+    const agent = this.#agents.getOrInsertComputed(url, () => newAgent(http, this.#certificates, this.#socketPath))
     // Without this header, a member that has lost its quorum stays silent instead of failing.
     const headers = { 'Grpc-Metadata-hasleader': 'true', ...(token ? { Authorization: token } : {}) }
     return new Promise((resolve, reject) => {
-      const options = { method: 'POST', headers, agent: this.#agents.get(url) }
-      const request = http.request(new URL(`/v3/${path}`, url), options, resolve)
+      const request = http.request(new URL(`/v3/${path}`, url), { method: 'POST', headers, agent }, resolve)
       const timer = setTimeout(() => request.destroy(new Error(`no answer within ${ms} ms`)), ms)
       request.on('error', reject).once('close', () => clearTimeout(timer))
       request.end(JSON.stringify(body))
@@ -182,9 +180,8 @@ function explained(url: URL, message: string, status: number | undefined): strin
 }
 
 function parseUrl(given: string): URL {
-  const full = given.includes('://') ? given.trim() : `http://${given.trim()}`
-  const url = URL.canParse(full) ? new URL(full) : undefined
-  if (url !== undefined && /^https?:$/.test(url.protocol) && url.href === `${url.origin}/`) return url
+  const url = URL.parse(given.includes('://') ? given.trim() : `http://${given.trim()}`)
+  if (url !== null && /^https?:$/.test(url.protocol) && url.href === `${url.origin}/`) return url
   // The text is not repeated: it may hold a password.
   throw new UsageError(
     'An etcd URL must be http://HOST:PORT or https://HOST:PORT, without credentials or a path, or unix:PATH',

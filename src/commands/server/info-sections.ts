@@ -1,7 +1,6 @@
 // The sections of INFO: Redis' field names, in its order, with what is true here. Fields of things that do not exist
 // here (forks, defragmentation) keep the value that tools take for "none". A function is a live value (info.ts).
 
-import { readFileSync } from 'node:fs'
 import { arch, release, totalmem, type as systemName } from 'node:os'
 import { MILLRACE_VERSION } from '../../base/version.js'
 import { clientCounts } from './info-clients.js'
@@ -14,7 +13,6 @@ import type { CommandStat, Server } from '../table/server.js'
 
 const DAY_S = 86400
 /** The unit of processor times in /proc. */
-const CLOCK_TICK_US = 10_000
 /** Redis' clock of access times: seconds in 24 bits. */
 const LRU_CLOCK_MASK = 0xffffff
 
@@ -405,7 +403,7 @@ function loopFields({ loopDelay }: Server): Fields {
 
 export function cpuFields(): Fields {
   const { user, system } = process.cpuUsage()
-  const thread = threadCpuUsage()
+  const thread = process.threadCpuUsage()
   const seconds = (us: number) => (us / 1e6).toFixed(6)
   return {
     used_cpu_sys: seconds(system),
@@ -414,22 +412,5 @@ export function cpuFields(): Fields {
     used_cpu_user_children: '0.000000',
     used_cpu_sys_main_thread: seconds(thread.system),
     used_cpu_user_main_thread: seconds(thread.user),
-  }
-}
-
-/** Before Node 22.19 from /proc, and zeros when that cannot be read, as with no file descriptor left. */
-function threadCpuUsage(): NodeJS.CpuUsage {
-  const usage = (process as { threadCpuUsage?(): NodeJS.CpuUsage }).threadCpuUsage?.()
-  if (usage !== undefined) return usage
-  try {
-    const stat = readFileSync('/proc/thread-self/stat', 'latin1')
-    // Fields 14 and 15. The second is the thread's name in parentheses, which may contain spaces.
-    const [user, system] = stat
-      .slice(stat.lastIndexOf(')') + 2)
-      .split(' ')
-      .slice(11, 13)
-    return { user: Number(user) * CLOCK_TICK_US, system: Number(system) * CLOCK_TICK_US }
-  } catch {
-    return { user: 0, system: 0 }
   }
 }

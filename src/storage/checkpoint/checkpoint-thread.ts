@@ -92,12 +92,11 @@ export class CheckpointThread {
     this.#isClosing = true
     if (this.#finish !== undefined) {
       const finish = this.#finish
-      const over = new Promise<void>(resolve => {
-        this.#finish = reply => {
-          finish(reply)
-          resolve()
-        }
-      })
+      const { promise: over, resolve } = Promise.withResolvers<void>()
+      this.#finish = reply => {
+        finish(reply)
+        resolve()
+      }
       this.send(undefined, 'abort')
       await over
     }
