@@ -1,4 +1,5 @@
-// Closes a resource after its use, since Node 20 has no `await using`.
+// Closes a resource after its use. Unlike with `await using`, an error of close() replaces that of the use: a store
+// says there that a server overwrote what was read, which explains any corruption that the reader saw.
 
 /** Resolves with the result of `use`, once `resource` is closed. It is also closed when `use` fails. */
 export async function using<Resource extends { close(): unknown }, T>(

@@ -150,6 +150,8 @@ function leave(code: number, pidFile: string): void {
 }
 
 main().catch((error: unknown) => {
+  // When a cleanup fails after another failure, this wraps both and names neither.
+  while (error instanceof SuppressedError) error = error.suppressed
   // What the system says of a file is for the operator; where in our code it was met is not.
   const known = error instanceof UsageError || error instanceof CorruptionError
   let text = error instanceof Error ? error.stack : String(error)

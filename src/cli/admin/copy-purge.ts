@@ -48,7 +48,7 @@ async function purgeStore(dir: string): Promise<void> {
   const clock = systemClock
   const store = Store.open({ dir, log: silentLog(), clock, fsync: 'no', cacheBytesMax: CACHE_BYTES })
   // The timers of checkpoints keep no process alive.
-  const keepAlive = setInterval(() => undefined, 1000)
+  using _keepAlive = setInterval(() => undefined, 1000)
   try {
     upgradeFormat(dir)
     const keyspace = new Keyspace({ rows: store, databases: 1, clock, extend: withQueues })
@@ -64,7 +64,6 @@ async function purgeStore(dir: string): Promise<void> {
     }
     await new Purge({ clock, store, keyspace, background, checkpoint }, false).run()
   } finally {
-    clearInterval(keepAlive)
     await store.close()
   }
 }

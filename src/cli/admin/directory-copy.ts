@@ -125,7 +125,7 @@ async function copyInto(draft: string, places: DirectoryPaths, output: ToolOutpu
   for (let tries = 1; ; tries++) {
     const copy = { store: join(draft, 'store'), journal: join(draft, 'journal') }
     const held = new HeldSegments(places.journal)
-    const timer = setInterval(() => held.poll(), POLL_MS)
+    using _ = setInterval(() => held.poll(), POLL_MS)
     try {
       mkdirSync(copy.store)
       chooseCopyOnWrite(copy.store)
@@ -153,7 +153,6 @@ async function copyInto(draft: string, places: DirectoryPaths, output: ToolOutpu
       rmSync(copy.store, { recursive: true })
       rmSync(copy.journal, { recursive: true })
     } finally {
-      clearInterval(timer)
       held.close()
     }
   }
@@ -166,14 +165,13 @@ async function copyStore(from: string, to: string, output: ToolOutput): Promise<
   const copied = join(to, DATA_FILE)
   const environment = UncachedEnvironment.open(from)
   const progress = new Progress(output, 'copied % bytes', allocatedBytes(statSync(file)))
-  const timer = setInterval(() => progress.update(statSync(copied, { throwIfNoEntry: false })?.size ?? 0), 200)
+  using _ = setInterval(() => progress.update(statSync(copied, { throwIfNoEntry: false })?.size ?? 0), 200)
   try {
     // Compact: the free pages of the file are left out. LMDB writes the copy with direct I/O.
     await environment.root.backup(to, true)
   } catch (error) {
     throw new UsageError(`The file ${file} cannot be copied: ${storeFailureText(error, to)}.`)
   } finally {
-    clearInterval(timer)
     await environment.close()
   }
   syncPath(copied)

@@ -27,7 +27,7 @@ export class Endpoint {
       return endpoint
     } catch (error) {
       first.disconnect()
-      endpoint.close()
+      endpoint[Symbol.dispose]()
       throw error instanceof UsageError ? error : new UsageError(`${target.label}: ${(error as Error).message}`)
     }
   }
@@ -37,7 +37,7 @@ export class Endpoint {
     return this.#owners.length === 0 ? this.nodes[0] : this.#owners[hashSlot(key)]
   }
 
-  close(): void {
+  [Symbol.dispose](): void {
     for (const node of this.nodes) node.disconnect()
   }
 

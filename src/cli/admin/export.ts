@@ -1,6 +1,6 @@
 // `millrace export`: writes a data directory as an RDB file. It only reads the directory, so a server may be using it.
 
-import { existsSync, fsyncSync, mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, fsyncSync, mkdtempDisposableSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { Option } from 'commander'
 import { systemClock } from 'millrace-client/shared/clock'
@@ -53,26 +53,22 @@ export const exportTool: ToolRun = async (argv, output) => {
   const options = command.opts<Options>()
   if (existsSync(file)) throw new UsageError(`${file} exists already.`)
   if (!existsSync(dirname(file))) throw new UsageError(`The directory ${dirname(file)} does not exist.`)
-  const scratch = mkdtempSync(join(dirname(file), `.${basename(file)}-`))
-  try {
-    const store = await currentStore(dir, join(scratch, 'copy'), options, output)
-    const draft = join(scratch, 'incomplete')
-    const report = await using(UncachedEnvironment.open(store), opened => write(opened, draft, options, output))
-    renameDurably(draft, file)
-    const reader = Object.entries(DIALECTS).find(([, { version }]) => version === report.version)?.[0]
-    const format =
-      reader === undefined
-        ? "in Millrace's own format, because Redis cannot hold all of the data; see --allow-loss"
-        : `RDB version ${report.version} (${reader} or later)`
-    if (options.json === true) output.out(`${JSON.stringify({ dir, file, ...report })}\n`)
-    else {
-      output.out(`${file}: ${report.keys} keys in ${report.bytes} bytes, ${format}\n`)
-      for (const what of report.omitted) output.out(`Left out ${what}.\n`)
-    }
-    return 0
-  } finally {
-    rmSync(scratch, { recursive: true, force: true })
+  using scratch = mkdtempDisposableSync(join(dirname(file), `.${basename(file)}-`))
+  const store = await currentStore(dir, join(scratch.path, 'copy'), options, output)
+  const draft = join(scratch.path, 'incomplete')
+  const report = await using(UncachedEnvironment.open(store), opened => write(opened, draft, options, output))
+  renameDurably(draft, file)
+  const reader = Object.entries(DIALECTS).find(([, { version }]) => version === report.version)?.[0]
+  const format =
+    reader === undefined
+      ? "in Millrace's own format, because Redis cannot hold all of the data; see --allow-loss"
+      : `RDB version ${report.version} (${reader} or later)`
+  if (options.json === true) output.out(`${JSON.stringify({ dir, file, ...report })}\n`)
+  else {
+    output.out(`${file}: ${report.keys} keys in ${report.bytes} bytes, ${format}\n`)
+    for (const what of report.omitted) output.out(`Left out ${what}.\n`)
   }
+  return 0
 }
 
 /** A store that contains the journal's changes: the directory's own, or that of a copy in which they were replayed. */

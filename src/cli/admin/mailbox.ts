@@ -39,7 +39,7 @@ export async function runMailboxTool(argv: readonly string[], output: ToolOutput
   if (options === undefined) return argv.length === 0 ? 1 : 0
   const target = serverTarget({ user: options.username, pass: options.password, ...options })
   const failure = `the server at ${target.label} did not do it`
-  const client = await connectToolToAll(target, failure)
+  using client = await connectToolToAll(target, failure)
   try {
     if (!options.create && !(await hasShard(client, options))) {
       const place = `at ${target.label} under the prefix '${printable(options.prefix)}'`
@@ -52,8 +52,6 @@ export async function runMailboxTool(argv: readonly string[], output: ToolOutput
     if (!(error instanceof MailboxError)) throw new UsageError(`${failure}: ${printable((error as Error).message)}`)
     output.err(`millrace mailbox: ${printable(error.message)} (${error.code})\n${error.next}\n`)
     return 1
-  } finally {
-    client.disconnect()
   }
 }
 

@@ -77,15 +77,13 @@ export const loadStreamTool: ToolRun = async (argv, output) => {
     throw new UsageError(`The stream expired at ${timeText(heading.expireAtMs)}; --no-expiry loads it all the same.`)
   }
   const key = options.key === undefined ? Buffer.from(heading.key, 'latin1') : Buffer.from(options.key)
-  const client = await connectTool({ ...target, db: target.db ?? heading.database }, 'The stream was not loaded')
+  using client = await connectTool({ ...target, db: target.db ?? heading.database }, 'The stream was not loaded')
   try {
     const words = await new StreamLoad(client, file, heading, key).run(options.replace === true, options.policies)
     output.out(`${quoted(key.latin1Slice())}: ${words}\n`)
   } catch (error) {
     if (error instanceof UsageError || error instanceof CorruptionError) throw error
     throw new UsageError(`The stream was not loaded: ${(error as Error).message}.`)
-  } finally {
-    client.disconnect()
   }
   return 0
 }

@@ -1,7 +1,7 @@
 // `millrace restore-stream`: restores a point of an archive into a temporary directory, and loads one of its streams
 // into a running server.
 
-import { existsSync, mkdirSync, mkdtempSync, rmSync, statfsSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempDisposableSync, statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { hashSlot } from 'millrace-client/shared/hash-slot'
@@ -65,23 +65,19 @@ export const restoreStreamTool: ToolRun = async (argv, output) => {
   if (options.tempDir === undefined && statfsSync(tempDir).type === TMPFS_TYPE) {
     output.err(`warning: ${tempDir} is in memory, and takes the whole data set. --temp-dir names a disk instead.\n`)
   }
-  const temporary = mkdtempSync(join(tempDir, 'millrace-restore-'))
-  try {
-    const [dir, file] = [join(temporary, 'data'), join(temporary, 'stream')]
-    mkdirSync(dir)
-    output.err(`read from the archive: ${await restorePoint(point, dir, options, output)}\n`)
-    requireSlot(dir, key)
-    await using(new Environment(join(dir, 'store'), 'read'), environment => {
-      try {
-        dumpStream(environment, database, key, file, output)
-      } catch (error) {
-        throw error instanceof UsageError ? new UsageError(`At that time: ${error.message}`) : error
-      }
-    })
-    output.out(`${quoted(name)}: ${await load(file, target, name, options, output)}\n`)
-  } finally {
-    rmSync(temporary, { recursive: true, force: true })
-  }
+  using temporary = mkdtempDisposableSync(join(tempDir, 'millrace-restore-'))
+  const [dir, file] = [join(temporary.path, 'data'), join(temporary.path, 'stream')]
+  mkdirSync(dir)
+  output.err(`read from the archive: ${await restorePoint(point, dir, options, output)}\n`)
+  requireSlot(dir, key)
+  await using(new Environment(join(dir, 'store'), 'read'), environment => {
+    try {
+      dumpStream(environment, database, key, file, output)
+    } catch (error) {
+      throw error instanceof UsageError ? new UsageError(`At that time: ${error.message}`) : error
+    }
+  })
+  output.out(`${quoted(name)}: ${await load(file, target, name, options, output)}\n`)
   return 0
 }
 
@@ -122,13 +118,11 @@ async function withOwner<T>(
   key: string,
   use: (client: ReturnType<Endpoint['nodeOf']>) => Promise<T>,
 ): Promise<T> {
-  const endpoint = await Endpoint.connect(target, true)
+  using endpoint = await Endpoint.connect(target, true)
   try {
     return await use(endpoint.nodeOf(key))
   } catch (error) {
     if (error instanceof UsageError || error instanceof CorruptionError) throw error
     throw new UsageError(`The stream was not loaded: ${(error as Error).message}.`)
-  } finally {
-    endpoint.close()
   }
 }

@@ -106,7 +106,7 @@ export function serverTarget(flags: ConnectionFlags): ServerTarget {
 export async function connectTool(
   { label, ...target }: ServerTarget,
   context = `cannot connect to the server at ${label}`,
-): Promise<Redis> {
+): Promise<Redis & Disposable> {
   const client = new Redis({
     ...target,
     lazyConnect: true,
@@ -116,23 +116,17 @@ export async function connectTool(
     // The server would count the request for them as an error.
     maintNotifications: 'disabled',
   })
-  let timer: NodeJS.Timeout | undefined
   // ioredis reports the cause as an event, and after a failed SELECT would go on in database 0.
-  const failure = new Promise<never>((_, reject) => {
-    client.on('error', reject)
-    timer = setTimeout(() => {
-      // A server that is loading its data has answered, and is waited for.
-      if (!(client.stream?.bytesRead > 0)) reject(new Error('timed out'))
-    }, CONNECT_TIMEOUT_MS)
-  })
+  const { promise: failure, reject } = Promise.withResolvers<never>()
+  client.on('error', reject)
+  // A server that is loading its data has answered, and is waited for.
+  using _ = setTimeout(() => client.stream?.bytesRead > 0 || reject(new Error('timed out')), CONNECT_TIMEOUT_MS)
   try {
     await Promise.race([failure, client.connect()])
-    return client
+    return Object.assign(client, { [Symbol.dispose]: () => client.disconnect() })
   } catch (error) {
     client.disconnect()
     throw new UsageError(`${context}: ${printable(causeOf(error, target.tls))}`)
-  } finally {
-    clearTimeout(timer)
   }
 }
 
@@ -140,7 +134,7 @@ export async function connectTool(
  * As connectTool, but for a node of a cluster the client reaches all its shards. Where the addresses that the cluster
  * announces are of no use, as behind a forwarded port, it stays with that node.
  */
-export async function connectToolToAll(target: ServerTarget, context?: string): Promise<Redis | Cluster> {
+export async function connectToolToAll(target: ServerTarget, context?: string): Promise<(Redis | Cluster) & Disposable> {
   const node = await connectTool(target, context)
   const { host, port, path, username, password, tls } = target
   if (path !== undefined || !(await node.info('cluster').catch(() => '')).includes('cluster_enabled:1')) return node
@@ -160,7 +154,7 @@ export async function connectToolToAll(target: ServerTarget, context?: string): 
   })
   const [used, unused] = isReady ? [cluster, node] : [node, cluster]
   unused.disconnect()
-  return used
+  return Object.assign(used, { [Symbol.dispose]: () => used.disconnect() })
 }
 
 function causeOf(error: unknown, tls: ConnectionOptions | undefined): string {

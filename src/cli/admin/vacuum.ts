@@ -1,7 +1,6 @@
 // `millrace vacuum`: runs VACUUM on one server, or on every node of a cluster in turn, and shows its progress.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Redis } from 'ioredis'
 import { UsageError } from '../../base/errors.js'
 import { printable } from '../../base/printable.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
@@ -38,7 +37,7 @@ export const vacuumTool: ToolRun = async (argv, output) => {
 
 /** The primaries come first, because their VACUUM waits until their replicas have the deletions. */
 async function nodesOf(target: ServerTarget): Promise<ServerTarget[]> {
-  const client = await connectTool(target)
+  using client = await connectTool(target)
   try {
     const shards = ((await client.call('CLUSTER', 'SHARDS')) as unknown[][]).map(fieldsOf)
     const nodes = shards.flatMap(shard => (shard.nodes as unknown[][]).map(fieldsOf))
@@ -51,8 +50,6 @@ async function nodesOf(target: ServerTarget): Promise<ServerTarget[]> {
       })
   } catch (error) {
     throw new UsageError(`${target.label}: ${(error as Error).message}`)
-  } finally {
-    client.disconnect()
   }
 }
 
@@ -61,11 +58,10 @@ function fieldsOf(pairs: readonly unknown[]): Record<string, unknown> {
 }
 
 async function vacuum(node: ServerTarget, output: ToolOutput): Promise<void> {
-  const clients: Redis[] = []
+  using caller = await connectTool(node)
+  using watcher = await connectTool(node)
   const bar = new Bar(node.label, output)
   try {
-    while (clients.length < 2) clients.push(await connectTool(node))
-    const [caller, watcher] = clients
     // The user may have no right to INFO, and then sees no progress.
     const info = (section: string): Promise<string> => watcher.info(section).catch(() => '')
     const isCutOff = (await info('replication')).includes('master_link_status:down')
@@ -79,7 +75,6 @@ async function vacuum(node: ServerTarget, output: ToolOutput): Promise<void> {
     if (isCutOff) throw new Error('this replica had no link to its primary, so it may lack deletions')
   } finally {
     bar.end()
-    for (const client of clients) client.disconnect()
   }
 }
 

@@ -47,14 +47,10 @@ export const verifyTool: ToolRun = async (argv, output) => {
   const options = command.opts<Options>()
   if (!/^\d+$/.test(options.retries)) throw new UsageError('verify: --retries must be a whole number.')
   const targets = command.args.map(url => serverTarget(/^rediss:/i.test(url) ? { ...options, url } : { url }))
-  const sides: Endpoint[] = []
-  try {
-    for (const target of targets) sides.push(await Endpoint.connect(target, options.cluster === true))
-    const verification = new Verification(new ServerPair(sides), options, output)
-    return await verification.run(targets[0].db ?? targets[1].db, targets[1].db ?? targets[0].db)
-  } finally {
-    for (const side of sides) side.close()
-  }
+  using first = await Endpoint.connect(targets[0], options.cluster === true)
+  using second = await Endpoint.connect(targets[1], options.cluster === true)
+  const verification = new Verification(new ServerPair([first, second]), options, output)
+  return await verification.run(targets[0].db ?? targets[1].db, targets[1].db ?? targets[0].db)
 }
 
 export class Verification {

@@ -32,7 +32,7 @@ export const runWorkerCommand: ToolRun = async (argv, output) => {
   const intervalMs = number('interval', options.interval, 0.01) * 1000
   const rounds = options.count === undefined ? Infinity : number('count', options.count, 1)
   const target = serverTarget(options)
-  const redis = await connectToolToAll(target, `the server at ${target.label} did not answer`)
+  using redis = await connectToolToAll(target, `the server at ${target.label} did not answer`)
   try {
     let before: Shown | undefined
     for (let round = 1; round <= rounds; round++) {
@@ -45,8 +45,6 @@ export const runWorkerCommand: ToolRun = async (argv, output) => {
     return 0
   } catch (error) {
     throw new UsageError(`the server at ${target.label} did not answer: ${printable((error as Error).message)}`)
-  } finally {
-    redis.disconnect()
   }
 }
 

@@ -2,13 +2,12 @@
 // The cluster is not changed unless all files could be read.
 
 import { randomBytes } from 'node:crypto'
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { mkdirSync, mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { UsageError } from '../../base/errors.js'
 import { createLog } from '../../base/log.js'
 import type { ToolOutput } from '../../base/tool.js'
-import { using } from '../../base/using.js'
 import { startServer } from '../../index.js'
 import { withRuntimeTuning } from '../../runtime/tuning.js'
 import { serverTarget } from '../admin/tool-connection.js'
@@ -43,28 +42,26 @@ export const importCommand: Subcommand = {
     const { output } = admin
     const origin = command.args.length > 1 ? 'shards' : 'server'
     const run = new ImportRun(command.args.flatMap(sourceFiles), flags, output, origin)
-    const withCluster = async <T>(use: (cluster: Endpoint) => Promise<T>): Promise<T> =>
-      using(await connectCluster(admin), use)
-    if (!replace) await withCluster(refuseData)
-    const scratch = scratchIn(tempDir)
-    try {
-      const dir = join(scratch, 'data')
-      mkdirSync(dir)
-      return await interruptible(async signal => {
-        await load(run, dir, output, signal)
-        await withCluster(cluster => copyKeys(dir, cluster, output, signal)).catch((error: Error) => {
-          if (!(error instanceof UsageError)) throw error
-          throw new UsageError(`${error.message.replace(/\.$/, '')}. Run the command again with --replace`)
-        })
-        output.out('Copied all keys; verifying\n')
-        return withCluster(cluster => {
-          signal.addEventListener('abort', () => cluster.close())
-          return verify(dir, run.values.memoryBudget, cluster, replace, output)
-        })
-      })
-    } finally {
-      rmSync(scratch, { recursive: true, force: true })
+    const withCluster = async <T>(use: (cluster: Endpoint) => Promise<T>): Promise<T> => {
+      using cluster = await connectCluster(admin)
+      return await use(cluster)
     }
+    if (!replace) await withCluster(refuseData)
+    using scratch = scratchIn(tempDir)
+    const dir = join(scratch.path, 'data')
+    mkdirSync(dir)
+    return await interruptible(async signal => {
+      await load(run, dir, output, signal)
+      await withCluster(cluster => copyKeys(dir, cluster, output, signal)).catch((error: Error) => {
+        if (!(error instanceof UsageError)) throw error
+        throw new UsageError(`${error.message.replace(/\.$/, '')}. Run the command again with --replace`)
+      })
+      output.out('Copied all keys; verifying\n')
+      return withCluster(cluster => {
+        signal.addEventListener('abort', () => cluster[Symbol.dispose]())
+        return verify(dir, run.values.memoryBudget, cluster, replace, output)
+      })
+    })
   },
 }
 
@@ -88,9 +85,9 @@ async function refuseData({ nodes }: Endpoint): Promise<void> {
   )
 }
 
-function scratchIn(parent: string): string {
+function scratchIn(parent: string): ReturnType<typeof mkdtempDisposableSync> {
   try {
-    return mkdtempSync(join(parent, 'millrace-import-'))
+    return mkdtempDisposableSync(join(parent, 'millrace-import-'))
   } catch (error) {
     throw new UsageError(`--temp-dir: ${(error as Error).message}`)
   }
@@ -116,10 +113,9 @@ async function verify(
   const server = await startServer({ dir, bind: [LOOPBACK], port: 0, requirepass: pass, memoryBudget, log })
   try {
     const target = serverTarget({ host: LOOPBACK, port: String(server.port), pass })
-    return await using(await Endpoint.connect(target, false), files => {
+    using files = await Endpoint.connect(target, false)
       const pair = new ServerPair([files, cluster], ['the source', 'the cluster'])
-      return new Verification(pair, { retries: '3', secondMayHaveMore }, output).run()
-    })
+      return await new Verification(pair, { retries: '3', secondMayHaveMore }, output).run()
   } finally {
     await server.close({ save: false })
   }
