@@ -102,13 +102,11 @@ async function makeDirectory(path: string): Promise<void> {
 }
 
 async function syncDirectory(path: string): Promise<void> {
-  const dir = await open(path, 'r')
+  await using dir = await open(path, 'r')
   try {
     await dir.sync()
   } catch (error) {
     // Some network file systems cannot sync a directory.
     if (!hasCode(error, 'EINVAL', 'ENOTSUP', 'ENOSYS')) throw error
-  } finally {
-    await dir.close()
   }
 }

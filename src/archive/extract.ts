@@ -39,17 +39,14 @@ export function missingRecords(first: number, { first: end, path }: Segment): st
 /** Each is valid for good. @throws ArchiveFault */
 export function* recordsOf(segment: Segment): Generator<{ record: Buffer; epoch: Epoch }, void, undefined> {
   let maxMs = 1
-  let file: ArchiveFile<SegmentHeader> | undefined
   try {
-    file = new ArchiveFile(segment.path)
+    using file = new ArchiveFile<SegmentHeader>(segment.path)
     for (const record of file.records(segment.first, segment.end)) {
       maxMs = Math.max(maxMs, nowMsAt(record, 0))
       yield { record, epoch: file.header.epoch! }
     }
   } catch (error) {
     throw error instanceof CorruptionError ? new ArchiveFault(error.message, segment.path, maxMs - 1) : error
-  } finally {
-    file?.close()
   }
 }
 
@@ -89,9 +86,8 @@ export function extractJournal(
 export function extractStore(dir: string, { path }: Base, onProgress: (bytes: number, of: number) => void): void {
   mkdirSync(dir, DIRECTORY_MODE)
   chooseCopyOnWrite(dir)
-  let file: ArchiveFile<BaseHeader> | undefined
   try {
-    file = new ArchiveFile(path)
+    using file = new ArchiveFile<BaseHeader>(path)
     const { bytes } = file.header
     const blocks = file.blocks(bytes)
     if (bytes === 0) return
@@ -107,8 +103,6 @@ export function extractStore(dir: string, { path }: Base, onProgress: (bytes: nu
     syncPath(dir)
   } catch (error) {
     throw error instanceof CorruptionError ? new ArchiveFault(error.message, path) : error
-  } finally {
-    file?.close()
   }
 }
 

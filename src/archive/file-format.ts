@@ -78,7 +78,7 @@ export class ArchiveFile<H extends Header> {
       this.#size = this.#io(() => fstatSync(this.#fd).size)
       this.header = this.#readHeader()
     } catch (error) {
-      this.close()
+      closeSync(this.#fd)
       throw error
     }
   }
@@ -102,7 +102,7 @@ export class ArchiveFile<H extends Header> {
     }
   }
 
-  close(): void {
+  [Symbol.dispose](): void {
     closeSync(this.#fd)
   }
 
@@ -160,7 +160,6 @@ export class ArchiveFile<H extends Header> {
 
 /** @throws as ArchiveFile */
 export function readSegmentHeader(path: string): SegmentHeader {
-  const file = new ArchiveFile<SegmentHeader>(path)
-  file.close()
+  using file = new ArchiveFile<SegmentHeader>(path)
   return file.header
 }

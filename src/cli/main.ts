@@ -149,9 +149,9 @@ function leave(code: number, pidFile: string): void {
   process.exit(code)
 }
 
-main().catch((error: unknown) => {
-  // When a cleanup fails after another failure, this wraps both and names neither.
-  while (error instanceof SuppressedError) error = error.suppressed
+main().catch((thrown: unknown) => {
+  // `using` wraps a failed cleanup together with an earlier failure, in an error whose message names neither.
+  const error: unknown = thrown instanceof SuppressedError ? thrown.error : thrown
   // What the system says of a file is for the operator; where in our code it was met is not.
   const known = error instanceof UsageError || error instanceof CorruptionError
   let text = error instanceof Error ? error.stack : String(error)

@@ -1,6 +1,7 @@
 // Maps a file instead of copying it. Fresh memory for a copy costs 2 ms per MiB in page faults, and a mapping a tenth.
 
-import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs'
+import { fstatSync, readFileSync } from 'node:fs'
+import { withFile } from '../base/durable-file.js'
 import { addon } from './addon.js'
 
 /** The addon's part. */
@@ -16,12 +17,9 @@ export const MAPPED_BYTES_MIN = 8 << 20
  * ends the process.
  */
 export function mappedFile(path: string): Buffer {
-  const fd = openSync(path, 'r')
-  try {
+  return withFile(path, 'r', fd => {
     const { size } = fstatSync(fd)
     // If the mapping cannot be populated, the read reports why.
     return (size < MAPPED_BYTES_MIN ? undefined : addon.mapFile(fd, size)) ?? readFileSync(fd)
-  } finally {
-    closeSync(fd)
-  }
+  })
 }

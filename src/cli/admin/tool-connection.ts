@@ -134,7 +134,10 @@ export async function connectTool(
  * As connectTool, but for a node of a cluster the client reaches all its shards. Where the addresses that the cluster
  * announces are of no use, as behind a forwarded port, it stays with that node.
  */
-export async function connectToolToAll(target: ServerTarget, context?: string): Promise<(Redis | Cluster) & Disposable> {
+export async function connectToolToAll(
+  target: ServerTarget,
+  context?: string,
+): Promise<(Redis | Cluster) & Disposable> {
   const node = await connectTool(target, context)
   const { host, port, path, username, password, tls } = target
   if (path !== undefined || !(await node.info('cluster').catch(() => '')).includes('cluster_enabled:1')) return node

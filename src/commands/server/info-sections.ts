@@ -12,7 +12,6 @@ import type { Fields } from './info-text.js'
 import type { CommandStat, Server } from '../table/server.js'
 
 const DAY_S = 86400
-/** The unit of processor times in /proc. */
 /** Redis' clock of access times: seconds in 24 bits. */
 const LRU_CLOCK_MASK = 0xffffff
 

@@ -33,9 +33,8 @@ export async function* readUncached(path: string, bytes: number, chunkBytes: num
   const buffer = room.subarray(addon.bytesToAlignment(room, ALIGNMENT)).subarray(0, chunkBytes)
   let at = 0
   for (const flags of [constants.O_RDONLY | constants.O_DIRECT, constants.O_RDONLY]) {
-    let file
     try {
-      file = await open(path, flags)
+      await using file = await open(path, flags)
       for (; at < bytes; at += chunkBytes) {
         const wanted = Math.min(chunkBytes, bytes - at)
         let filled = 0
@@ -47,8 +46,6 @@ export async function* readUncached(path: string, bytes: number, chunkBytes: num
       return
     } catch (error) {
       if (flags === constants.O_RDONLY || !hasCode(error, 'EINVAL')) throw error
-    } finally {
-      await file?.close()
     }
   }
 }
