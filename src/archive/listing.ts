@@ -81,8 +81,7 @@ export class Listings {
 
   of(archive: string, timeline: string): Listing {
     const path = join(archive, timeline)
-    if (!this.#byPath.has(path)) this.#byPath.set(path, new Listing(archive, timeline))
-    return this.#byPath.get(path)!
+    return this.#byPath.getOrInsertComputed(path, () => new Listing(archive, timeline))
   }
 
   /** It is listed again if it is needed. */

@@ -97,9 +97,7 @@ export class Outbox {
   }
 
   get heldBytes(): number {
-    let sum = 0
-    for (const { held } of this.timelines) for (const bytes of held.values()) sum += bytes
-    return sum
+    return this.timelines.reduce((sum, { held }) => held.values().reduce((all, bytes) => all + bytes, sum), 0)
   }
 
   begin(state: Omit<State, 'inode'>): OutgoingTimeline {

@@ -32,8 +32,7 @@ export class Pruner {
     })
     const names = found.filter(one => one.node === node && one.number <= number).sort((a, b) => a.number - b.number)
     if (names.at(-1)?.name !== job.timeline) return
-    const own: Timeline[] = []
-    for (const { name } of names) own.push(await this.#listings.of(archive, name).timeline())
+    const own = await Array.fromAsync(names, ({ name }) => this.#listings.of(archive, name).timeline())
     const outdated = outdatedFiles(own, job)
     const current = own.at(-1)!
     const newest = [current.bases.at(-1), current.segments.at(-1)]

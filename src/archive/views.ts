@@ -45,11 +45,8 @@ export function endOf(timeline: Timeline): View {
 
 /** One for each node and history that had begun by then, except those that missed a time that a peer saw. */
 export function viewsAt(timelines: readonly Timeline[], ms: number): View[] {
-  const nodes = new Map<string, Timeline[]>()
-  for (const timeline of timelines.toSorted((a, b) => a.number - b.number)) {
-    const key = `${timeline.history} ${timeline.node}`
-    if (timeline.bases.length + timeline.segments.length > 0) nodes.set(key, [...(nodes.get(key) ?? []), timeline])
-  }
+  const filled = timelines.filter(one => one.bases.length + one.segments.length > 0).sort((a, b) => a.number - b.number)
+  const nodes = Map.groupBy(filled, ({ history, node }) => `${history} ${node}`)
   const views = [...nodes.values()].flatMap(own => {
     const live = ms < Infinity ? liveView(own, ms) : undefined
     return live ?? own.map(endOf).findLast(({ atMs, timeline }) => Math.max(atMs, firstMsOf(timeline)) <= ms) ?? []

@@ -107,9 +107,7 @@ export function advance<Y, T>(steps: Iterator<Y | undefined, T>, isOver: IsOver)
 const runQueues = new WeakMap<Clock, RunQueue>()
 
 function runQueueOf(clock: Clock): RunQueue {
-  let queue = runQueues.get(clock)
-  if (queue === undefined) runQueues.set(clock, (queue = new RunQueue(clock)))
-  return queue
+  return runQueues.getOrInsertComputed(clock, () => new RunQueue(clock))
 }
 
 class RunQueue {

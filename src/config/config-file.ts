@@ -188,9 +188,7 @@ export function rewriteText(
     const words = isIdle(line) ? undefined : splitWords(line)
     if (words === undefined || words.length === 0) return
     const name = canonical(words[0].toLowerCase(), words.slice(1))
-    const places = found.get(name) ?? []
-    places.push({ at, words: words.slice(1) })
-    found.set(name, places)
+    found.getOrInsert(name, []).push({ at, words: words.slice(1) })
   })
   const out: (string | undefined)[] = [...lines]
   const added: string[] = []

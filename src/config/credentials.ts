@@ -51,8 +51,8 @@ export function linesByFile(
     const changesAll = line === undefined || last?.isGenerated === true
     const paths = all.filter(one => changesAll || sourceOf(one) === sourceOf(last!)).map(one => fileOf(one, setting))
     for (const path of last === undefined ? [mainFile] : paths) {
-      const lines: Lines = files.get(path) ?? new Map()
-      files.set(path, lines.set(setting, line === undefined ? [] : [...(lines.get(setting) ?? []), line]))
+      const lines: Lines = files.getOrInsert(path, new Map())
+      lines.set(setting, line === undefined ? [] : [...(lines.get(setting) ?? []), line])
     }
   }
   return files

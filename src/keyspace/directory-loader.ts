@@ -106,9 +106,7 @@ export class DirectoryLoader {
     const row = decodeBorrowed(borrowed)
     if (typeByCode(row.typeCode) === undefined) throw corrupt(borrowed, `type code ${row.typeCode} is unknown`)
     if (row.quarantined) {
-      const names = this.quarantined.get(this.#lastNumber) ?? []
-      names.push(row.name)
-      this.quarantined.set(this.#lastNumber, names)
+      this.quarantined.getOrInsert(this.#lastNumber, []).push(row.name)
       // The row only marks a key that a block lists.
       if (row.objectId === PACKED) return
     }

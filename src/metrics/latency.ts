@@ -28,11 +28,7 @@ export class Latency implements LatencyMonitor {
     if (this.thresholdMs === 0 || ms < this.thresholdMs) return
     const whole = Math.floor(ms)
     const second = Math.floor(nowMs / 1000)
-    let entry = this.events.get(event)
-    if (entry === undefined) {
-      entry = { samples: [], maxMs: 0 }
-      this.events.set(event, entry)
-    }
+    const entry = this.events.getOrInsert(event, { samples: [], maxMs: 0 })
     entry.maxMs = Math.max(entry.maxMs, whole)
     const last = entry.samples.at(-1)
     if (last !== undefined && last[0] === second) {

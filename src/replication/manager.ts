@@ -193,10 +193,8 @@ export class ReplicationManager implements Replication, DatasetObserver {
   }
 
   handshakeOf(session: ClientSession): Handshake {
-    if (!this.#handshakes.has(session)) {
-      this.#handshakes.set(session, { port: 0, capabilities: new Set(), snapshotOnly: false, functionsOnly: false })
-    }
-    return this.#handshakes.get(session)!
+    const fresh: Handshake = { port: 0, capabilities: new Set(), snapshotOnly: false, functionsOnly: false }
+    return this.#handshakes.getOrInsert(session, fresh)
   }
 
   sync(session: ClientSession, request?: SyncRequest): void {

@@ -57,8 +57,7 @@ async function copyHost(
   const [record, names] = [readHostRecord(from), shardsOf(from)]
   if (names.length === 0) throw new UsageError(`The host in ${from} has not started its shards yet.`)
   return buildDirectory(to, async draft => {
-    const reports: CopyReport[] = []
-    for (const name of names) reports.push(await copyShard(join(from, name), join(draft, name)))
+    const reports = await Array.fromAsync(names, name => copyShard(join(from, name), join(draft, name)))
     copyOthers(from, draft)
     writeHostRecord(draft, record)
     return reports

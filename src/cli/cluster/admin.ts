@@ -200,11 +200,9 @@ export class ClusterAdmin {
   }
 
   async call<T = unknown>(address: string, [name, ...args]: readonly string[]): Promise<T> {
-    if (!this.#clients.has(address)) {
-      this.#clients.set(address, connectTool(this.targetOf(address)))
-    }
+    const connecting = this.#clients.getOrInsertComputed(address, () => connectTool(this.targetOf(address)))
     try {
-      const client = await this.#clients.get(address)!
+      const client = await connecting
       client.options.commandTimeout = REQUEST_TIMEOUT_MS
       return (await client.call(name, args)) as T
     } catch (error) {

@@ -114,8 +114,8 @@ async function verify(
   try {
     const target = serverTarget({ host: LOOPBACK, port: String(server.port), pass })
     using files = await Endpoint.connect(target, false)
-      const pair = new ServerPair([files, cluster], ['the source', 'the cluster'])
-      return await new Verification(pair, { retries: '3', secondMayHaveMore }, output).run()
+    const pair = new ServerPair([files, cluster], ['the source', 'the cluster'])
+    return await new Verification(pair, { retries: '3', secondMayHaveMore }, output).run()
   } finally {
     await server.close({ save: false })
   }

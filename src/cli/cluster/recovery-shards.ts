@@ -48,9 +48,9 @@ export function recoverShards(topology: Topology, copies: readonly Copy[]): Reco
 function groupCopies(topology: Topology, copies: readonly Copy[]): Group[] {
   const groups = new Map<string, Group>()
   const join = (id: string, copy: Copy): Group => {
-    if (!groups.has(id)) groups.set(id, { id, copies: [] })
-    groups.get(id)!.copies.push(copy)
-    return groups.get(id)!
+    const group = groups.getOrInsert(id, { id, copies: [] })
+    group.copies.push(copy)
+    return group
   }
   const witnesses = copies.filter(copy => isWitness(copy, copies))
   for (const copy of witnesses) {

@@ -45,8 +45,7 @@ class Holder {
 /** Slots by the sentence or pair of shards that they belong to. */
 class SlotLists extends Map<string, number[]> {
   add(name: string, slot: number): void {
-    if (!this.has(name)) this.set(name, [])
-    this.get(name)!.push(slot)
+    this.getOrInsert(name, []).push(slot)
   }
 
   get lines(): string[] {

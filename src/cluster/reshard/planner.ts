@@ -36,8 +36,7 @@ export function movesTo(topology: Topology, target: string, slots: readonly numb
   for (const slot of new Set(slots)) {
     const source = topology.shardOfSlot(slot)?.id
     if (source === undefined) throw new UsageError(`slot ${slot} belongs to no shard`)
-    if (!bySource.has(source)) bySource.set(source, [])
-    bySource.get(source)!.push(slot)
+    bySource.getOrInsert(source, []).push(slot)
   }
   bySource.delete(target)
   return Array.from(bySource).flatMap(([source, taken]) => movesOf(source, target, taken))

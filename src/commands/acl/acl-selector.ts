@@ -282,8 +282,7 @@ export class AclSelector {
       if (child === undefined) throw new AclFault(aclFaults.unknown)
       return this.#setRows(child.name, [child], true)
     }
-    const words = this.#firstArguments.get(command.index) ?? new Set<string>()
-    this.#firstArguments.set(command.index, words.add(lowerAscii(sub)))
+    this.#firstArguments.getOrInsert(command.index, new Set()).add(lowerAscii(sub))
     this.#note(`${command.name}|${lowerAscii(sub)}`, true)
   }
 

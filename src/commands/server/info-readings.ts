@@ -49,8 +49,7 @@ export class Readings {
       return last.value as T
     }
     const value = sample(server)
-    const known = samples.get(server) ?? new Map()
-    samples.set(server, known.set(sample, { atUs: this.#nowUs, value }))
+    samples.getOrInsert(server, new Map()).set(sample, { atUs: this.#nowUs, value })
     return value
   }
 

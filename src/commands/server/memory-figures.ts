@@ -43,10 +43,9 @@ export function memoryFigures(
 ): MemoryFigures {
   const known = fields?.get('used_memory')
   const used = typeof known === 'number' ? known : heapUsed + external
-  const seen = peaks.get(server) ?? { peak: used, startup: used }
+  const seen = peaks.getOrInsert(server, { peak: used, startup: used })
   const peak = fields?.get('used_memory_peak')
   seen.peak = Math.max(seen.peak, used, typeof peak === 'number' ? peak : 0)
-  peaks.set(server, seen)
   const keys = server.keyspace.databases.reduce((sum, db) => sum + db.size, 0)
   const dataset = Math.max(0, used - Math.min(seen.startup, used) - clients)
   const resident = breakdown.used_memory_anon ?? rss

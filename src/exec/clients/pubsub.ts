@@ -25,12 +25,7 @@ export class PubSub implements PubSubCommands {
 
   subscribe(session: ClientSession, kind: SubscriptionKind, name: string): void {
     const names = this.#names[kind]
-    let subscribers = names.get(name)
-    if (subscribers === undefined) {
-      subscribers = new Set()
-      names.set(name, subscribers)
-    }
-    subscribers.add(session)
+    names.getOrInsertComputed(name, () => new Set()).add(session)
     session.subscribed[kind].add(name)
     session.subscriber = true
     this.#confirm(session, kind, 'subscribe', name)

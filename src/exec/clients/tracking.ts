@@ -90,12 +90,7 @@ export class Tracking implements TrackingCommands {
   }
 
   #follow(session: ClientSession, state: TrackingState, name: string): void {
-    let prefix = this.#prefixes.get(name)
-    if (prefix === undefined) {
-      prefix = { clients: new Set(), changed: new Map() }
-      this.#prefixes.set(name, prefix)
-    }
-    prefix.clients.add(session)
+    this.#prefixes.getOrInsertComputed(name, () => ({ clients: new Set(), changed: new Map() })).clients.add(session)
     state.prefixes.add(name)
   }
 

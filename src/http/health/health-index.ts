@@ -35,9 +35,7 @@ export class HealthIndex {
   }
 
   all(): Diagnosis[] {
-    const all: Diagnosis[] = []
-    for (const groups of this.#streams.values()) for (const diagnosis of groups.values()) all.push(diagnosis)
-    return all
+    return Array.from(this.#streams.values().flatMap(groups => groups.values()))
   }
 
   put(diagnosis: Diagnosis): void {

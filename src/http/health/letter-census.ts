@@ -166,8 +166,7 @@ export class LetterCensus {
     // Only an object id proves that this stream was counted before. A packed stream has no id, but is cheap to recount.
     if (info === undefined || info.isPacked || info.objectId !== tallies.get(key)?.streamId) counts.forget(key)
     if (info === undefined) return void changed.delete(key)
-    const tally = tallies.get(key) ?? new LetterTally(info.objectId, counts.writersOf(key)!)
-    tallies.set(key, tally)
+    const tally = tallies.getOrInsertComputed(key, () => new LetterTally(info.objectId, counts.writersOf(key)!))
     function* steps(stream: StreamValue): Task<true> {
       for (let step = 0; step < STEPS_PER_TURN && tallies.get(key) === tally; step++) {
         const hasMore = tally.step(stream)

@@ -144,9 +144,7 @@ export class Survey {
 
   #troubleOf(queue: number): QueueTrouble | undefined {
     if (queue === NO_QUEUE) return undefined
-    let trouble = this.queues.get(queue)
-    trouble ??= { streams: SEVERITIES.map(() => 0), oldestMs: 0, worst: new Shortlist(this.#worstMax) }
-    this.queues.set(queue, trouble)
-    return trouble
+    const none = () => ({ streams: SEVERITIES.map(() => 0), oldestMs: 0, worst: new Shortlist(this.#worstMax) })
+    return this.queues.getOrInsertComputed(queue, none)
   }
 }

@@ -109,13 +109,8 @@ function mergeQueue(parts: readonly Answer<PrefixQueue>[]): PrefixQueue {
 }
 
 export function mergePrefixLists(answers: readonly Answer<PrefixList>[], count: number): PrefixList {
-  const byQueue = new Map<string, Answer<PrefixQueue>[]>()
-  for (const { shard, output } of answers) {
-    for (const queue of output.queues) {
-      const key = JSON.stringify([queue.prefix, queue.group])
-      byQueue.set(key, [...(byQueue.get(key) ?? []), { shard, output: queue }])
-    }
-  }
+  const parts = answers.flatMap(({ shard, output }) => output.queues.map(queue => ({ shard, output: queue })))
+  const byQueue = Map.groupBy(parts, ({ output }) => JSON.stringify([output.prefix, output.group]))
   const queues = Array.from(byQueue.values(), mergeQueue).sort(worstQueueFirst)
   // All shards have the same definitions.
   const { nowMs, plain } = answers[0].output

@@ -186,7 +186,5 @@ export function restartDeliveries(outcome: PolicyOutcome, rows: readonly Pending
 }
 
 function firstOf<T>(items: Iterable<T>): T[] {
-  const batch: T[] = []
-  for (const item of items) if (batch.push(item) === BATCH) break
-  return batch
+  return Iterator.from(items).take(BATCH).toArray()
 }

@@ -140,14 +140,8 @@ type Tally = [cause: string, count: number, message: string]
 function tally(errors: readonly string[]): Tally[] {
   const byCause = new Map<string, Tally>()
   const byMessage = new Map<string, Tally>()
-  for (const message of errors) {
-    if (!byMessage.has(message)) {
-      const cause = causeOf(message)
-      if (!byCause.has(cause)) byCause.set(cause, [cause, 0, message])
-      byMessage.set(message, byCause.get(cause)!)
-    }
-    byMessage.get(message)![1]++
-  }
+  const tallyOf = (message: string): Tally => byCause.getOrInsertComputed(causeOf(message), one => [one, 0, message])
+  for (const message of errors) byMessage.getOrInsertComputed(message, tallyOf)[1]++
   return [...byCause.values()]
 }
 

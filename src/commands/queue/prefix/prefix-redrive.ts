@@ -240,13 +240,7 @@ function findLetters(
 }
 
 function byStream(letters: readonly PrefixLetter[]): Iterable<PrefixLetter[]> {
-  const batches = new Map<string, PrefixLetter[]>()
-  for (const letter of letters) {
-    const name = `${letter.key.length} ${letter.key}${letter.sourceKey}`
-    if (batches.has(name)) batches.get(name)!.push(letter)
-    else batches.set(name, [letter])
-  }
-  return batches.values()
+  return Map.groupBy(letters, ({ key, sourceKey }) => `${key.length} ${key}${sourceKey}`).values()
 }
 
 export const xredriveprefix = defineQueueCommand({

@@ -37,11 +37,7 @@ export function* deadByEntry(jobs: JobRecords, range: JobRange, position: string
   const first = keyOf(numberKey(range.sinceMs))
   const count = index.rank(keyOf(`${numberKey(range.untilMs)}\xff`)) - index.rank(first)
   if (count > SORTED_MAX) return yield* amongEnded(jobs, position)
-  const locations: string[] = []
-  for (const { value } of index.from(first)) {
-    if (locations.length >= count) break
-    locations.push(value.latin1Slice())
-  }
+  const locations = Array.from(index.from(first).take(Math.max(count, 0)), ({ value }) => value.latin1Slice())
   const ahead = locations.filter(location => compareLocations(location, position) > 0).sort(compareLocations)
   yield* withRecords(jobs, ahead)
 }

@@ -17,7 +17,6 @@ import { getU48, idKey, putU48, Row, StoreObject, Table } from '../../../storage
 import type { Rows } from '../../../storage/rows.js'
 import { checkVersion, joinSections, splitSections } from '../../stream/row-sections.js'
 import { ItemTree } from './item-tree.js'
-import type { Item } from './item-tree.js'
 import { compareTimers, NearTimers } from './near-timers.js'
 import type { Timer, TimerTarget } from './near-timers.js'
 
@@ -308,8 +307,7 @@ export class TimerIndex extends Row {
   /** As KeyValue.purge(). It first deletes the timers of packed streams that were flushed, which hold their names. */
   *purge(exists: (location: StreamLocation) => boolean): Steps {
     const deleteSome = (from: Buffer): Buffer | undefined => {
-      const items: Item[] = []
-      for (const item of this.#timers.from(from)) if (items.push(item) > PURGED_AT_ONCE) break
+      const items = [...this.#timers.from(from).take(PURGED_AT_ONCE + 1)]
       const keys = items.map(({ key }) => Buffer.from(key))
       const isGone = items.map(({ key, value }) => getU48(key, TIMER.STREAM) === 0 && !exists(decodeLocation(value)))
       for (const [i, key] of keys.entries()) if (isGone[i]) this.#timers.delete(key)

@@ -36,17 +36,14 @@ const encodings = new WeakMap<Definition, string>()
 
 /** Equal definitions have equal encodings. */
 export function encodeDefinition(definition: Definition): string {
-  let text = encodings.get(definition)
-  if (text === undefined) {
-    const { prefix, settings } = definition
+  return encodings.getOrInsertComputed(definition, ({ prefix, settings }) => {
     const groups = definition.groups.map(one => ({
       name: one.name,
       settings: sorted(one.settings),
       pausedFor: one.pausedFor,
     }))
-    encodings.set(definition, (text = JSON.stringify({ prefix, settings: sorted(settings), groups })))
-  }
-  return text
+    return JSON.stringify({ prefix, settings: sorted(settings), groups })
+  })
 }
 
 export function sorted(settings: Scalars): Scalars {

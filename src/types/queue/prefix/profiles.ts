@@ -97,9 +97,7 @@ export class Profiles {
 
   /** The streams that have adopted the prefix. */
   streamCount(prefix: string): number {
-    let streams = 0
-    for (const profile of this.#byNumber.values()) if (profile.prefix.startsWith(prefix)) streams += profile.streams
-    return streams
+    return this.#byNumber.values().reduce((sum, one) => sum + (one.prefix.startsWith(prefix) ? one.streams : 0), 0)
   }
 
   /** What the definitions give a stream with this key; undefined if no prefix applies. */

@@ -39,7 +39,7 @@ export function verifyScheduler(group: StreamGroup, entriesMax = Infinity): void
     }
     if (subQueue === '') continue
     const key = tenantOf(subQueue)
-    const tenant = tenants.get(key) ?? tenants.set(key, new Tenant(key, 0)).get(key)!
+    const tenant = tenants.getOrInsertComputed(key, () => new Tenant(key, 0))
     tenant[isUnread || hold !== undefined ? 'waiting' : 'inFlight']++
     if (!isEligible || section === undefined) continue
     assert(subQueues.has(subQueue, section, id), 'an entry that awaits its turn is in its sub-queue')

@@ -92,9 +92,7 @@ export class Tenants {
 
   /** The first `max` keys from `key` on. */
   keysFrom(key: string, max: number): string[] {
-    const keys: string[] = []
-    for (const found of this.#states.keysFrom(key)) if (keys.push(found) === max) break
-    return keys
+    return this.#states.keysFrom(key).take(max).toArray()
   }
 
   /** The names of the ready sub-queues: by priority, then by turn. Nothing may change during the iteration. */
