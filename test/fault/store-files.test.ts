@@ -156,7 +156,7 @@ t.test('a replaced file keeps its mode and the link to it', async t => {
   t.same([fs.readFileSync(file, 'utf8'), fs.statSync(file).mode & 0o777], ['new', 0o600])
 })
 
-/** Fails a write at the file size limit, and prints the length of lmdb's description. */
+/** Fails a write at the file size limit, and prints lmdb's message. */
 const FAILING_WRITE = `
   const db = require('lmdb').open({ path: process.argv[1], encoding: 'binary', overlappingSync: false })
   db.putSync('first', Buffer.alloc(2e6))
@@ -165,10 +165,11 @@ const FAILING_WRITE = `
   try {
     db.transactionSync(() => { for (let i = 0; i < 50; i++) db.putSync(i, Buffer.alloc(1e6)) })
   } catch ({ message }) {
-    console.log(message.length - message.indexOf('Attempting'))
+    console.log(message)
   }`
 
-t.test("lmdb's write error stays within its 100-byte buffer", async t => {
+t.test('lmdb describes a failed write in full', async t => {
   const build = `LMDB_PREBUILD=${process.cwd()}/native/build/lmdb`
-  t.match(run('env', build, process.execPath, '-e', FAILING_WRITE, tempDir(t)).stdout, /^99\n/)
+  const { stdout } = run('env', build, process.execPath, '-e', FAILING_WRITE, tempDir(t))
+  t.match(stdout, /^File too large: Attempting to write page .*, buffer sizes \d+ \d+ \d{7}\n/)
 })

@@ -76,6 +76,8 @@ static void ClaimTree(Ledger* ledger, const MDB_db* tree, bool is_free_list) {
   const pgno_t found = tree->md_root == P_INVALID ? 0 : ClaimSubtree(ledger, tree->md_root, is_free_list);
   const pgno_t counted = tree->md_branch_pages + tree->md_leaf_pages + tree->md_overflow_pages;
   REQUIRE(found == counted, "a tree has %zu pages, but counts %zu", found, counted);
+  // The allocator skips a free list that counts no records.
+  REQUIRE((found == 0) == (tree->md_entries == 0), "a tree of %zu pages counts %zu rows", found, tree->md_entries);
 }
 
 void AccountForPages(MDB_txn* reader) {

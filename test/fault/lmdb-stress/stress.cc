@@ -7,6 +7,7 @@
 
 #include <cerrno>
 #include <csignal>
+#include <thread>
 
 #include "model.h"
 
@@ -25,6 +26,29 @@ void LimitFileSize(rlim_t bytes) {
   REQUIRE(getrlimit(RLIMIT_FSIZE, &limit) == 0, "getrlimit failed");
   limit.rlim_cur = bytes < limit.rlim_max ? bytes : limit.rlim_max;
   REQUIRE(setrlimit(RLIMIT_FSIZE, &limit) == 0, "setrlimit failed");
+}
+
+// The message of a failed write names its position and sizes, so large values make it longer than a round does.
+void FailToWriteLargeValues() {
+  MDB_env* env;
+  SUCCEED(mdb_env_create(&env));
+  SUCCEED(mdb_env_open(env, "large.mdb", MDB_NOSUBDIR | MDB_NOSYNC, 0600));
+  for (const int expected : {MDB_SUCCESS, EFBIG}) {
+    MDB_txn* txn;
+    MDB_dbi dbi;
+    SUCCEED(mdb_txn_begin(env, nullptr, 0, &txn));
+    SUCCEED(mdb_dbi_open(txn, nullptr, 0, &dbi));
+    for (char name = 0; name < 10; name++) {
+      MDB_val key = {1, &name}, value = {1 << 20, nullptr};
+      SUCCEED(mdb_put(txn, dbi, &key, &value, MDB_RESERVE));
+    }
+    LimitFileSize(expected == EFBIG ? 0 : RLIM_INFINITY);
+    const int rc = mdb_txn_commit(txn);
+    LimitFileSize(RLIM_INFINITY);
+    REQUIRE(rc == expected, "a commit of large values: %s", mdb_strerror(rc));
+  }
+  REQUIRE(strstr(mdb_strerror(EFBIG), "buffer sizes") != nullptr, "the message does not describe the write");
+  mdb_env_close(env);
 }
 
 class Round {
@@ -90,6 +114,9 @@ class Round {
     mdb_txn_reset(txn);
     Disable(env_);
     for (int i = 0; i < 20; i++) REQUIRE(mdb_txn_renew(txn) == MDB_PANIC, "a disabled store can be read");
+    std::thread([] {
+      REQUIRE(strstr(mdb_strerror(MDB_MAP_FULL), "MDB_PANIC") == nullptr, "a message has another thread's detail");
+    }).join();
     REQUIRE(strstr(mdb_strerror(MDB_PANIC), "MDB_PANIC") != nullptr, "the message does not name the error");
     mdb_txn_abort(txn);
   }
@@ -213,6 +240,7 @@ int main(int argc, char** argv) {
   REQUIRE(chdir(argv[1]) == 0 && mkdir("copy", 0700) == 0, "%s is not an empty directory", argv[1]);
   signal(SIGXFSZ, SIG_IGN);
   setlinebuf(stdout);
+  FailToWriteLargeValues();
   for (int i = 2; i < argc; i++) {
     const uint32_t seed = atol(argv[i]);
     printf("SEED=%u\n", seed);
