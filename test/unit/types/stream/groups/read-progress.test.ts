@@ -134,7 +134,7 @@ t.test('entries-read and lag are those of Redis', { ...SLOW, skip: noRedis, time
           const [answer] = await twin.run(p =>
             p.call('XREADGROUP', 'GROUP', 'g', 'c', 'COUNT', String(count), 'STREAMS', key, '>'),
           )
-          const given = (answer as [string, unknown[]] | null)?.[1].length ?? 0
+          const given = (answer as [string, unknown[]][] | null)?.[0][1].length ?? 0
           t.equal(entries, given, op)
         }
       }
