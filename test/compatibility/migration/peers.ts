@@ -110,10 +110,11 @@ export async function randomCommands(
 
 /**
  * Commands after which Redis' own AOF and replicas differ from it. A failed BITFIELD still extends its string, and too
- * little of a trim by MINID ~ with ACKED or DELREF is propagated.
+ * little of a trim by MINID ~ with ACKED or DELREF is propagated. The default window of idempotent IDs is a setting.
  */
 export const NOT_PROPAGATED = [
   /DEBUG POPULATE/,
+  /stream-idmp-duration/,
   /BITFIELD .*OVERFLOW FAIL/,
   /XREADGROUP .*[^>]$/,
   /^(?=.*MINID ~).*(ACKED|DELREF)/,
