@@ -26,8 +26,7 @@ type Program = (require: (name: string) => unknown, programUrl: string) => void
 const filename = fileURLToPath(new URL('program.js', import.meta.url))
 // V8 checks only its version number and flags, which differently patched Node releases can share.
 const runtime = JSON.stringify([process.platform, process.arch, process.versions])
-const bytecode = `${filename}${process.execArgv.includes('--max-semi-space-size=4') ? '.capped' : ''}.v8`
-const cachedData = readFileSync(`${filename}.runtime`, 'utf8') === runtime ? readFileSync(bytecode) : undefined
+const cachedData = readFileSync(`${filename}.runtime`, 'utf8') === runtime ? readFileSync(`${filename}.v8`) : undefined
 const script = new Script(readFileSync(filename, 'latin1'), { filename, cachedData })
 const require = createRequire(import.meta.url)
 const program = script.runInThisContext() as Program

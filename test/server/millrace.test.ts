@@ -13,7 +13,7 @@ const isRefused = (bytecode: string) => `new vm.Script(fs.readFileSync('program.
 t.test('V8 takes the bytecode of the build; where it does not, the program runs all the same', SLOW, async t => {
   const flags = readFileSync(`${cwd}/millrace.js`, 'utf8').split('\n')[0].split(' ').slice(3)
   t.equal(node('-p', isRefused('program.js.v8')), 'false\n')
-  t.equal(node(...flags, '-p', isRefused('program.js.capped.v8')), 'false\n')
+  t.equal(node(...flags, '-p', isRefused('program.js.v8')), 'false\n')
   t.equal(node('--no-opt', '-p', isRefused('program.js.v8')), 'true\n')
   t.match(node('--no-opt', 'millrace.js', '--version'), /^millrace \d/)
 })
