@@ -8,6 +8,8 @@ import { childCpuSeconds } from './lanes.mjs'
 
 // With every core busy, more of V8's helper threads only wait for each other, which costs an eighth of the CPU time.
 const ONE_HELPER_THREAD = '--v8-pool-size=1'
+// A test process ends before a small young generation has grown, and its collections cost a tenth of the CPU time.
+const LARGE_YOUNG_GENERATION = '--min-semi-space-size=32'
 const SHARED_PROGRAM = 'test/support/shared-process.ts'
 
 /**
@@ -38,6 +40,7 @@ function start(files, { root, env, moduleOf }) {
   const TEST_FILES = isShared ? JSON.stringify(files.map(name => ({ name, path: pathOf(name) }))) : undefined
   const args = [
     ONE_HELPER_THREAD,
+    LARGE_YOUNG_GENERATION,
     ...(moduleOf ? [] : ['--import', 'tsx']),
     pathOf(isShared ? SHARED_PROGRAM : files[0]),
   ]
