@@ -1,5 +1,6 @@
 // Applies one file of Redis to an offline server: an RDB section, commands, or the first followed by the second.
 
+import { TIMESTAMP_MIN_MS } from 'millrace-client/shared/clock'
 import { CorruptionError, ReplyError, UsageError } from '../../base/errors.js'
 import { listpackLimits } from '../../commands/hash/hash-store.js'
 import { LOAD_COMMAND } from '../../commands/queue/prefix/prefix-effects.js'
@@ -13,7 +14,7 @@ import { PayloadError } from '../../rdb/payload-error.js'
 import { isRdbHeader, RDB_HEADER_BYTES, RdbLoader } from '../../rdb/rdb-loader.js'
 import type { LoadTarget } from '../../rdb/rdb-loader.js'
 import { Replay } from '../../recovery/replay.js'
-import { describeCommand } from '../../replication/command-parts.js'
+import { describeCommand, streamOptions } from '../../replication/command-parts.js'
 import { fromRedis } from '../../replication/from-redis.js'
 import { slotDeletions, slotImportOf, slotsBetween } from '../../replication/slot-records.js'
 import { requestOf } from '../../resp/request.js'
@@ -223,8 +224,9 @@ export class FileLoader {
       this.#noteSlotImport(request)
       if (request.is(0, 'BLESS') && request.argc > 1 && request.is(1, 'SET')) this.#skip('exemptions from eviction', 1)
       const commands = fromRedis(request, this.#executor.keyspace, db.index) ?? [{ database: db.index, bytes }]
-      for (const command of commands) this.#run(command.database, command.bytes)
-      return
+      const nowMs = this.#timeOf(request)
+      for (const command of commands) this.#run(command.database, command.bytes, nowMs)
+      return this.#replay.enter(0, this.#nowMs)
     }
     try {
       this.#run(db.index, bytes)
@@ -241,9 +243,17 @@ export class FileLoader {
     else if (step !== undefined) this.#slotImports.delete(step.name)
   }
 
-  #run(database: number, bytes: Buffer): void {
+  /** An idempotent add runs at its entry's time, so that an expired idempotent ID cannot turn away a new entry. */
+  #timeOf(request: Request): number {
+    if (!request.is(0, 'XADD')) return this.#nowMs
+    const { idempotence, end } = streamOptions(request)
+    const entryMs = idempotence.length > 0 && end < request.argc ? parseInt(request.text(end)) : NaN
+    return entryMs >= TIMESTAMP_MIN_MS ? Math.min(entryMs, this.#nowMs) : this.#nowMs
+  }
+
+  #run(database: number, bytes: Buffer, nowMs = this.#nowMs): void {
     try {
-      this.#replay.run({ sequence: 0, nowMs: this.#nowMs, effects: [{ database, bytes }] })
+      this.#replay.run({ sequence: 0, nowMs, effects: [{ database, bytes }] })
     } catch (error) {
       if (!(error instanceof CorruptionError)) throw error
       throw new PayloadError(REPLAY_FAILURE.exec(error.message)?.[1] ?? 'the command is invalid')

@@ -1,6 +1,6 @@
 // Import of the files that real servers write, and export to real servers. MIGRATION_ROUNDS adds random data sets.
 
-import { readdirSync } from 'node:fs'
+import { readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
@@ -8,6 +8,7 @@ import { checkTool } from '../../../src/cli/admin/check.js'
 import { exportTool } from '../../../src/cli/admin/export.js'
 import { dumpStreamTool } from '../../../src/cli/admin/stream-dump.js'
 import { loadStreamTool } from '../../../src/cli/admin/stream-load.js'
+import { requestOf } from '../../../src/resp/request.js'
 import { SEED, Seeded, seeded } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
@@ -87,6 +88,23 @@ for (const [n, product] of PRODUCTS.entries()) {
     )
   })
 }
+
+t.test('an imported idempotent ID expires when it would have in Redis', async t => {
+  const [file, nowMs] = [join(tempDir(t), 'log.aof'), Date.now()]
+  const [old, recent] = [`${nowMs - 2 * 86_400_000}-0`, `${nowMs - 1000}-0`]
+  const lines = [
+    `XADD s IDMP p first ${old} a 1`,
+    'XCFGSET s IDMP-DURATION 86400',
+    `XADD s IDMP p old ${old.replace(/0$/, '1')} a 2`,
+    `XADD s MAXLEN 10 IDMPAUTO q ${old.replace(/0$/, '2')} a 3`,
+    `XADD s IDMP p recent ${recent} a 4`,
+  ]
+  writeFileSync(file, Buffer.concat(lines.map(line => requestOf(line.split(' ')).buffer)))
+  const { client } = await imported(t, file)
+  t.match(await client.text('XADD', 's', 'IDMP', 'p', 'recent', '*', 'a', '4'), recent)
+  await client.lines(['XADD s IDMP p old * a 2', 'XADD s IDMPAUTO q * a 3'])
+  t.equal(await client.text('XLEN', 's'), ':6\r\n')
+})
 
 t.test('keys that span many checkpoints', { ...SLOW, skip: REDIS7.skip }, async t => {
   const redis = await startRedis(t, REDIS7)
