@@ -8,7 +8,7 @@ import { childCpuSeconds } from './lanes.mjs'
 
 // With every core busy, more of V8's helper threads only wait for each other, which costs an eighth of the CPU time.
 const ONE_HELPER_THREAD = '--v8-pool-size=1'
-// A test process ends before a small young generation has grown, and its collections cost a tenth of the CPU time.
+// V8 starts with a small young generation, whose many collections cost a short test process a tenth of its CPU time.
 const LARGE_YOUNG_GENERATION = '--min-semi-space-size=32'
 const SHARED_PROGRAM = 'test/support/shared-process.ts'
 

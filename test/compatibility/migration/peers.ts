@@ -110,7 +110,7 @@ export async function randomCommands(
 
 /**
  * Commands after which Redis' own AOF and replicas differ from it. A failed BITFIELD still extends its string, and too
- * little of a trim by MINID ~ with ACKED or DELREF is propagated. The default window of idempotent IDs is a setting.
+ * little of a trim by MINID ~ with ACKED or DELREF is propagated. Nor is a change of stream-idmp-duration.
  */
 export const NOT_PROPAGATED = [
   /DEBUG POPULATE/,
