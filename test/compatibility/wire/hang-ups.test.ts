@@ -240,7 +240,7 @@ await t.test('protected mode lets in a local client that has reset its connectio
   // The server shares this thread, so it accepts nothing until the client has exited.
   const client = `const socket = require('node:net').connect(${admin.socket.remotePort}, '127.0.0.1', () =>
     socket.write('INCR n\\r\\n', () => socket.resetAndDestroy()))`
-  execFileSync(process.execPath, ['-e', client], { env: {} })
+  execFileSync('node', ['-e', client], { env: { PATH: process.env.PATH } })
   await until(async () => (await admin.text('EXISTS', 'n')) === ':1\r\n')
   t.match(await admin.text('INFO', 'stats'), /^rejected_connections:0\r$/m)
 })
