@@ -9,9 +9,10 @@ import { firstMsOf, lastMsOf } from '../../archive/readings.js'
 import { LATEST } from '../../archive/routes.js'
 import { CorruptionError } from '../../base/errors.js'
 import { parseTime, timeText } from '../../base/time-text.js'
-import type { ToolOutput, ToolRun } from '../../base/tool.js'
+import type { ToolOutput } from '../../base/tool.js'
 import { formatSpans } from '../../cluster/reshard/plan.js'
 import { quoted } from '../../integrity/finding-text.js'
+import type { Flags } from './tool-arguments.js'
 import { wholeNumber } from './tool-connection.js'
 import { sequenceAt } from '../../storage/wal/journal-record.js'
 import { RecordReader } from '../../storage/wal/record-reader.js'
@@ -19,33 +20,26 @@ import { openArchive, reachText } from './archive-point.js'
 import { SlotOwnership } from './archive-shards.js'
 import { DestructiveEffects } from './destructive-effects.js'
 import { Progress } from './progress.js'
-import { parsed, toolCommand } from './tool-arguments.js'
+import { tool } from './tool-arguments.js'
 
-interface Options {
-  readonly key?: string
-  readonly db: string
-  readonly since?: string
-  readonly until?: string
-  readonly all?: boolean
-  readonly json?: boolean
+const SYNTAX = {
+  summary: 'Lists the commands that deleted or overwrote something of a key.',
+  '<archive>': "a server's archive-dir",
+  '--key <name>': 'the key; without it, lists the times that can be restored',
+  '--db <n>': { help: 'database of the key', default: '0' },
+  '--since <time>': 'leaves out earlier commands: ISO 8601 with a zone, or Unix milliseconds',
+  '--until <time>': 'leaves out later commands',
+  '--all': 'lists every write to the key',
+  '--json': 'one JSON object a line',
 }
 
-export const historyTool: ToolRun = async (argv, output) => {
-  const command = toolCommand('history', 'Lists the commands that deleted or overwrote something of a key.', output)
-    .argument('<archive>', "a server's archive-dir")
-    .option('--key <name>', 'the key; without it, lists the times that can be restored')
-    .option('--db <n>', 'database of the key', '0')
-    .option('--since <time>', 'leaves out earlier commands: ISO 8601 with a zone, or Unix milliseconds')
-    .option('--until <time>', 'leaves out later commands')
-    .option('--all', 'lists every write to the key')
-    .option('--json', 'one JSON object a line')
-  if (!parsed(command, argv)) return 0
-  const options = command.opts<Options>()
-  const timelines = openArchive(command.args[0]).sort((a, b) => firstMsOf(a) - firstMsOf(b))
+type Options = Flags<typeof SYNTAX>
+
+export const historyTool = tool('history', SYNTAX).action(async ([archive], options, output) => {
+  const timelines = openArchive(archive).sort((a, b) => firstMsOf(a) - firstMsOf(b))
   if (options.key === undefined) for (const timeline of timelines) printTimeline(timeline, options, output)
   else await new KeyHistory(timelines, Buffer.from(options.key).latin1Slice(), options, output).print()
-  return 0
-}
+})
 
 function printTimeline(timeline: Timeline, { json }: Options, output: ToolOutput): void {
   const { address, shards } = lastHeaderOf(timeline) ?? {}

@@ -3,7 +3,6 @@
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Command } from 'commander'
 import { systemClock } from 'millrace-client/shared/clock'
 import { namesIn, readCatalog } from '../../archive/catalog.js'
 import type { Timeline } from '../../archive/catalog.js'
@@ -18,6 +17,7 @@ import { hasCode } from '../../base/durable-file.js'
 import { UsageError } from '../../base/errors.js'
 import { parseTime, timeText } from '../../base/time-text.js'
 import type { ToolOutput } from '../../base/tool.js'
+import type { Flags } from './tool-arguments.js'
 import { wholeNumber } from './tool-connection.js'
 import { FORMAT_NAME } from '../../storage/data-directory.js'
 import { selectTimelines } from './archive-shards.js'
@@ -27,28 +27,20 @@ import type { WantedKey } from './archive-shards.js'
 const ARRIVAL_MS = 11_000
 const ARRIVAL_POLL_MS = 250
 
-export interface PointFlags {
-  readonly until?: string
-  readonly beforeRecord?: string
-  readonly timeline?: string
-  readonly shard?: string
-  readonly memoryBudget?: string
-  readonly check?: boolean
+export const POINT_OPTIONS = {
+  '--until <time>': 'of an archive: ISO 8601 with a zone, Unix milliseconds, or "latest"',
+  '--before-record <n>': 'in place of a time: a record that millrace history lists',
+  '--shard <id>': 'which shard, if the archive has several',
+  '--timeline <name>': "which node's data, in place of the primary's",
+  '--memory-budget <bytes>': 'for the replay; as the directive, such as 4gb',
 }
+
+export type PointFlags = Flags<typeof POINT_OPTIONS> & { readonly check?: boolean }
 
 export interface FoundPoint extends Point {
   readonly timelines: readonly Timeline[]
   /** At least one. */
   readonly routes: readonly View[]
-}
-
-export function addPointOptions(command: Command): Command {
-  return command
-    .option('--until <time>', 'of an archive: ISO 8601 with a zone, Unix milliseconds, or "latest"')
-    .option('--before-record <n>', 'in place of a time: a record that millrace history lists')
-    .option('--shard <id>', 'which shard, if the archive has several')
-    .option('--timeline <name>', "which node's data, in place of the primary's")
-    .option('--memory-budget <bytes>', 'for the replay; as the directive, such as 4gb')
 }
 
 export function isArchiveRestore(source: string, { until, beforeRecord, shard, timeline }: PointFlags): boolean {

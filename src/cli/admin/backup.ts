@@ -4,32 +4,24 @@
 
 import { join } from 'node:path'
 import { UsageError } from '../../base/errors.js'
-import type { ToolOutput, ToolRun } from '../../base/tool.js'
+import type { ToolOutput } from '../../base/tool.js'
 import { isHostDirectory, shardsOf } from '../cluster/host/directory.js'
-import { addPointOptions, findPoint, isArchiveRestore } from './archive-point.js'
-import type { PointFlags } from './archive-point.js'
+import { findPoint, isArchiveRestore, POINT_OPTIONS } from './archive-point.js'
 import { restorePoint } from './archive-restore.js'
 import { isUsable, isWhole, STATUS_CORRUPT } from './check.js'
 import { checkDirectory } from './directory-check.js'
 import { backUpDirectory, buildDirectory, copyDirectory } from './directory-copy.js'
 import type { CopyReport } from './directory-copy.js'
 import { backUpHost, restoreHost } from './host-copy.js'
-import { parsed, toolCommand } from './tool-arguments.js'
+import { tool } from './tool-arguments.js'
 
-interface Options {
-  readonly json?: boolean
-  readonly check?: boolean
-}
-
-export const backupTool: ToolRun = async (argv, output) => {
-  const command = toolCommand('backup', 'Copies a data folder consistently; a server may be using it.', output)
-    .argument('<folder>', "the data folder, or the --dir of 'cluster host'")
-    .argument('<target>', 'where the copy goes: a new folder')
-    .option('--check', 'verifies the whole copy afterwards')
-    .option('--json', 'the report as JSON')
-  if (!parsed(command, argv)) return 0
-  const [folder, target] = command.args
-  const { check, json } = command.opts<Options>()
+export const backupTool = tool('backup', {
+  summary: 'Copies a data folder consistently; a server may be using it.',
+  '<folder>': "the data folder, or the --dir of 'cluster host'",
+  '<target>': 'where the copy goes: a new folder',
+  '--check': 'verifies the whole copy afterwards',
+  '--json': 'the report as JSON',
+}).action(async ([folder, target], { check, json }, output) => {
   const isHost = isHostDirectory(folder)
   const reports = isHost ? await backUpHost(folder, target, output) : [await backUpDirectory(folder, target, output)]
   const copies: (CopyReport & { whole?: boolean })[] = []
@@ -43,30 +35,27 @@ export const backupTool: ToolRun = async (argv, output) => {
   if (json === true)
     output.out(`${JSON.stringify({ folder, target, ...(isHost ? { shards: copies, whole } : copies[0]) })}\n`)
   return whole === false ? STATUS_CORRUPT : 0
-}
+})
 
-export const restoreTool: ToolRun = async (argv, output) => {
-  const command = toolCommand('restore', 'Makes a data folder out of a backup or an archive.', output)
-    .argument('<backup>', 'what backup made, or an archive-dir')
-    .argument('<folder>', 'the new data folder')
-    .option('--no-check', 'does not verify the backup first')
-  if (!parsed(addPointOptions(command), argv)) return 0
-  const [backup, folder] = command.args
-  const flags = command.opts<Options & PointFlags>()
+export const restoreTool = tool('restore', {
+  summary: 'Makes a data folder out of a backup or an archive.',
+  '<backup>': 'what backup made, or an archive-dir',
+  '<folder>': 'the new data folder',
+  '--no-check': 'does not verify the backup first',
+  ...POINT_OPTIONS,
+}).action(async ([backup, folder], flags, output) => {
   const isHost = isHostDirectory(backup)
   if (isArchiveRestore(backup, flags)) {
     if (isHost)
       throw new UsageError(`${backup} is a host's folder or a backup, which holds one moment. Name an archive.`)
     const plans = await findPoint(backup, flags, output)
     const restored = await buildDirectory(folder, draft => restorePoint(plans, draft, flags, output))
-    output.out(`${folder}: ${restored}\n`)
-    return 0
+    return output.out(`${folder}: ${restored}\n`)
   }
   if (flags.check === true) for (const path of dataDirectoriesIn(backup)) await refuseCorrupt(path, output)
   const reports = isHost ? await restoreHost(backup, folder, output) : [await copyDirectory(backup, folder, output)]
   for (const [i, path] of dataDirectoriesIn(folder).entries()) output.out(`${reportText(path, reports[i])}\n`)
-  return 0
-}
+})
 
 function dataDirectoriesIn(folder: string): string[] {
   return isHostDirectory(folder) ? shardsOf(folder).map(name => join(folder, name)) : [folder]

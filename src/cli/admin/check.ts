@@ -2,23 +2,22 @@
 // not.
 
 import { CorruptionError } from '../../base/errors.js'
-import type { ToolOutput, ToolRun } from '../../base/tool.js'
+import type { ToolOutput } from '../../base/tool.js'
 import { findingText } from '../../integrity/finding-text.js'
 import { checkDirectory } from './directory-check.js'
 import type { DirectoryReport } from './directory-check.js'
-import { parsed, toolCommand } from './tool-arguments.js'
+import { tool } from './tool-arguments.js'
 
 export const STATUS_CORRUPT = 2
 
-export const checkTool: ToolRun = async (argv, output) => {
-  const command = toolCommand('check', 'Verifies every page, count and journal record of a data folder.', output)
-    .argument('<folder>', 'the data folder; a server may be using it')
-    .option('--json', 'the report as JSON')
-    .option('--repair <new folder>', 'saves what is whole into a new folder; the damaged one stays as it is')
-  if (!parsed(command, argv)) return 0
-  const options = command.opts<{ json?: boolean; repair?: string }>()
+export const checkTool = tool('check', {
+  summary: 'Verifies every page, count and journal record of a data folder.',
+  '<folder>': 'the data folder; a server may be using it',
+  '--json': 'the report as JSON',
+  '--repair <new folder>': 'saves what is whole into a new folder; the damaged one stays as it is',
+}).action(async ([folder], options, output) => {
   try {
-    const report = await checkDirectory(command.args[0], output)
+    const report = await checkDirectory(folder, output)
     if (options.json === true) output.out(`${JSON.stringify(asJson(report))}\n`)
     else printReport(report, output)
     if (options.repair === undefined) return isWhole(report) ? 0 : STATUS_CORRUPT
@@ -28,10 +27,10 @@ export const checkTool: ToolRun = async (argv, output) => {
     output.err(`${error.message}\n`)
   }
   const { repairDirectory } = await import('./repair.js')
-  for (const what of await repairDirectory(command.args[0], options.repair, output)) output.out(`${what}\n`)
-  output.out(`${options.repair} holds what is whole of ${command.args[0]}\n`)
+  for (const what of await repairDirectory(folder, options.repair, output)) output.out(`${what}\n`)
+  output.out(`${options.repair} holds what is whole of ${folder}\n`)
   return 0
-}
+})
 
 export function isWhole({ store, journal }: DirectoryReport): boolean {
   return store.findings.length === 0 && journal.findings.length === 0

@@ -6,7 +6,7 @@ import { existsSync, fsyncSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { copyPermissions, makeDirectory, renameDurably, withFile } from '../../base/durable-file.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
-import type { ToolOutput, ToolRun } from '../../base/tool.js'
+import type { ToolOutput } from '../../base/tool.js'
 import { using } from '../../base/using.js'
 import { crc32c } from '../../native/crc32c.js'
 import { COMPACTION_NAME, DataDirectory, placesIn, upgradeFormat } from '../../storage/data-directory.js'
@@ -16,29 +16,24 @@ import { Environment } from '../../storage/lmdb/environment.js'
 import { DATA_FILE, READERS_FILE } from '../../storage/lmdb/store-files.js'
 import { filterDraft, purgeRows } from './copy-purge.js'
 import { rewriteStore } from './store-rewrite.js'
-import { parsed, toolCommand } from './tool-arguments.js'
+import { tool } from './tool-arguments.js'
 
-export const compactTool: ToolRun = async (argv, output) => {
-  const command = toolCommand('compact', 'Returns the free space inside the store to the file system.', output)
-    .argument('<folder>', 'the data folder of a stopped server')
-    .option('--json', 'the report as JSON')
-  if (!parsed(command, argv)) return 0
-  const [path] = command.args
+export const compactTool = tool('compact', {
+  summary: 'Returns the free space inside the store to the file system.',
+  '<folder>': 'the data folder of a stopped server',
+  '--json': 'the report as JSON',
+}).action(async ([path], { json }, output) => {
   if (placesIn(path).inUse) throw new UsageError(`The data folder ${path} is in use: stop the server to compact it.`)
   const file = join(path, 'store', DATA_FILE)
   const bytesBefore = fileBytes(file)
   if (existsSync(file)) await purgeRows(path, output)
-  const folder = new DataDirectory(path)
-  try {
-    if (existsSync(file)) await compact(folder, output)
-    const bytesAfter = folder.fileBytes
-    if (command.opts().json === true) output.out(`${JSON.stringify({ folder: path, bytesBefore, bytesAfter })}\n`)
-    else output.out(`${path}: the store had ${bytesBefore} bytes and now has ${bytesAfter}\n`)
-  } finally {
-    folder.release()
-  }
-  return 0
-}
+  using cleanup = new DisposableStack()
+  const folder = cleanup.adopt(new DataDirectory(path), locked => locked.release())
+  if (existsSync(file)) await compact(folder, output)
+  const bytesAfter = folder.fileBytes
+  if (json === true) output.out(`${JSON.stringify({ folder: path, bytesBefore, bytesAfter })}\n`)
+  else output.out(`${path}: the store had ${bytesBefore} bytes and now has ${bytesAfter}\n`)
+})
 
 async function compact({ path, store }: DataDirectory, output: ToolOutput): Promise<void> {
   const draft = join(store, COMPACTION_NAME)

@@ -2,11 +2,10 @@
 
 import { existsSync, fsyncSync, mkdtempDisposableSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { Option } from 'commander'
 import { systemClock } from 'millrace-client/shared/clock'
 import { renameDurably, withFile, writeAll } from '../../base/durable-file.js'
 import { UsageError } from '../../base/errors.js'
-import type { ToolOutput, ToolRun } from '../../base/tool.js'
+import type { ToolOutput } from '../../base/tool.js'
 import { using } from '../../base/using.js'
 import { Config } from '../../config/config.js'
 import { VERSION_DEPENDENT } from '../../rdb/listpack.js'
@@ -21,36 +20,26 @@ import { countStoredKeys } from '../../keyspace/stored-keys.js'
 import { copyDirectory, positionOf } from './directory-copy.js'
 import { checkJournal } from './journal-check.js'
 import { Progress } from './progress.js'
-import { parsed, toolCommand } from './tool-arguments.js'
+import { tool } from './tool-arguments.js'
+import type { Flags } from './tool-arguments.js'
 
-interface Options {
-  readonly target?: DialectName
-  readonly allowLoss?: boolean
-  readonly checkpoint?: boolean
-  readonly memoryBudget?: string
-  readonly json?: boolean
+const SYNTAX = {
+  summary: 'Writes a data directory as an RDB file; a server may be using it.',
+  '<directory>': 'the data directory',
+  '<file>': 'the new RDB file',
+  '--target <version>': {
+    help: 'the server that will load it (default: the oldest that can)',
+    choices: Object.keys(DIALECTS),
+  },
+  '--allow-loss': 'write a file for Redis, without what the target cannot hold',
+  '--checkpoint': 'export the last checkpoint, without the journal after it',
+  '--memory-budget <bytes>': 'for replaying the journal, such as 512mb',
+  '--json': 'the report as JSON',
 }
 
-interface Report {
-  readonly keys: number
-  readonly version: number
-  readonly bytes: number
-  readonly omitted: readonly string[]
-}
+type Options = Flags<typeof SYNTAX>
 
-export const exportTool: ToolRun = async (argv, output) => {
-  const target = new Option('--target <version>', 'the server that will load it (default: the oldest that can)')
-  const command = toolCommand('export', 'Writes a data directory as an RDB file; a server may be using it.', output)
-    .argument('<directory>', 'the data directory')
-    .argument('<file>', 'the new RDB file')
-    .addOption(target.choices(Object.keys(DIALECTS)))
-    .option('--allow-loss', 'write a file for Redis, without what the target cannot hold')
-    .option('--checkpoint', 'export the last checkpoint, without the journal after it')
-    .option('--memory-budget <bytes>', 'for replaying the journal, such as 512mb')
-    .option('--json', 'the report as JSON')
-  if (!parsed(command, argv)) return 0
-  const [dir, file] = command.args
-  const options = command.opts<Options>()
+export const exportTool = tool('export', SYNTAX).action(async ([dir, file], options, output) => {
   if (existsSync(file)) throw new UsageError(`${file} exists already.`)
   if (!existsSync(dirname(file))) throw new UsageError(`The directory ${dirname(file)} does not exist.`)
   using scratch = mkdtempDisposableSync(join(dirname(file), `.${basename(file)}-`))
@@ -68,8 +57,7 @@ export const exportTool: ToolRun = async (argv, output) => {
     output.out(`${file}: ${report.keys} keys in ${report.bytes} bytes, ${format}\n`)
     for (const what of report.omitted) output.out(`Left out ${what}.\n`)
   }
-  return 0
-}
+})
 
 /** A store that contains the journal's changes: the directory's own, or that of a copy in which they were replayed. */
 async function currentStore(dir: string, copy: string, options: Options, output: ToolOutput): Promise<string> {
@@ -94,7 +82,7 @@ async function currentStore(dir: string, copy: string, options: Options, output:
   return placesIn(copy).store
 }
 
-function write(environment: UncachedEnvironment, file: string, options: Options, output: ToolOutput): Report {
+function write(environment: UncachedEnvironment, file: string, options: Options, output: ToolOutput) {
   const omitted = new Set<string>()
   const onLoss = (what: string, where: string): void => {
     if (what === VERSION_DEPENDENT) throw new UsageError(`Cannot export ${where} without --target: it has ${what}.`)
@@ -102,7 +90,7 @@ function write(environment: UncachedEnvironment, file: string, options: Options,
     throw new UsageError(`Cannot export ${where}: the target cannot hold ${what}; --allow-loss leaves it out.`)
   }
   let bytes = 0
-  let dialect = options.target === undefined ? LOSSLESS : DIALECTS[options.target]
+  let dialect = options.target === undefined ? LOSSLESS : DIALECTS[options.target as DialectName]
   for (const { what, where } of lossesIn(environment, dialect, systemClock.nowMs())) {
     if (options.target !== undefined || options.allowLoss === true) onLoss(what, where)
     else {

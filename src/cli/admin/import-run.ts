@@ -1,7 +1,6 @@
 // What `millrace import` and `millrace cluster import` share: their options, and loading files with progress.
 
 import { statSync } from 'node:fs'
-import type { Command } from 'commander'
 import { UsageError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
 import { Config } from '../../config/config.js'
@@ -10,21 +9,16 @@ import type { Directive } from '../../config/config-file.js'
 import { importFiles } from '../../server/import/import-files.js'
 import type { ImportOptions, ImportReport } from '../../server/import/import-files.js'
 import { Progress } from './progress.js'
+import type { Flags } from './tool-arguments.js'
 
-export interface ImportFlags {
-  readonly memoryBudget?: string
-  readonly skipModules?: boolean
-  readonly allowTruncated?: boolean
-  readonly renameCommand?: readonly string[]
+export const IMPORT_OPTIONS = {
+  '--memory-budget <bytes>': 'as the directive, such as 512mb',
+  '--skip-modules': 'leave out the keys of modules instead of failing',
+  '--allow-truncated': 'drop an incomplete command or transaction at the end of an AOF',
+  '--rename-command <names...>': 'pairs of a command and the name that it has in the AOF',
 }
 
-export function addImportOptions(command: Command): Command {
-  return command
-    .option('--memory-budget <bytes>', 'as the directive, such as 512mb')
-    .option('--skip-modules', 'leave out the keys of modules instead of failing')
-    .option('--allow-truncated', 'drop an incomplete command or transaction at the end of an AOF')
-    .option('--rename-command <names...>', 'pairs of a command and the name that it has in the AOF')
-}
+type ImportFlags = Flags<typeof IMPORT_OPTIONS>
 
 export class ImportRun {
   readonly bytes: number

@@ -7,37 +7,47 @@ import { convertWatermarks, MailboxError, MailboxKeys, SHARD_EPOCH_MAX, systemCl
 import type { Conversion, RedisClient, ShardWatermarks } from 'millrace-client/mailbox'
 import { UsageError } from '../../base/errors.js'
 import { printable } from '../../base/printable.js'
-import type { ToolOutput } from '../../base/tool.js'
-import { parsed, toolCommand } from './tool-arguments.js'
-import { addConnectionOptions, connectToolToAll, serverTarget, splitUrl, wholeNumber } from './tool-connection.js'
-import type { ConnectionFlags } from './tool-connection.js'
+import type { ToolRun } from '../../base/tool.js'
+import { tool } from './tool-arguments.js'
+import type { Flags } from './tool-arguments.js'
+import { CONNECTION_OPTIONS, connectToolToAll, serverTarget, splitUrl, wholeNumber } from './tool-connection.js'
 
-const SUMMARY = `Works on one shard of a mailbox service.
+const SYNTAX = {
+  summary: `Works on one shard of a mailbox service.
   show      prints its registry and watermarks
   fence     raises its epoch, so that its owner can write no more
-  convert   rewrites the watermarks of a fenced shard in another layout`
+  convert   rewrites the watermarks of a fenced shard in another layout`,
+  usage: 'show|fence|convert --shard <n> [options]',
+  '<action...>': '',
+  '--shard <n>': {
+    help: 'the shard',
+    required: true,
+    parse: (text: string) => wholeNumber('--shard', text, SHARD_MAX),
+  },
+  '--prefix <text>': { help: 'in front of all keys', default: '' },
+  '--epoch <n>': {
+    help: 'fence: an epoch that is known from elsewhere',
+    parse: (text: string) => wholeNumber('--epoch', text, SHARD_EPOCH_MAX - 1),
+  },
+  '--create': 'fence: accept a shard whose keys were lost',
+  '--to <layout>': { help: 'convert: the new layout', choices: ['packed-v1', 'packed-v2'] },
+  '--dry-run': 'convert: write nothing',
+  '--trust-durability': 'take an epoch as durable without asking the server',
+  ...CONNECTION_OPTIONS,
+  '--username <name>': 'as --user',
+  '--password <password>': 'as --pass',
+}
+
+type Options = Flags<typeof SYNTAX>
 
 /** The flags that only one action takes. */
 const OWN_FLAGS = { epoch: 'fence', create: 'fence', to: 'convert', 'dry-run': 'convert' }
 
-interface Options extends ConnectionFlags {
-  readonly action: string
-  readonly shard: number
-  readonly prefix: string
-  readonly epoch?: number
-  readonly create?: boolean
-  readonly to?: Conversion['to']
-  readonly dryRun?: boolean
-  readonly trustDurability?: boolean
-  readonly username?: string
-  readonly password?: string
-}
-
-/** Exit status 0, or 1 when the shard was refused. @throws UsageError */
-export async function runMailboxTool(argv: readonly string[], output: ToolOutput): Promise<number> {
-  const options = parse(argv.length === 0 ? ['--help'] : argv, output)
-  if (options === undefined) return argv.length === 0 ? 1 : 0
-  const target = serverTarget({ user: options.username, pass: options.password, ...options })
+const mailboxTool = tool('mailbox', SYNTAX).action(async (args, options, output) => {
+  const { url, rest } = splitUrl(args, options.url)
+  const action = rest.join(' ')
+  checkAction(action, options)
+  const target = serverTarget({ user: options.username, pass: options.password, ...options, url })
   const failure = `the server at ${target.label} did not do it`
   using client = await connectToolToAll(target, failure)
   try {
@@ -46,34 +56,20 @@ export async function runMailboxTool(argv: readonly string[], output: ToolOutput
       output.err(`millrace mailbox: shard ${options.shard} has had no owner ${place}; check --prefix and --db\n`)
       return 1
     }
-    output.out(`${printable(await act(client, options))}\n`)
+    output.out(`${printable(await act(client, action, options))}\n`)
     return 0
   } catch (error) {
     if (!(error instanceof MailboxError)) throw new UsageError(`${failure}: ${printable((error as Error).message)}`)
     output.err(`millrace mailbox: ${printable(error.message)} (${error.code})\n${error.next}\n`)
     return 1
   }
-}
+})
 
-/** Undefined when help was printed. */
-function parse(argv: readonly string[], output: ToolOutput): Options | undefined {
-  const command = toolCommand('mailbox', SUMMARY, output)
-    .usage('show|fence|convert --shard <n> [options]')
-    .argument('<action...>')
-    .requiredOption('--shard <n>', 'the shard', text => wholeNumber('--shard', text, SHARD_MAX))
-    .option('--prefix <text>', 'in front of all keys', '')
-    .option('--epoch <n>', 'fence: an epoch that is known from elsewhere', text =>
-      wholeNumber('--epoch', text, SHARD_EPOCH_MAX - 1),
-    )
-    .option('--create', 'fence: accept a shard whose keys were lost')
-    .addOption(new Option('--to <layout>', 'convert: the new layout').choices(['packed-v1', 'packed-v2']))
-    .option('--dry-run', 'convert: write nothing')
-    .option('--trust-durability', 'take an epoch as durable without asking the server')
-  addConnectionOptions(command).option('--username <name>', 'as --user').option('--password <password>', 'as --pass')
-  if (!parsed(command, argv)) return undefined
-  const flags = command.opts<Omit<Options, 'action'>>()
-  const { url, rest } = splitUrl(command.args, flags.url)
-  const action = rest.join(' ')
+/** Exit status 0, or 1 when the shard was refused. @throws UsageError */
+export const runMailboxTool: ToolRun = (argv, output) =>
+  argv.length > 0 ? mailboxTool(argv, output) : mailboxTool(['--help'], output).then(() => 1)
+
+function checkAction(action: string, flags: Options): void {
   if (!['convert', 'fence', 'show'].includes(action)) {
     throw new UsageError(`'${action}' is no action of millrace mailbox: convert, fence or show`)
   }
@@ -83,7 +79,6 @@ function parse(argv: readonly string[], output: ToolOutput): Options | undefined
     }
   }
   if (action === 'convert' && flags.to === undefined) throw new UsageError('convert needs --to packed-v1|packed-v2')
-  return { ...flags, url, action }
 }
 
 /** A first epoch that still waits for its owner does not count, unless it fences watermarks of the 192 fields. */
@@ -94,17 +89,17 @@ async function hasShard(client: Redis | Cluster, { shard, prefix }: Options): Pr
   return epoch > 1 || !isWaiting || (await client.hget(keys.watermarks(shard), 'wm_epoch')) === null
 }
 
-async function act(client: RedisClient, options: Options): Promise<string> {
+async function act(client: RedisClient, action: string, options: Options): Promise<string> {
   const { shard, prefix, dryRun = false } = options
   const keys = new MailboxKeys(prefix)
   const durability = options.trustDurability ? 'trusted' : 'confirmed'
   const registry = new RedisRegistry(client, { keys, clock: systemClock, durability })
-  if (options.action === 'fence') {
+  if (action === 'fence') {
     const epoch = await registry.fence(shard, options.epoch)
     return `shard ${shard} is fenced; epoch ${epoch} waits for its next owner`
   }
-  if (options.action === 'convert') {
-    const done = await convertWatermarks(client, shard, options.to!, { dryRun, keyPrefix: prefix })
+  if (action === 'convert') {
+    const done = await convertWatermarks(client, shard, options.to as Conversion['to'], { dryRun, keyPrefix: prefix })
     const verb = done.hasWritten ? 'converted' : done.from === done.to ? 'unchanged' : 'would be converted (dry run)'
     return `shard ${shard}: ${done.from} to ${done.to}, epoch ${done.epoch}, ${lanesText(done.lanes)}; ${verb}`
   }

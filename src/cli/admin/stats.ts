@@ -3,7 +3,7 @@
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { unlessCorrupt, UsageError } from '../../base/errors.js'
-import type { ToolOutput, ToolRun } from '../../base/tool.js'
+import type { ToolOutput } from '../../base/tool.js'
 import { using } from '../../base/using.js'
 import { StoredKeys } from '../../keyspace/stored-keys.js'
 import type { StoredKey } from '../../keyspace/stored-keys.js'
@@ -19,7 +19,7 @@ import { TABLE_NAMES } from '../../storage/lmdb/table-name.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import { quoted } from '../../integrity/finding-text.js'
 import { ReadRows } from '../../storage/read-rows.js'
-import { parsed, toolCommand } from './tool-arguments.js'
+import { tool } from './tool-arguments.js'
 
 export interface StreamStats {
   readonly database: number
@@ -57,20 +57,18 @@ export interface DirectoryStats {
 
 const TOP = 10
 
-export const statsTool: ToolRun = async (argv, output) => {
-  const command = toolCommand('stats', 'What a data folder holds and takes, as of its last checkpoint.', output)
-    .argument('<folder>', 'the data folder; a server may be using it')
-    .option('--top <n>', 'how many of the largest streams and prefixes are named', String(TOP))
-    .option('--prefix <text>', 'only the streams whose keys begin with it', '')
-    .option('--json', 'the report as JSON')
-  if (!parsed(command, argv)) return 0
-  const { json, top, prefix } = command.opts<{ json?: boolean; top: string; prefix: string }>()
+export const statsTool = tool('stats', {
+  summary: 'What a data folder holds and takes, as of its last checkpoint.',
+  '<folder>': 'the data folder; a server may be using it',
+  '--top <n>': { help: 'how many of the largest streams and prefixes are named', default: String(TOP) },
+  '--prefix <text>': { help: 'only the streams whose keys begin with it', default: '' },
+  '--json': 'the report as JSON',
+}).action(async ([folder], { json, top, prefix }, output) => {
   if (!/^\d{1,6}$/.test(top)) throw new UsageError(`--top takes a number of streams, not '${top}'.`)
-  const stats = await statsOf(command.args[0], Number(top), Buffer.from(prefix).toString('latin1'))
+  const stats = await statsOf(folder, Number(top), Buffer.from(prefix).toString('latin1'))
   if (json === true) output.out(`${JSON.stringify(stats)}\n`)
   else print(stats, output)
-  return 0
-}
+})
 
 /** @param under latin1 */
 export async function statsOf(folder: string, top: number, under = ''): Promise<DirectoryStats> {

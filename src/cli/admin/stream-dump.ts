@@ -9,7 +9,7 @@ import { renameDurably } from '../../base/durable-file.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import { compareIds, formatId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
-import type { ToolOutput, ToolRun } from '../../base/tool.js'
+import type { ToolOutput } from '../../base/tool.js'
 import { using } from '../../base/using.js'
 import { StoredKeys } from '../../keyspace/stored-keys.js'
 import { dumpWithoutEntries } from '../../rdb/dump-payload.js'
@@ -34,24 +34,22 @@ import { writePolicies } from './policy-sections.js'
 import { Progress } from './progress.js'
 import { ReadRows } from '../../storage/read-rows.js'
 import { SECTION, StreamFileWriter } from './stream-file.js'
-import { parsed, toolCommand } from './tool-arguments.js'
+import { tool } from './tool-arguments.js'
 
 const ENTRIES_BYTES = 1 << 18
 const PENDING_PER_SECTION = 4096
 /** They change keys that they do not name. */
 const OF_ALL_KEYS = new Set(['FLUSHALL', 'FLUSHDB', 'SWAPDB'])
 
-export const dumpStreamTool: ToolRun = async (argv, output) => {
-  const command = toolCommand('dump-stream', 'Writes one stream with its groups to a file.', output)
-    .argument('<folder>', 'the data folder; a server may be using it')
-    .argument('<key>', 'the name of the stream')
-    .argument('<file>', 'a new file')
-    .option('--db <n>', 'database of the key', '0')
-    .option('--checkpoint', 'as of the last checkpoint, whatever the journal has behind it')
-  if (!parsed(command, argv)) return 0
-  const { db, checkpoint } = command.opts<{ db: string; checkpoint?: boolean }>()
+export const dumpStreamTool = tool('dump-stream', {
+  summary: 'Writes one stream with its groups to a file.',
+  '<folder>': 'the data folder; a server may be using it',
+  '<key>': 'the name of the stream',
+  '<file>': 'a new file',
+  '--db <n>': { help: 'database of the key', default: '0' },
+  '--checkpoint': 'as of the last checkpoint, whatever the journal has behind it',
+}).action(async ([folder, key, file], { db, checkpoint }, output) => {
   if (!/^\d{1,9}$/.test(db)) throw new UsageError(`--db takes the number of a database, not '${db}'.`)
-  const [folder, key, file] = command.args
   if (existsSync(file)) throw new UsageError(`The file ${file} exists: a dump is written to a new one.`)
   const name = Buffer.from(key).latin1Slice()
   const places = placesIn(folder)
@@ -69,8 +67,7 @@ export const dumpStreamTool: ToolRun = async (argv, output) => {
       rmSync(draft, { force: true })
     }
   })
-  return 0
-}
+})
 
 /** Leaves `environment` at a checkpoint after which the journal has no change of the key. @throws UsageError */
 function refuseLaterChanges(journal: string, environment: Environment, name: string): void {

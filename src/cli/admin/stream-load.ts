@@ -12,28 +12,19 @@ import { randomBelow } from '../../base/random.js'
 import { compareIds, formatId, ID_MAX, parseId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { timeText } from '../../base/time-text.js'
-import type { ToolRun } from '../../base/tool.js'
-import { addConnectionOptions, connectTool, serverTarget, splitUrl } from './tool-connection.js'
-import type { ConnectionFlags } from './tool-connection.js'
+import { CONNECTION_OPTIONS, connectTool, serverTarget, splitUrl } from './tool-connection.js'
 import type { ByteReader } from '../../storage/pages/byte-reader.js'
 import { quoted } from '../../integrity/finding-text.js'
 import type { LiftedLimits } from './lifted-limits.js'
 import { deadLetterAt, readPolicySection } from './policy-sections.js'
 import { readStreamFile, SECTION } from './stream-file.js'
-import { parsed, toolCommand } from './tool-arguments.js'
+import { tool } from './tool-arguments.js'
 import { isUnknownCommand } from './verify-pair.js'
 
 const COMMANDS_PER_BATCH = 1000
 const IDS_PER_CLAIM = 1000
 const COUNT_MAX = String(2n ** 63n - 1n)
 const GROUP_CONTENTS: ReadonlySet<string> = new Set([SECTION.deleted, SECTION.consumer, SECTION.pending])
-
-interface Options extends ConnectionFlags {
-  readonly key?: string
-  readonly replace?: boolean
-  readonly policies: boolean
-  readonly expiry: boolean
-}
 
 type Argument = string | number | Buffer
 
@@ -58,17 +49,17 @@ interface Heading {
   readonly idempotence?: { readonly ids: number; readonly payload: Buffer }
 }
 
-export const loadStreamTool: ToolRun = async (argv, output) => {
-  const command = toolCommand('load-stream', 'Brings a dumped stream into a running server.', output)
-    .argument('<file>', 'what dump-stream wrote')
-    .argument('[url]', 'the same as --url')
-    .option('--key <name>', 'another name for the stream')
-    .option('--replace', 'takes the place of the key if there is one')
-    .option('--no-policies', 'leaves out policies, scheduled entries, and in Redis idempotent IDs')
-    .option('--no-expiry', 'leaves out the time at which the key expires')
-  if (!parsed(addConnectionOptions(command), argv)) return 0
-  const options = command.opts<Options>()
-  const { url, rest } = splitUrl(command.args, options.url)
+export const loadStreamTool = tool('load-stream', {
+  summary: 'Brings a dumped stream into a running server.',
+  '<file>': 'what dump-stream wrote',
+  '[url]': 'the same as --url',
+  '--key <name>': 'another name for the stream',
+  '--replace': 'takes the place of the key if there is one',
+  '--no-policies': 'leaves out policies, scheduled entries, and in Redis idempotent IDs',
+  '--no-expiry': 'leaves out the time at which the key expires',
+  ...CONNECTION_OPTIONS,
+}).action(async (args, options, output) => {
+  const { url, rest } = splitUrl(args, options.url)
   if (rest.length !== 1) throw new UsageError('load-stream takes one file and at most one redis:// or rediss:// URL.')
   const [file] = rest
   const target = serverTarget({ ...options, url })
@@ -85,8 +76,7 @@ export const loadStreamTool: ToolRun = async (argv, output) => {
     if (error instanceof UsageError || error instanceof CorruptionError) throw error
     throw new UsageError(`The stream was not loaded: ${(error as Error).message}.`)
   }
-  return 0
-}
+})
 
 /** Reads the whole file once; its heading. @throws UsageError, CorruptionError unless it is whole and counts right */
 export function verified(path: string): Heading {

@@ -7,50 +7,39 @@ import { join } from 'node:path'
 import { hashSlot } from 'millrace-client/shared/hash-slot'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import { timeText } from '../../base/time-text.js'
-import type { ToolOutput, ToolRun } from '../../base/tool.js'
 import { using } from '../../base/using.js'
 import { readEvidence } from '../../cluster/evidence/shard-evidence.js'
 import { quoted } from '../../integrity/finding-text.js'
-import { addConnectionOptions, serverTarget, wholeNumber } from './tool-connection.js'
-import type { ConnectionFlags, ServerTarget } from './tool-connection.js'
+import { CONNECTION_OPTIONS, serverTarget, wholeNumber } from './tool-connection.js'
+import type { ServerTarget } from './tool-connection.js'
 import { Environment } from '../../storage/lmdb/environment.js'
-import { addPointOptions, findPoint } from './archive-point.js'
-import type { PointFlags } from './archive-point.js'
+import { findPoint, POINT_OPTIONS } from './archive-point.js'
 import { restorePoint } from './archive-restore.js'
 import { ownerIn } from './archive-shards.js'
 import { Endpoint } from './endpoint.js'
 import { LiftedLimits } from './lifted-limits.js'
 import { dumpStream } from './stream-dump.js'
 import { StreamLoad, verified } from './stream-load.js'
-import { parsed, toolCommand } from './tool-arguments.js'
+import { tool } from './tool-arguments.js'
 
 const LOAD_REPORT_MS = 2000
 /** As statfs reports it. */
 const TMPFS_TYPE = 0x01021994
 
-interface Options extends ConnectionFlags, PointFlags {
-  readonly as?: string
-  readonly fromDb?: string
-  readonly replace?: boolean
-  readonly policies: boolean
-  readonly keepLimits?: boolean
-  readonly tempDir?: string
-}
-
-export const restoreStreamTool: ToolRun = async (argv, output) => {
-  const command = toolCommand('restore-stream', 'Brings one stream from an archive into a running server.', output)
-    .argument('<archive>', "a server's archive-dir")
-    .argument('<key>', 'the name that the stream had')
-    .option('--as <name>', 'the name that it gets')
-    .option('--from-db <n>', 'the database that it was in (default: the one that it goes to)')
-    .option('--replace', 'takes the place of the key if there is one')
-    .option('--no-policies', 'leaves out policies and scheduled entries')
-    .option('--keep-limits', 'lets its own and inherited retention limits trim it at once')
-    .option('--temp-dir <folder>', 'where the whole data set is restored meanwhile')
-    .option('--no-check', 'does not verify the store of the base backup')
-  if (!parsed(addConnectionOptions(addPointOptions(command)), argv)) return 0
-  const options = command.opts<Options>()
-  const [archive, given] = command.args
+export const restoreStreamTool = tool('restore-stream', {
+  summary: 'Brings one stream from an archive into a running server.',
+  '<archive>': "a server's archive-dir",
+  '<key>': 'the name that the stream had',
+  '--as <name>': 'the name that it gets',
+  '--from-db <n>': 'the database that it was in (default: the one that it goes to)',
+  '--replace': 'takes the place of the key if there is one',
+  '--no-policies': 'leaves out policies and scheduled entries',
+  '--keep-limits': 'lets its own and inherited retention limits trim it at once',
+  '--temp-dir <folder>': 'where the whole data set is restored meanwhile',
+  '--no-check': 'does not verify the store of the base backup',
+  ...POINT_OPTIONS,
+  ...CONNECTION_OPTIONS,
+}).action(async ([archive, given], options, output) => {
   const [key, name] = [given, options.as ?? given].map(text => Buffer.from(text).latin1Slice())
   const target = serverTarget(options)
   const database = options.fromDb === undefined ? (target.db ?? 0) : wholeNumber('--from-db', options.fromDb, 2 ** 31)
@@ -77,9 +66,19 @@ export const restoreStreamTool: ToolRun = async (argv, output) => {
       throw error instanceof UsageError ? new UsageError(`At that time: ${error.message}`) : error
     }
   })
-  output.out(`${quoted(name)}: ${await load(file, target, name, options, output)}\n`)
-  return 0
-}
+  const heading = verified(file)
+  // An expiry may be the very thing that is being undone.
+  if (heading.expireAtMs > 0) output.err(`note: Its expiry at ${timeText(heading.expireAtMs)} is not restored.\n`)
+  const timer = setInterval(() => output.err(`loading ${heading.length} entries into the server\n`), LOAD_REPORT_MS)
+  const limits = options.keepLimits === true ? undefined : new LiftedLimits()
+  const report = await withOwner(target, name, client => {
+    const loading = new StreamLoad(client, file, { ...heading, expireAtMs: 0 }, Buffer.from(name, 'latin1'))
+    return loading.run(options.replace === true, options.policies, limits)
+  }).finally(() => clearInterval(timer))
+  const former = [...(limits?.former ?? [])].flat().join(' ')
+  if (former !== '') output.err(`note: Its limits are lifted. To put them back: XCFGSET ${quoted(name)} ${former}\n`)
+  output.out(`${quoted(name)}: ${report}\n`)
+})
 
 /** What a shard has of another's slot is part of a copy, or left over from one. @throws UsageError */
 function requireSlot(dir: string, key: string): void {
@@ -90,27 +89,6 @@ function requireSlot(dir: string, key: string): void {
     `At that point the key ${quoted(key)} was in shard ${owner}, not in ${evidence!.shard.id}. ` +
       'Choose that one with --shard, and a time or one of its own records.',
   )
-}
-
-async function load(
-  file: string,
-  to: ServerTarget,
-  name: string,
-  options: Options,
-  output: ToolOutput,
-): Promise<string> {
-  const heading = verified(file)
-  // An expiry may be the very thing that is being undone.
-  if (heading.expireAtMs > 0) output.err(`note: Its expiry at ${timeText(heading.expireAtMs)} is not restored.\n`)
-  const timer = setInterval(() => output.err(`loading ${heading.length} entries into the server\n`), LOAD_REPORT_MS)
-  const limits = options.keepLimits === true ? undefined : new LiftedLimits()
-  const report = await withOwner(to, name, client => {
-    const loading = new StreamLoad(client, file, { ...heading, expireAtMs: 0 }, Buffer.from(name, 'latin1'))
-    return loading.run(options.replace === true, options.policies, limits)
-  }).finally(() => clearInterval(timer))
-  const former = [...(limits?.former ?? [])].flat().join(' ')
-  if (former !== '') output.err(`note: Its limits are lifted. To put them back: XCFGSET ${quoted(name)} ${former}\n`)
-  return report
 }
 
 async function withOwner<T>(

@@ -1,27 +1,74 @@
-// The words after a tool's name, read by commander; what is wrong with them becomes one sentence.
+// A tool's command line, declared as a table from which commander's parser, the help and the flags' type all follow.
+// What is wrong with the words becomes one sentence.
 
-import { Command, CommanderError } from 'commander'
+import { Command, CommanderError, Option } from 'commander'
 import { UsageError } from '../../base/errors.js'
-import type { ToolOutput } from '../../base/tool.js'
+import type { ToolOutput, ToolRun } from '../../base/tool.js'
 
-/** A tool's own command line; arguments and options are added by the tool. */
-export function toolCommand(name: string, summary: string, output: ToolOutput): Command {
-  return new Command(`millrace ${name}`)
-    .description(summary)
-    .allowExcessArguments(false)
-    .exitOverride()
-    .configureOutput({ writeOut: text => output.out(text), writeErr: () => undefined })
+interface Details {
+  readonly help: string
+  readonly default?: string
+  readonly required?: boolean
+  readonly env?: string
+  readonly choices?: readonly string[]
+  readonly conflicts?: string[]
+  readonly parse?: (text: string) => number
 }
 
-/** Reads `argv`; false when help was asked for and printed. @throws UsageError */
-export function parsed(command: Command, argv: readonly string[]): boolean {
-  try {
-    command.parse(argv, { from: 'user' })
-    return true
-  } catch (error) {
-    if (!(error instanceof CommanderError)) throw error
-    if (error.exitCode === 0) return false
-    const complaint = error.message.replace(/^error: /, '').replace(/\.?$/, '.')
-    throw new UsageError(`${command.name().replace('millrace ', '')}: ${complaint} See: ${command.name()} --help`)
+/** Arguments and options in commander's notation, each with its help. */
+export interface Syntax {
+  readonly summary: string
+  readonly usage?: string
+  readonly [argument: `${'<' | '['}${string}`]: string
+  readonly [option: `-${string}`]: string | Details
+}
+
+type Camel<Name> = Name extends `${infer First}-${infer Rest}` ? `${First}${Capitalize<Camel<Rest>>}` : Name
+type Bare<Name> = Name extends `no-${infer Rest}` ? Rest : Name extends `${infer Word} ${string}` ? Word : Name
+type NameOf<Key> = Key extends `${string}--${infer Name}` ? Camel<Bare<Name>> : never
+type IfSet<Key, Row> = Row extends { default: string } | { required: boolean } ? Key : Key & `--no-${string}`
+type WordOf<Key> = Key extends `${string}...>` ? string[] : Key extends `${string}>` ? string : boolean
+type ValueOf<Key, Row> = Row extends { parse: object } ? number : WordOf<Key>
+
+/** The values of a table's options, under the names that commander gives them. */
+export type Flags<Table> = { readonly [Key in keyof Table as NameOf<Key>]?: ValueOf<Key, Table[Key]> } & {
+  readonly [Key in keyof Table as NameOf<IfSet<Key, Table[Key]>>]: ValueOf<Key, Table[Key]>
+}
+
+/** The action runs unless help was asked for. It resolves with the exit status, or with nothing for 0. */
+export function tool<Table extends Syntax>(name: string, syntax: Table) {
+  return {
+    action(run: (args: string[], flags: Flags<Table>, output: ToolOutput) => Promise<number | void>): ToolRun {
+      return async (argv, output) => {
+        const command = commandOf(name, syntax, output)
+        try {
+          command.parse(argv, { from: 'user' })
+        } catch (error) {
+          if (!(error instanceof CommanderError)) throw error
+          if (error.exitCode === 0) return 0
+          const complaint = error.message.replace(/^error: /, '').replace(/\.?$/, '.')
+          throw new UsageError(`${name}: ${complaint} See: ${command.name()} --help`)
+        }
+        return (await run(command.args, command.opts(), output)) ?? 0
+      }
+    },
   }
+}
+
+function commandOf(name: string, { summary, usage, ...rows }: Syntax, output: ToolOutput): Command {
+  const command = new Command(`millrace ${name}`).description(summary).exitOverride()
+  if (usage !== undefined) command.usage(usage)
+  for (const [key, row] of Object.entries<string | Details>(rows)) {
+    if (key.startsWith('-')) command.addOption(optionOf(key, typeof row === 'string' ? { help: row } : row))
+    else command.argument(key, row as string)
+  }
+  return command.configureOutput({ writeOut: text => output.out(text), writeErr: () => undefined })
+}
+
+function optionOf(key: string, details: Details): Option {
+  const { help, required = false, env, choices, conflicts = [], parse } = details
+  const option = new Option(key, help).default(details.default).makeOptionMandatory(required).conflicts(conflicts)
+  if (env !== undefined) option.env(env)
+  if (choices !== undefined) option.choices(choices)
+  return parse === undefined ? option : option.argParser(parse)
 }

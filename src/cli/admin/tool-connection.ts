@@ -3,27 +3,10 @@
 import { readFileSync } from 'node:fs'
 import { isIP } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
-import type { Command } from 'commander'
 import { Cluster, Redis } from 'ioredis'
 import { UsageError } from '../../base/errors.js'
 import { printable } from '../../base/printable.js'
-
-/** A flag overrides the same part of the URL. */
-export interface ConnectionFlags {
-  readonly url?: string
-  readonly host?: string
-  readonly port?: string
-  readonly socket?: string
-  readonly user?: string
-  readonly pass?: string
-  readonly db?: string
-  readonly tls?: boolean
-  readonly cacert?: string
-  readonly cert?: string
-  readonly certKey?: string
-  readonly sni?: string
-  readonly insecure?: boolean
-}
+import type { Flags } from './tool-arguments.js'
 
 export interface ServerTarget {
   /** For messages; holds no password. */
@@ -41,27 +24,28 @@ export interface ServerTarget {
 const CONNECT_TIMEOUT_MS = 10_000
 const URL_FORM = 'a server URL is redis[s]://[[user]:password@]host[:port][/db], with special characters %-encoded'
 
-export function addConnectionOptions(command: Command): Command {
-  command
-    .option('-u, --url <url>', 'redis[s]://[[user]:password@]host[:port][/db]')
-    .option('--host <name>', 'server host (default: 127.0.0.1)')
-    .option('-p, --port <n>', 'server port (default: 6379)')
-    .option('--socket <path>', 'Unix socket, in place of host and port')
-    .option('--user <name>', 'user to authenticate as')
-    .option('--pass <password>', 'password')
-    .option('--db <n>', 'database')
-    .option('--tls', 'use TLS, as rediss:// does')
-  return addTlsOptions(command)
+export const TLS_OPTIONS = {
+  '--cacert <file>': "CA that signed the server's certificate",
+  '--cert <file>': 'client certificate',
+  '--cert-key <file>': 'private key of the client certificate',
+  '--sni <name>': "name to expect in the server's certificate",
+  '--insecure': "do not verify the server's certificate",
 }
 
-export function addTlsOptions(command: Command): Command {
-  return command
-    .option('--cacert <file>', "CA that signed the server's certificate")
-    .option('--cert <file>', 'client certificate')
-    .option('--cert-key <file>', 'private key of the client certificate')
-    .option('--sni <name>', "name to expect in the server's certificate")
-    .option('--insecure', "do not verify the server's certificate")
+export const CONNECTION_OPTIONS = {
+  '-u, --url <url>': 'redis[s]://[[user]:password@]host[:port][/db]',
+  '--host <name>': 'server host (default: 127.0.0.1)',
+  '-p, --port <n>': 'server port (default: 6379)',
+  '--socket <path>': 'Unix socket, in place of host and port',
+  '--user <name>': 'user to authenticate as',
+  '--pass <password>': 'password',
+  '--db <n>': 'database',
+  '--tls': 'use TLS, as rediss:// does',
+  ...TLS_OPTIONS,
 }
+
+/** A flag overrides the same part of the URL. */
+type ConnectionFlags = Flags<typeof CONNECTION_OPTIONS>
 
 export function isServerUrl(word: string): boolean {
   return /^rediss?:\/\//i.test(word)

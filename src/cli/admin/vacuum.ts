@@ -3,21 +3,21 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { UsageError } from '../../base/errors.js'
 import { printable } from '../../base/printable.js'
-import type { ToolOutput, ToolRun } from '../../base/tool.js'
-import { parsed, toolCommand } from './tool-arguments.js'
-import { addConnectionOptions, connectTool, serverTarget } from './tool-connection.js'
-import type { ConnectionFlags, ServerTarget } from './tool-connection.js'
+import type { ToolOutput } from '../../base/tool.js'
+import { tool } from './tool-arguments.js'
+import { CONNECTION_OPTIONS, connectTool, serverTarget } from './tool-connection.js'
+import type { ServerTarget } from './tool-connection.js'
 
 const POLL_MS = 250
 const BAR_CELLS = 20
 
-export const vacuumTool: ToolRun = async (argv, output) => {
-  const command = toolCommand('vacuum', 'Erases removed keys and values from the files of a running server.', output)
-    .argument('[url]', 'redis[s]://[[user]:password@]host[:port]')
-    .option('--cluster', 'covers every primary and replica of its cluster')
-  if (!parsed(addConnectionOptions(command), argv)) return 0
-  const flags = command.opts<ConnectionFlags & { cluster?: boolean }>()
-  const target = serverTarget({ ...flags, url: command.args.at(0) ?? flags.url })
+export const vacuumTool = tool('vacuum', {
+  summary: 'Erases removed keys and values from the files of a running server.',
+  '[url]': 'redis[s]://[[user]:password@]host[:port]',
+  '--cluster': 'covers every primary and replica of its cluster',
+  ...CONNECTION_OPTIONS,
+}).action(async ([url], flags, output) => {
+  const target = serverTarget({ ...flags, url: url ?? flags.url })
   const nodes = flags.cluster === true ? await nodesOf(target) : [target]
   const failed: string[] = []
   for (const node of nodes) {
@@ -32,8 +32,7 @@ export const vacuumTool: ToolRun = async (argv, output) => {
     }
   }
   if (failed.length > 0) throw new UsageError(`Removed data may remain on ${failed.join(', ')}.`)
-  return 0
-}
+})
 
 /** The primaries come first, because their VACUUM waits until their replicas have the deletions. */
 async function nodesOf(target: ServerTarget): Promise<ServerTarget[]> {

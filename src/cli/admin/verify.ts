@@ -2,14 +2,13 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { UsageError } from '../../base/errors.js'
-import type { ToolOutput, ToolRun } from '../../base/tool.js'
-import { addTlsOptions, serverTarget } from './tool-connection.js'
-import type { ConnectionFlags } from './tool-connection.js'
+import type { ToolOutput } from '../../base/tool.js'
+import { serverTarget, TLS_OPTIONS } from './tool-connection.js'
 import { quoted } from '../../integrity/finding-text.js'
 import { withoutServerAlias } from '../../rdb/portable-library.js'
 import { Endpoint } from './endpoint.js'
 import { Progress } from './progress.js'
-import { parsed, toolCommand } from './tool-arguments.js'
+import { tool } from './tool-arguments.js'
 import { fieldsOf, isUnknownCommand, ServerPair } from './verify-pair.js'
 import type { Finding, Reply, Tolerance } from './verify-pair.js'
 import { comparePrefixes, lossOf } from './verify-policies.js'
@@ -29,29 +28,25 @@ export interface VerifyOptions extends Tolerance {
   readonly secondMayHaveMore?: boolean
 }
 
-interface Options extends VerifyOptions, ConnectionFlags {
-  readonly cluster?: boolean
-}
-
-export const verifyTool: ToolRun = async (argv, output) => {
-  const command = toolCommand('verify', 'Compares the data of two servers; exits with 2 if it differs.', output)
-    .argument('<url>', 'redis[s]://[[user]:password@]host[:port][/db]; all databases unless one is named')
-    .argument('<other-url>')
-    .option('--cluster', 'a node of a cluster stands for all its shards')
-    .option('--strict', "also fail on stream state that Redis' replication does not keep")
-    .option('--ignore-delivery-counts', 'Redis does not replicate rereads of pending entries')
-    .option('--allow-loss', 'ignore policies, schedules, job records and idempotent IDs')
-    .option('--retries <n>', 'how often to recheck a key that differs', '3')
-    .option('--json', 'the report as JSON')
-  if (!parsed(addTlsOptions(command), argv)) return 0
-  const options = command.opts<Options>()
+export const verifyTool = tool('verify', {
+  summary: 'Compares the data of two servers; exits with 2 if it differs.',
+  '<url>': 'redis[s]://[[user]:password@]host[:port][/db]; all databases unless one is named',
+  '<other-url>': '',
+  '--cluster': 'a node of a cluster stands for all its shards',
+  '--strict': "also fail on stream state that Redis' replication does not keep",
+  '--ignore-delivery-counts': 'Redis does not replicate rereads of pending entries',
+  '--allow-loss': 'ignore policies, schedules, job records and idempotent IDs',
+  '--retries <n>': { help: 'how often to recheck a key that differs', default: '3' },
+  '--json': 'the report as JSON',
+  ...TLS_OPTIONS,
+}).action(async (urls, options, output) => {
   if (!/^\d+$/.test(options.retries)) throw new UsageError('verify: --retries must be a whole number.')
-  const targets = command.args.map(url => serverTarget(/^rediss:/i.test(url) ? { ...options, url } : { url }))
+  const targets = urls.map(url => serverTarget(/^rediss:/i.test(url) ? { ...options, url } : { url }))
   using first = await Endpoint.connect(targets[0], options.cluster === true)
   using second = await Endpoint.connect(targets[1], options.cluster === true)
   const verification = new Verification(new ServerPair([first, second]), options, output)
   return await verification.run(targets[0].db ?? targets[1].db, targets[1].db ?? targets[0].db)
-}
+})
 
 export class Verification {
   keys = 0

@@ -1,42 +1,36 @@
 // `millrace cluster add`: makes empty nodes into new shards, or into replicas of an existing one.
 
-import { Option } from 'commander'
 import { UsageError } from '../../base/errors.js'
 import { nodeKey, shardKey } from '../../cluster/records.js'
 import type { NodeRecord, ShardRecord } from '../../cluster/records.js'
 import { newShard, withReplica } from '../../cluster/shard-changes.js'
 import { wholeNumber } from '../admin/tool-connection.js'
-import type { ClusterAdmin, Subcommand } from './admin.js'
+import { subcommand } from './admin.js'
+import type { ClusterAdmin } from './admin.js'
 import { placeNodes, REPLICAS_MAX } from './create.js'
 import { existingShard, findShard } from './shard-names.js'
 
-export const addCommand: Subcommand = {
-  name: 'add',
+export const addCommand = subcommand('add', {
   summary: 'Adds empty nodes as a new shard without slots, or as replicas.',
-  configure: command =>
-    command
-      .argument('<host:port...>', 'nodes started with --cluster-enabled yes and --cluster-etcd')
-      .option('--shard <shard>', 'add them as replicas of this shard, given by its id or one of its nodes')
-      .addOption(new Option('--replicas <n>', 'form several shards with so many replicas each').conflicts('shard')),
-  async run(admin, command) {
-    const { shard, replicas } = command.opts<{ shard?: string; replicas?: string }>()
-    const { length } = command.args
-    const size = replicas === undefined ? length : wholeNumber('--replicas', replicas, REPLICAS_MAX) + 1
-    if (length % size !== 0) {
-      throw new UsageError(`--replicas ${replicas} needs a multiple of ${size} nodes, not ${length}`)
-    }
-    await admin.topology()
-    const shardId = shard === undefined ? undefined : await findShard(admin, shard)
-    const nodes = await admin.emptySpares(command.args)
-    if (shardId !== undefined) await addReplicas(admin, nodes, shardId)
-    else for (const group of placeNodes(nodes, length / size)) await join(admin, group, undefined)
-    await untilInSync(admin, nodes).catch((error: Error) => {
-      throw new UsageError(`${error.message}. The nodes are added and keep trying; see: millrace cluster status`)
-    })
-    if (shardId === undefined) admin.output.out('To move slots to new shards, run: millrace cluster rebalance\n')
-    return 0
-  },
-}
+  '<host:port...>': 'nodes started with --cluster-enabled yes and --cluster-etcd',
+  '--shard <shard>': 'add them as replicas of this shard, given by its id or one of its nodes',
+  '--replicas <n>': { help: 'form several shards with so many replicas each', conflicts: ['shard'] },
+}).action(async (admin, addresses, { shard, replicas }) => {
+  const { length } = addresses
+  const size = replicas === undefined ? length : wholeNumber('--replicas', replicas, REPLICAS_MAX) + 1
+  if (length % size !== 0) {
+    throw new UsageError(`--replicas ${replicas} needs a multiple of ${size} nodes, not ${length}`)
+  }
+  await admin.topology()
+  const shardId = shard === undefined ? undefined : await findShard(admin, shard)
+  const nodes = await admin.emptySpares(addresses)
+  if (shardId !== undefined) await addReplicas(admin, nodes, shardId)
+  else for (const group of placeNodes(nodes, length / size)) await join(admin, group, undefined)
+  await untilInSync(admin, nodes).catch((error: Error) => {
+    throw new UsageError(`${error.message}. The nodes are added and keep trying; see: millrace cluster status`)
+  })
+  if (shardId === undefined) admin.output.out('To move slots to new shards, run: millrace cluster rebalance\n')
+})
 
 /** Makes each of these empty nodes a shard of its own, without slots. */
 export async function addShards(admin: ClusterAdmin, addresses: readonly string[]): Promise<void> {

@@ -1,8 +1,6 @@
 // What the subcommands of `millrace cluster` share: their options, the records in etcd, and connections to nodes.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Option } from 'commander'
-import type { Command } from 'commander'
 import type { Redis } from 'ioredis'
 import { systemClock } from 'millrace-client/shared/clock'
 import { UsageError } from '../../base/errors.js'
@@ -16,28 +14,10 @@ import type { NodeRecord } from '../../cluster/records.js'
 import { ClusterStore } from '../../cluster/store.js'
 import type { Change } from '../../cluster/store.js'
 import type { Topology } from '../../cluster/topology.js'
-import { addTlsOptions, connectTool, serverTarget, wholeNumber } from '../admin/tool-connection.js'
-import type { ConnectionFlags, ServerTarget } from '../admin/tool-connection.js'
-
-export interface Subcommand {
-  readonly name: string
-  readonly summary: string
-  /** Adds its own arguments and options. */
-  configure(command: Command): unknown
-  /** Resolves with the exit status. @throws UsageError */
-  run(admin: ClusterAdmin, command: Command): Promise<number>
-}
-
-export interface AdminFlags extends ConnectionFlags {
-  readonly etcd: string
-  readonly etcdUser?: string
-  readonly etcdPass?: string
-  readonly etcdCacert?: string
-  readonly etcdCert?: string
-  readonly etcdCertKey?: string
-  readonly name?: string
-  readonly timeout?: string
-}
+import { tool } from '../admin/tool-arguments.js'
+import type { Flags, Syntax } from '../admin/tool-arguments.js'
+import { connectTool, serverTarget, TLS_OPTIONS, wholeNumber } from '../admin/tool-connection.js'
+import type { ServerTarget } from '../admin/tool-connection.js'
 
 export const UNREGISTERED = 'has not registered in this etcd; check its cluster-etcd, cluster-name and log'
 
@@ -46,20 +26,43 @@ const REQUEST_TIMEOUT_MS = 10_000
 const DEFAULT_TIMEOUT = '60'
 const TIMEOUT_SECONDS_MAX = 1_000_000
 
-export function addAdminOptions(command: Command): Command {
-  command
-    .addOption(new Option('--etcd <urls>', 'etcd URLs, separated by commas').env('MILLRACE_ETCD').makeOptionMandatory())
-    .option('--etcd-user <name>', 'etcd user')
-    .addOption(new Option('--etcd-pass <password>', 'etcd password').env('MILLRACE_ETCD_PASS'))
-    .option('--etcd-cacert <file>', "CA that signed etcd's certificate")
-    .option('--etcd-cert <file>', 'client certificate for etcd')
-    .option('--etcd-cert-key <file>', 'private key of that certificate')
-    .option('--name <name>', "the nodes' cluster-name", DEFAULT_CLUSTER_NAME)
-    .option('--timeout <seconds>', 'how long to wait for nodes to act on a change', DEFAULT_TIMEOUT)
-    .option('--user <name>', 'user on the nodes')
-    .addOption(new Option('--pass <password>', 'password on the nodes').env('MILLRACE_PASS'))
-    .option('--tls', 'connect to the nodes with TLS')
-  return addTlsOptions(command)
+const ADMIN_OPTIONS = {
+  '--etcd <urls>': { help: 'etcd URLs, separated by commas', env: 'MILLRACE_ETCD', required: true },
+  '--etcd-user <name>': 'etcd user',
+  '--etcd-pass <password>': { help: 'etcd password', env: 'MILLRACE_ETCD_PASS' },
+  '--etcd-cacert <file>': "CA that signed etcd's certificate",
+  '--etcd-cert <file>': 'client certificate for etcd',
+  '--etcd-cert-key <file>': 'private key of that certificate',
+  '--name <name>': { help: "the nodes' cluster-name", default: DEFAULT_CLUSTER_NAME },
+  '--timeout <seconds>': { help: 'how long to wait for nodes to act on a change', default: DEFAULT_TIMEOUT },
+  '--user <name>': 'user on the nodes',
+  '--pass <password>': { help: 'password on the nodes', env: 'MILLRACE_PASS' },
+  '--tls': 'connect to the nodes with TLS',
+  ...TLS_OPTIONS,
+}
+
+type AdminFlags = Partial<Flags<typeof ADMIN_OPTIONS>> & { readonly etcd: string }
+
+/** As tool(), with the options that all subcommands have. A failure is reported in one line. */
+export function subcommand<Table extends Syntax>(name: string, syntax: Table) {
+  const action = (act: (admin: ClusterAdmin, args: string[], flags: Flags<Table>) => Promise<number | void>) => {
+    const whole: Syntax & typeof ADMIN_OPTIONS = { ...syntax, ...ADMIN_OPTIONS }
+    const run = tool(`cluster ${name}`, whole).action(async (args, flags, output) => {
+      let admin: ClusterAdmin | undefined
+      try {
+        admin = new ClusterAdmin(flags, output)
+        return await act(admin, args, flags as Flags<Table>)
+      } catch (error) {
+        const { message } = error as Error
+        const expected = error instanceof UsageError || error instanceof EtcdError || message === admin?.store.failure
+        throw expected ? new UsageError(`cluster ${name}: ${message}`) : error
+      } finally {
+        admin?.close()
+      }
+    })
+    return { name, summary: syntax.summary, run }
+  }
+  return { action }
 }
 
 function parseAddress(address: string): { host: string; port: string } {

@@ -5,7 +5,8 @@ import { shardKey, SLOT_COUNT, SLOTS_KEY } from '../../cluster/records.js'
 import { newShard } from '../../cluster/shard-changes.js'
 import type { Topology } from '../../cluster/topology.js'
 import { wholeNumber } from '../admin/tool-connection.js'
-import type { ClusterAdmin, Subcommand } from './admin.js'
+import { subcommand } from './admin.js'
+import type { ClusterAdmin } from './admin.js'
 import { formatStatus, readStatus, untilState } from './status.js'
 import type { ClusterStatus } from './status.js'
 
@@ -13,37 +14,23 @@ export const REPLICAS_MAX = 15
 /** etcd allows 128 operations in a transaction, and one writes the slots. */
 const INITIAL_SHARDS_MAX = 127
 
-interface CreateFlags {
-  readonly replicas: string
-  readonly keepData?: boolean
-  readonly wait?: boolean
-  readonly ifMissing?: boolean
-  readonly requireServing?: boolean
-}
-
-export const createCommand: Subcommand = {
-  name: 'create',
+export const createCommand = subcommand('create', {
   summary: 'Forms a cluster from empty nodes, and returns once it serves.',
-  configure: command =>
-    command
-      .argument('<host:port...>', 'nodes started with --cluster-enabled yes and --cluster-etcd')
-      .option('--replicas <n>', 'replicas per shard', '2')
-      .option('--keep-data', 'form one shard around the data of the first node')
-      .option('--wait', 'wait for nodes that have not started yet, for at most --timeout')
-      .option('--if-missing', 'succeed without a change if the cluster exists')
-      .option('--require-serving', 'with --if-missing, fail if that cluster is still down after --timeout'),
-  async run(admin, command) {
-    const { replicas, keepData, wait, ifMissing, requireServing } = command.opts<CreateFlags>()
-    const count = wholeNumber('--replicas', replicas, REPLICAS_MAX)
-    const isDone = ({ shards }: Topology): boolean => ifMissing === true && shards.size > 0
-    if (wait === true) await untilStarted(admin, command.args, isDone)
-    const exists = ifMissing === true && isDone(await admin.store.refresh())
-    if (!exists) await createCluster(admin, command.args, count, keepData)
-    const status = exists && requireServing === true ? await existingOnceServing(admin) : await readStatus(admin)
-    admin.output.out(formatStatus(status))
-    return 0
-  },
-}
+  '<host:port...>': 'nodes started with --cluster-enabled yes and --cluster-etcd',
+  '--replicas <n>': { help: 'replicas per shard', default: '2' },
+  '--keep-data': 'form one shard around the data of the first node',
+  '--wait': 'wait for nodes that have not started yet, for at most --timeout',
+  '--if-missing': 'succeed without a change if the cluster exists',
+  '--require-serving': 'with --if-missing, fail if that cluster is still down after --timeout',
+}).action(async (admin, addresses, { replicas, keepData, wait, ifMissing, requireServing }) => {
+  const count = wholeNumber('--replicas', replicas, REPLICAS_MAX)
+  const isDone = ({ shards }: Topology): boolean => ifMissing === true && shards.size > 0
+  if (wait === true) await untilStarted(admin, addresses, isDone)
+  const exists = ifMissing === true && isDone(await admin.store.refresh())
+  if (!exists) await createCluster(admin, addresses, count, keepData)
+  const status = exists && requireServing === true ? await existingOnceServing(admin) : await readStatus(admin)
+  admin.output.out(formatStatus(status))
+})
 
 /** etcd's records outlive the data directories, and empty nodes cannot serve the shards that they describe. */
 function existingOnceServing(admin: ClusterAdmin): Promise<ClusterStatus> {

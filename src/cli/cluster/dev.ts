@@ -4,12 +4,12 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { UsageError } from '../../base/errors.js'
-import type { ToolOutput, ToolRun } from '../../base/tool.js'
+import type { ToolOutput } from '../../base/tool.js'
 import { readCommandLine } from '../../config/command-line.js'
 import { withEnvironmentDefaults } from '../../config/environment.js'
 import { wholeNumber } from '../admin/tool-connection.js'
 import { DirectoryLock } from '../../storage/lock.js'
-import { parsed, toolCommand } from '../admin/tool-arguments.js'
+import { tool } from '../admin/tool-arguments.js'
 import { ClusterAdmin } from './admin.js'
 import { createCluster, REPLICAS_MAX, untilServing } from './create.js'
 import { isHostDirectory } from './host/directory.js'
@@ -36,15 +36,14 @@ interface Plan {
   readonly directives: readonly string[]
 }
 
-export const devTool: ToolRun = async (argv, output) => {
-  const command = toolCommand('cluster dev', DEV_SUMMARY, output)
-    .argument('[directives...]', 'for every node, after --, such as: -- --appendfsync always')
-    .option('--shards <n>', 'number of shards', '3')
-    .option('--replicas <n>', 'replicas per shard', '2')
-    .option('--port <n>', `the first of consecutive ports (default: free ones from ${FIRST_PORT})`)
-    .option('--dir <dir>', 'keep the cluster here between runs (default: a temporary directory)')
-  if (!parsed(command, argv)) return 0
-  const flags = command.opts<{ shards: string; replicas: string; port?: string; dir?: string }>()
+export const devTool = tool('cluster dev', {
+  summary: DEV_SUMMARY,
+  '[directives...]': 'for every node, after --, such as: -- --appendfsync always',
+  '--shards <n>': { help: 'number of shards', default: '3' },
+  '--replicas <n>': { help: 'replicas per shard', default: '2' },
+  '--port <n>': `the first of consecutive ports (default: free ones from ${FIRST_PORT})`,
+  '--dir <dir>': 'keep the cluster here between runs (default: a temporary directory)',
+}).action(async (directives, flags, output) => {
   const replicas = wholeNumber('--replicas', flags.replicas, REPLICAS_MAX)
   if (flags.dir !== undefined && isHostDirectory(flags.dir))
     throw new UsageError(`cluster dev: ${flags.dir} is the directory of 'millrace cluster host'`)
@@ -65,7 +64,7 @@ export const devTool: ToolRun = async (argv, output) => {
   let cluster: DevCluster | undefined
   const interrupted = new Promise(done => SIGNALS.forEach(signal => process.on(signal, done)))
   try {
-    cluster = new DevCluster({ etcdProgram, dir, port, nodes, replicas, directives: command.args }, output)
+    cluster = new DevCluster({ etcdProgram, dir, port, nodes, replicas, directives }, output)
     await Promise.race([interrupted, cluster.start().then(() => interrupted)])
     return 0
   } catch (error) {
@@ -74,7 +73,7 @@ export const devTool: ToolRun = async (argv, output) => {
     await cluster?.stop(flags.dir === undefined ? 'SIGKILL' : 'SIGTERM')
     if (flags.dir === undefined) rmSync(dir, { recursive: true, force: true })
   }
-}
+})
 
 /** The data directories that an earlier run left. */
 function existingNodes(dir: string | undefined): string[] {

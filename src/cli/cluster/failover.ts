@@ -7,33 +7,25 @@ import { nodeKey, shardKey } from '../../cluster/records.js'
 import type { NodeRecord, ShardRecord } from '../../cluster/records.js'
 import { withForcedPrimary, withSuccessor, withTakeover } from '../../cluster/shard-changes.js'
 import type { Topology } from '../../cluster/topology.js'
-import { refuseConflict } from './admin.js'
-import type { ClusterAdmin, Subcommand } from './admin.js'
+import { refuseConflict, subcommand } from './admin.js'
+import type { ClusterAdmin } from './admin.js'
 
-export const failoverCommand: Subcommand = {
-  name: 'failover',
+export const failoverCommand = subcommand('failover', {
   summary: 'Makes a replica the primary of its shard, without losing a write.',
-  configure: command =>
-    command
-      .argument('<host:port>', 'the replica to promote, or the primary to replace; also a node id')
-      .option('--force', 'promote this node even if it is not in sync, which LOSES the writes that it lacks'),
-  async run(admin, command) {
-    const [name] = command.args
-    const force = command.opts().force === true
-    await admin.topology()
-    const named = await admin.findNode(name)
-    const before = shardOf(admin, admin.store.topology, named)
-    const node = force || before.primary !== named.id ? named : pickReplica(admin.store.topology, before, name)
-    const address = admin.addressOf(node)
-    let shard = await promote(admin, node, force)
-    // A node that finds itself corrupt once it is promoted hands the shard back.
-    if (shard.primary !== node.id && shard.epoch > before.epoch && !force) shard = await promote(admin, node, false)
-    if (shard.primary !== node.id)
-      throw new UsageError(`the handover to ${address} was abandoned; see the primary's log`)
-    admin.output.out(`${address} is the primary of shard ${shard.id}, epoch ${shard.epoch}\n`)
-    return 0
-  },
-}
+  '<host:port>': 'the replica to promote, or the primary to replace; also a node id',
+  '--force': 'promote this node even if it is not in sync, which LOSES the writes that it lacks',
+}).action(async (admin, [name], { force = false }) => {
+  await admin.topology()
+  const named = await admin.findNode(name)
+  const before = shardOf(admin, admin.store.topology, named)
+  const node = force || before.primary !== named.id ? named : pickReplica(admin.store.topology, before, name)
+  const address = admin.addressOf(node)
+  let shard = await promote(admin, node, force)
+  // A node that finds itself corrupt once it is promoted hands the shard back.
+  if (shard.primary !== node.id && shard.epoch > before.epoch && !force) shard = await promote(admin, node, false)
+  if (shard.primary !== node.id) throw new UsageError(`the handover to ${address} was abandoned; see the primary's log`)
+  admin.output.out(`${address} is the primary of shard ${shard.id}, epoch ${shard.epoch}\n`)
+})
 
 function shardOf(admin: ClusterAdmin, topology: Topology, node: NodeRecord): ShardRecord {
   const shard = topology.shardOfNode(node.id)

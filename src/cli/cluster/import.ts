@@ -13,57 +13,46 @@ import { withRuntimeTuning } from '../../runtime/tuning.js'
 import { serverTarget } from '../admin/tool-connection.js'
 import { sourceFiles } from '../../server/import/import-source.js'
 import { Endpoint } from '../admin/endpoint.js'
-import { addImportOptions, ImportRun, interruptible } from '../admin/import-run.js'
-import type { ImportFlags } from '../admin/import-run.js'
+import { IMPORT_OPTIONS, ImportRun, interruptible } from '../admin/import-run.js'
 import { Verification } from '../admin/verify.js'
 import { ServerPair } from '../admin/verify-pair.js'
-import type { ClusterAdmin, Subcommand } from './admin.js'
+import { subcommand } from './admin.js'
+import type { ClusterAdmin } from './admin.js'
 import { copyKeys } from './key-copy.js'
 
 const LOOPBACK = '127.0.0.1'
 
-interface Options extends ImportFlags {
-  readonly replace?: boolean
-  readonly tempDir?: string
-}
-
-export const importCommand: Subcommand = {
-  name: 'import',
+export const importCommand = subcommand('import', {
   summary: 'Spreads the files of Redis, Valkey or their clusters over the shards, and verifies the result.',
-  configure: command =>
-    addImportOptions(
-      command
-        .argument('<source...>', "one RDB file for each of Redis' shards, or a single RDB file, AOF or appendonlydir")
-        .option('--replace', 'the cluster may have data; keys and libraries of the same name are replaced')
-        .option('--temp-dir <directory>', "where to keep a copy of all data meanwhile (default: the system's)"),
-    ),
-  async run(admin, command) {
-    const { replace = false, tempDir = tmpdir(), ...flags } = command.opts<Options>()
-    const { output } = admin
-    const origin = command.args.length > 1 ? 'shards' : 'server'
-    const run = new ImportRun(command.args.flatMap(sourceFiles), flags, output, origin)
-    const withCluster = async <T>(use: (cluster: Endpoint) => Promise<T>): Promise<T> => {
-      using cluster = await connectCluster(admin)
-      return await use(cluster)
-    }
-    if (!replace) await withCluster(refuseData)
-    using scratch = scratchIn(tempDir)
-    const dir = join(scratch.path, 'data')
-    mkdirSync(dir)
-    return await interruptible(async signal => {
-      await load(run, dir, output, signal)
-      await withCluster(cluster => copyKeys(dir, cluster, output, signal)).catch((error: Error) => {
-        if (!(error instanceof UsageError)) throw error
-        throw new UsageError(`${error.message.replace(/\.$/, '')}. Run the command again with --replace`)
-      })
-      output.out('Copied all keys; verifying\n')
-      return withCluster(cluster => {
-        signal.addEventListener('abort', () => cluster[Symbol.dispose]())
-        return verify(dir, run.values.memoryBudget, cluster, replace, output)
-      })
+  '<source...>': "one RDB file for each of Redis' shards, or a single RDB file, AOF or appendonlydir",
+  '--replace': 'the cluster may have data; keys and libraries of the same name are replaced',
+  '--temp-dir <directory>': "where to keep a copy of all data meanwhile (default: the system's)",
+  ...IMPORT_OPTIONS,
+}).action(async (admin, sources, { replace = false, tempDir = tmpdir(), ...flags }) => {
+  const { output } = admin
+  const origin = sources.length > 1 ? 'shards' : 'server'
+  const run = new ImportRun(sources.flatMap(sourceFiles), flags, output, origin)
+  const withCluster = async <T>(use: (cluster: Endpoint) => Promise<T>): Promise<T> => {
+    using cluster = await connectCluster(admin)
+    return await use(cluster)
+  }
+  if (!replace) await withCluster(refuseData)
+  using scratch = scratchIn(tempDir)
+  const dir = join(scratch.path, 'data')
+  mkdirSync(dir)
+  return await interruptible(async signal => {
+    await load(run, dir, output, signal)
+    await withCluster(cluster => copyKeys(dir, cluster, output, signal)).catch((error: Error) => {
+      if (!(error instanceof UsageError)) throw error
+      throw new UsageError(`${error.message.replace(/\.$/, '')}. Run the command again with --replace`)
     })
-  },
-}
+    output.out('Copied all keys; verifying\n')
+    return withCluster(cluster => {
+      signal.addEventListener('abort', () => cluster[Symbol.dispose]())
+      return verify(dir, run.values.memoryBudget, cluster, replace, output)
+    })
+  })
+})
 
 async function connectCluster(admin: ClusterAdmin): Promise<Endpoint> {
   const topology = await admin.topology()

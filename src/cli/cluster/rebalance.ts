@@ -1,44 +1,27 @@
 // `millrace cluster rebalance`: evens out the shards' slots, moves chosen ones, or cancels the moves in progress.
 
-import { Option } from 'commander'
 import { SLOT_COUNT } from 'millrace-client/shared/hash-slot'
 import { UsageError } from '../../base/errors.js'
 import { cancelled, isSpan, PLAN_KEY, planOf, slotsIn } from '../../cluster/reshard/plan.js'
 import type { Move } from '../../cluster/reshard/plan.js'
 import { balancingMoves, movesTo } from '../../cluster/reshard/planner.js'
 import type { Topology } from '../../cluster/topology.js'
-import type { ClusterAdmin, Subcommand } from './admin.js'
+import { subcommand } from './admin.js'
+import type { ClusterAdmin } from './admin.js'
 import { existingShard, findShard } from './shard-names.js'
 import { countSlots, describeMove, makeMoves, startMoves, untilMade } from './slot-moves.js'
 
-interface Options {
-  readonly slots?: string
-  readonly to?: string
-  readonly dryRun?: boolean
-  readonly force?: boolean
-  readonly cancel?: boolean
-  readonly wait: boolean
-}
-
-export const rebalanceCommand: Subcommand = {
-  name: 'rebalance',
+export const rebalanceCommand = subcommand('rebalance', {
   summary: 'Moves slots online until all shards have equally many.',
-  configure: command =>
-    command
-      .option('--slots <list>', 'move only these, such as 0-99,512')
-      .option('--to <shard>', 'their new shard, given by its id or one of its nodes')
-      .option('--dry-run', 'only print the moves')
-      .option('--force', 'DELETE the keys that a shard has hidden in the slots that it gets')
-      .option('--no-wait', 'return as soon as the nodes have the plan')
-      .addOption(new Option('--cancel', 'stop the moves in progress').conflicts(['slots', 'to', 'dryRun'])),
-  async run(admin, command) {
-    const options = command.opts<Options>()
-    admin.output.out(`${await (options.cancel === true ? cancel : rebalance)(admin, options)}\n`)
-    return 0
-  },
-}
-
-async function rebalance(admin: ClusterAdmin, { slots, to, dryRun, wait, force }: Options): Promise<string> {
+  '--slots <list>': 'move only these, such as 0-99,512',
+  '--to <shard>': 'their new shard, given by its id or one of its nodes',
+  '--dry-run': 'only print the moves',
+  '--force': 'DELETE the keys that a shard has hidden in the slots that it gets',
+  '--no-wait': 'return as soon as the nodes have the plan',
+  '--cancel': { help: 'stop the moves in progress', conflicts: ['slots', 'to', 'dryRun'] },
+}).action(async (admin, _, { slots, to, dryRun, wait, force, cancel }) => {
+  const print = (line: string): void => admin.output.out(`${line}\n`)
+  if (cancel === true) return print(await cancelMoves(admin, wait))
   if ((slots === undefined) !== (to === undefined)) throw new UsageError('--slots and --to go together')
   const chosen = slots === undefined ? [] : parseSlots(slots)
   const target = to === undefined ? undefined : await findShard(admin, to)
@@ -47,15 +30,14 @@ async function rebalance(admin: ClusterAdmin, { slots, to, dryRun, wait, force }
   const topology = await admin.topology()
   if (dryRun === true) {
     const moves = choose(topology)
-    return [...moves.map(move => describeMove(admin, topology, move)), `Would move ${countSlots(moves)} slots`].join(
-      '\n',
-    )
+    for (const move of moves) print(describeMove(admin, topology, move))
+    return print(`Would move ${countSlots(moves)} slots`)
   }
   const count = wait ? await makeMoves(admin, choose, force) : countSlots(await startMoves(admin, choose, force))
-  return count === 0 ? 'No slots are left to move' : `${wait ? 'Moved' : 'Moving'} ${count} slots`
-}
+  print(count === 0 ? 'No slots are left to move' : `${wait ? 'Moved' : 'Moving'} ${count} slots`)
+})
 
-async function cancel(admin: ClusterAdmin, { wait }: Options): Promise<string> {
+async function cancelMoves(admin: ClusterAdmin, wait: boolean): Promise<string> {
   if (planOf(await admin.topology()) === undefined) return 'No slots are being moved'
   await admin.update(topology => {
     const plan = planOf(topology)

@@ -7,8 +7,8 @@ import type { NodeRecord } from '../../cluster/records.js'
 import { PLAN_KEY } from '../../cluster/reshard/plan.js'
 import type { Plan } from '../../cluster/reshard/plan.js'
 import type { Topology } from '../../cluster/topology.js'
-import { UNREGISTERED } from './admin.js'
-import type { ClusterAdmin, Subcommand } from './admin.js'
+import { subcommand, UNREGISTERED } from './admin.js'
+import type { ClusterAdmin } from './admin.js'
 import { formatPlan, planRecovery } from './recovery-plan.js'
 import type { RecoveryPlan } from './recovery-plan.js'
 import type { Copy } from './recovery-shards.js'
@@ -18,39 +18,29 @@ import { formatStatus, readStatus } from './status.js'
 /** etcd allows 128 in a transaction. */
 const WRITES_AT_ONCE = 120
 
-export const recoverCommand: Subcommand = {
-  name: 'recover',
+export const recoverCommand = subcommand('recover', {
   summary: "Rebuilds etcd's records from the nodes or from restored backups.",
-  configure: command =>
-    command
-      .argument(
-        '[host:port...]',
-        'running nodes; those that etcd or another node lists in a shard are found without this',
-      )
-      .option('--yes', 'carry out the plan; without it, the plan is only shown')
-      .option('--force', 'with --yes: also if the plan says that it MAY LOSE WRITES'),
-  async run(admin, command) {
-    const { yes, force } = command.opts<{ yes?: boolean; force?: boolean }>()
-    const copies = await readCopies(admin, command.args)
-    const topology = await admin.store.refresh()
-    const plan = planRecovery(topology, copies)
-    admin.output.out(formatPlan(plan))
-    if (plan.writes.length === 0) {
-      admin.output.out("etcd's records agree with the nodes; there is nothing to recover.\n")
-      return 0
-    }
-    if (yes !== true) {
-      admin.output.out(`Nothing was changed. To carry this out, add --yes${plan.risks.length > 0 ? ' --force' : ''}\n`)
-      return 0
-    }
-    if (plan.risks.length > 0 && force !== true) {
-      throw new UsageError('nothing was changed. Resolve what MAY LOSE WRITES, or add --force to accept the loss')
-    }
-    await carryOut(admin, topology, plan)
-    admin.output.out(formatStatus(await readStatus(admin)))
-    return 0
-  },
-}
+  '[host:port...]': 'running nodes; those that etcd or another node lists in a shard are found without this',
+  '--yes': 'carry out the plan; without it, the plan is only shown',
+  '--force': 'with --yes: also if the plan says that it MAY LOSE WRITES',
+}).action(async (admin, addresses, { yes, force }) => {
+  const copies = await readCopies(admin, addresses)
+  const topology = await admin.store.refresh()
+  const plan = planRecovery(topology, copies)
+  admin.output.out(formatPlan(plan))
+  if (plan.writes.length === 0)
+    return admin.output.out("etcd's records agree with the nodes; there is nothing to recover.\n")
+  if (yes !== true) {
+    return admin.output.out(
+      `Nothing was changed. To carry this out, add --yes${plan.risks.length > 0 ? ' --force' : ''}\n`,
+    )
+  }
+  if (plan.risks.length > 0 && force !== true) {
+    throw new UsageError('nothing was changed. Resolve what MAY LOSE WRITES, or add --force to accept the loss')
+  }
+  await carryOut(admin, topology, plan)
+  admin.output.out(formatStatus(await readStatus(admin)))
+})
 
 /** Resolves once the shards serve. @param basis the records that the plan was made from */
 export async function carryOut(admin: ClusterAdmin, basis: Topology, plan: RecoveryPlan): Promise<void> {

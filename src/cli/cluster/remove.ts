@@ -7,32 +7,27 @@ import { actorOf, PLAN_KEY, planOf } from '../../cluster/reshard/plan.js'
 import { balancingMoves } from '../../cluster/reshard/planner.js'
 import { withoutReplica } from '../../cluster/shard-changes.js'
 import type { Topology } from '../../cluster/topology.js'
-import type { ClusterAdmin, Subcommand } from './admin.js'
+import { subcommand } from './admin.js'
+import type { ClusterAdmin } from './admin.js'
 import { existingShard, findShard } from './shard-names.js'
 import { makeMoves } from './slot-moves.js'
 
-export const removeCommand: Subcommand = {
-  name: 'remove',
+export const removeCommand = subcommand('remove', {
   summary: 'Removes replicas, or a whole shard after moving its slots to the others.',
-  configure: command =>
-    command
-      .argument('[node...]', 'addresses or ids; naming all nodes of a shard removes the shard')
-      .option('--shard <shard>', 'remove this shard, given by its id or one of its nodes'),
-  async run(admin, command) {
-    const { shard } = command.opts<{ shard?: string }>()
-    if ((shard === undefined) === (command.args.length === 0)) throw new UsageError('name either nodes or a --shard')
-    const topology = await admin.topology()
-    const nodes = new Map<string, NodeRecord>()
-    for (const name of command.args) await admin.findNode(name).then(node => nodes.set(node.id, node))
-    const whole = [...topology.shards.values()].filter(one => one.nodes.every(id => nodes.has(id)))
-    const single = [...nodes.values()].filter(({ id }) => !whole.some(one => one.nodes.includes(id)))
-    const shards = shard === undefined ? whole.map(({ id }) => id) : [await findShard(admin, shard)]
-    for (const node of single) checkRemovable(admin, topology, node)
-    if (shards.length > 0) await removeShards(admin, shards)
-    for (const node of single) await removeNode(admin, node)
-    return 0
-  },
-}
+  '[node...]': 'addresses or ids; naming all nodes of a shard removes the shard',
+  '--shard <shard>': 'remove this shard, given by its id or one of its nodes',
+}).action(async (admin, names, { shard }) => {
+  if ((shard === undefined) === (names.length === 0)) throw new UsageError('name either nodes or a --shard')
+  const topology = await admin.topology()
+  const nodes = new Map<string, NodeRecord>()
+  for (const name of names) await admin.findNode(name).then(node => nodes.set(node.id, node))
+  const whole = [...topology.shards.values()].filter(one => one.nodes.every(id => nodes.has(id)))
+  const single = [...nodes.values()].filter(({ id }) => !whole.some(one => one.nodes.includes(id)))
+  const shards = shard === undefined ? whole.map(({ id }) => id) : [await findShard(admin, shard)]
+  for (const node of single) checkRemovable(admin, topology, node)
+  if (shards.length > 0) await removeShards(admin, shards)
+  for (const node of single) await removeNode(admin, node)
+})
 
 function checkRemovable(admin: ClusterAdmin, topology: Topology, node: NodeRecord): void {
   const shard = topology.shardOfNode(node.id)

@@ -5,7 +5,8 @@ import { printable } from '../../base/printable.js'
 import { RECOVER_ADVICE } from '../../cluster/evidence/guard.js'
 import { SLOT_COUNT } from '../../cluster/records.js'
 import type { Topology } from '../../cluster/topology.js'
-import type { ClusterAdmin, Subcommand } from './admin.js'
+import { subcommand } from './admin.js'
+import type { ClusterAdmin } from './admin.js'
 import { corruptPrimaryAdvice } from './corrupt-primary.js'
 import { formatResharding, readResharding } from './slot-moves.js'
 import type { ReshardingStatus } from './slot-moves.js'
@@ -57,28 +58,17 @@ export interface ClusterStatus {
   readonly resharding?: ReshardingStatus
 }
 
-interface StatusFlags {
-  readonly json?: boolean
-  readonly wait?: boolean
-  readonly ifExists?: boolean
-}
-
-export const statusCommand: Subcommand = {
-  name: 'status',
+export const statusCommand = subcommand('status', {
   summary: 'Shows shards, slots, roles and lag; exits with 2 if any slot takes no writes.',
-  configure: command =>
-    command
-      .option('--json', 'the report as JSON')
-      .option('--wait', 'wait until the state is ok, and fail after --timeout')
-      .option('--if-exists', 'succeed without a report if the cluster has not been created'),
-  async run(admin, command) {
-    const { json, wait, ifExists } = command.opts<StatusFlags>()
-    if (ifExists === true && isUncreated(await admin.store.refresh())) return 0
-    const status = wait === true ? await untilState(admin, ['ok']) : await readStatus(admin)
-    admin.output.out(json === true ? `${JSON.stringify(status)}\n` : formatStatus(status))
-    return status.state === 'down' ? 2 : 0
-  },
-}
+  '--json': 'the report as JSON',
+  '--wait': 'wait until the state is ok, and fail after --timeout',
+  '--if-exists': 'succeed without a report if the cluster has not been created',
+}).action(async (admin, _, { json, wait, ifExists }) => {
+  if (ifExists === true && isUncreated(await admin.store.refresh())) return 0
+  const status = wait === true ? await untilState(admin, ['ok']) : await readStatus(admin)
+  admin.output.out(json === true ? `${JSON.stringify(status)}\n` : formatStatus(status))
+  return status.state === 'down' ? 2 : 0
+})
 
 /** Nodes that object to an empty etcd show that it has lost a cluster. */
 export function isUncreated({ shards, presence }: Topology): boolean {

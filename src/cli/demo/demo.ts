@@ -7,21 +7,18 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { InvalidArgumentError } from 'commander'
-import type { ToolRun } from '../../base/tool.js'
 import { startServer } from '../../index.js'
-import { parsed, toolCommand } from '../admin/tool-arguments.js'
+import { tool } from '../admin/tool-arguments.js'
 import { writePastDay } from './past-day.js'
 import { Workload } from './workload.js'
 
 const HOST = '127.0.0.1'
 
-export const demoTool: ToolRun = async (argv, output) => {
-  const command = toolCommand('demo', 'Runs a temporary server with the web console and sample workers.', output)
-    .option('--http-port <n>', "the console's port (default: a free one)", parsePort)
-    .option('--port <n>', 'the port for Redis clients (default: a free one)', parsePort)
-  if (!parsed(command, argv)) return 0
-  const options = command.opts<{ port?: number; httpPort?: number }>()
-
+export const demoTool = tool('demo', {
+  summary: 'Runs a temporary server with the web console and sample workers.',
+  '--http-port <n>': { help: "the console's port (default: a free one)", parse: parsePort },
+  '--port <n>': { help: 'the port for Redis clients (default: a free one)', parse: parsePort },
+}).action(async (_, options, output) => {
   const { promise: finished, resolve: finish } = Promise.withResolvers<number>()
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => finish(0))
   const dir = mkdtempSync(join(tmpdir(), 'millrace-demo-'))
@@ -47,7 +44,7 @@ export const demoTool: ToolRun = async (argv, output) => {
     await workload.stop()
     await server.close({ save: false })
   }
-}
+})
 
 function parsePort(text: string): number {
   if (!/^\d+$/.test(text) || Number(text) > 65_535) throw new InvalidArgumentError('Expected a port from 0 to 65535.')
