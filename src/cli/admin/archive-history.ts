@@ -38,7 +38,7 @@ type Options = Flags<typeof SYNTAX>
 export const historyTool = tool('history', SYNTAX).action(async ([archive], options, output) => {
   const timelines = openArchive(archive).sort((a, b) => firstMsOf(a) - firstMsOf(b))
   if (options.key === undefined) for (const timeline of timelines) printTimeline(timeline, options, output)
-  else await new KeyHistory(timelines, Buffer.from(options.key).latin1Slice(), options, output).print()
+  else await printHistory(timelines, Buffer.from(options.key).latin1Slice(), options, output)
 })
 
 function printTimeline(timeline: Timeline, { json }: Options, output: ToolOutput): void {
@@ -59,118 +59,106 @@ function printTimeline(timeline: Timeline, { json }: Options, output: ToolOutput
     output.out(`  has a gap: the file with the records ${first} to ${last} is missing\n`)
 }
 
-class KeyHistory {
-  readonly #timelines: readonly Timeline[]
-  readonly #key: string
-  readonly #database: number
-  readonly #options: Options
-  readonly #output: ToolOutput
-  readonly #sinceMs: number
-  readonly #untilMs: number
-  /** The runs of records that were read, by epoch: several nodes archive the same ones. */
-  readonly #seen = new Map<string, { first: number; end: number }[]>()
-  /** Each with a time that it keeps its timeline from reaching. */
-  readonly #faults: { readonly fault: ArchiveFault; readonly timeline: Timeline; readonly untilMs: number }[] = []
-  readonly #ownership: SlotOwnership
-  #listed = 0
+interface Period {
+  readonly sinceMs: number
+  readonly untilMs: number
+}
 
-  constructor(timelines: readonly Timeline[], key: string, options: Options, output: ToolOutput) {
-    const { db, since, until } = options
-    this.#timelines = timelines
-    this.#key = key
-    this.#ownership = new SlotOwnership(timelines, key)
-    this.#database = wholeNumber('--db', db, 2 ** 31 - 1)
-    this.#options = options
-    this.#output = output
-    this.#sinceMs = since === undefined ? 0 : parseTime('--since', since)
-    this.#untilMs = until === undefined || until === 'latest' ? Infinity : parseTime('--until', until)
-  }
+/** With a time that it keeps its timeline from reaching. */
+type Fault = { readonly fault: ArchiveFault; readonly timeline: Timeline; readonly untilMs: number }
+/** The runs of records that were read, by epoch: several nodes archive the same ones. */
+type Seen = Map<string, { first: number; end: number }[]>
 
-  /** Prints all that can be read. @throws CorruptionError after that, if anything could not */
-  async print(): Promise<void> {
-    const wanted = this.#timelines.flatMap(timeline => this.#segmentsOf(timeline)).sort((a, b) => a.orderMs - b.orderMs)
-    this.#noteGapsBetweenTimelines()
-    const total = wanted.reduce((sum, { segment }) => sum + segment.end - segment.first, 0)
-    const progress = new Progress(this.#output, 'read % journal records', total)
-    const effects = new DestructiveEffects(this.#key, this.#database, this.#options.all === true)
-    for (const { timeline, segment } of wanted) {
-      try {
-        this.#printSegment(timeline, segment, effects, progress)
-      } catch (fault) {
-        if (!(fault instanceof ArchiveFault)) throw fault
-        this.#faults.push({ fault, timeline, untilMs: Math.max(segment.maxMs, segment.throughMs) })
-      }
-      // Lets the output drain.
-      await nextTurn()
-    }
-    if (this.#listed === 0) {
-      this.#output.err(`The archive has no such command for key ${quoted(this.#key)} of database ${this.#database}.\n`)
-    }
-    const [first] = this.#faults
-    if (first === undefined) return
-    const faults = new Map(this.#faults.map(({ fault }) => [fault.path ?? '', fault.goodMs]))
-    const reach = reachText([first.timeline], { ...LATEST, untilMs: first.untilMs }, faults)
-    const messages = this.#faults.slice(0, 10).map(({ fault }) => fault.message)
-    throw new CorruptionError(`The list may be incomplete. ${messages.join(' ')} ${reach}`)
-  }
-
-  /** Those in the period, each with a time that keeps them in their order whatever the clock did. Notes gaps. */
-  #segmentsOf(timeline: Timeline): { timeline: Timeline; segment: Segment; orderMs: number }[] {
-    const { segments } = timeline
-    for (const { first, next } of gapsIn(timeline)) {
-      const [fromMs, segment] = [segments[next - 1]?.throughMs ?? 0, segments[next]]
-      const untilMs = Math.max(segment.maxMs, segment.throughMs)
-      if (fromMs <= untilMs && (untilMs < this.#sinceMs || fromMs >= this.#untilMs)) continue
-      this.#faults.push({ fault: new ArchiveFault(missingRecords(first, segment)), timeline, untilMs })
-    }
-    let orderMs = Infinity
-    const startMs = Math.min(firstMsOf(timeline), lastMsOf(timeline))
-    const wanted = segments.toReversed().flatMap(segment => {
-      const { minMs, maxMs, throughMs, kind } = segment
-      if ((minMs || throughMs) >= startMs) orderMs = Math.min(orderMs, minMs || throughMs)
-      const isWanted = kind === 'data' && maxMs >= this.#sinceMs && minMs <= this.#untilMs
-      return isWanted ? { timeline, segment, orderMs: Math.min(orderMs, Number.MAX_SAFE_INTEGER) } : []
-    })
-    return wanted.reverse()
-  }
-
-  #noteGapsBetweenTimelines(): void {
-    for (const { earlier, later } of gapsBetween(this.#timelines)) {
-      const [{ end, throughMs }, next] = [earlier.segments.at(-1)!, later.segments[0]]
-      const untilMs = later.segments.map(one => one.minMs || one.throughMs).find(ms => ms > 0) ?? Infinity
-      if (untilMs < this.#sinceMs || throughMs >= this.#untilMs) continue
-      const message = `The archive lacks the records ${end} to ${next.first - 1}, before timeline ${later.name}.`
-      this.#faults.push({ fault: new ArchiveFault(message), timeline: earlier, untilMs })
-    }
-  }
-
-  #printSegment(timeline: Timeline, segment: Segment, effects: DestructiveEffects, progress: Progress): void {
+/** Prints all that can be read. @throws CorruptionError after that, if anything could not */
+async function printHistory(timelines: Timeline[], key: string, options: Options, output: ToolOutput): Promise<void> {
+  const { db, since, until, all = false, json } = options
+  const ownership = new SlotOwnership(timelines, key)
+  const database = wholeNumber('--db', db, 2 ** 31 - 1)
+  const sinceMs = since === undefined ? 0 : parseTime('--since', since)
+  const untilMs = until === undefined || until === 'latest' ? Infinity : parseTime('--until', until)
+  const wanted = timelines.flatMap(one => segmentsIn(one, { sinceMs, untilMs })).sort((a, b) => a.orderMs - b.orderMs)
+  const faults = [...gapsOf(timelines, { sinceMs, untilMs })]
+  const total = wanted.reduce((sum, { segment }) => sum + segment.end - segment.first, 0)
+  const progress = new Progress(output, 'read % journal records', total)
+  const effects = new DestructiveEffects(key, database, all)
+  const seen: Seen = new Map()
+  let listed = 0
+  const print = (timeline: Timeline, segment: Segment): void => {
     for (const { record, epoch } of recordsOf(segment)) {
       progress.step()
-      if (!this.#isNew(epoch.id, sequenceAt(record, 0))) continue
+      if (!isNew(seen, epoch.id, sequenceAt(record, 0))) continue
       const reader = new RecordReader(record)
       if (!reader.nextRecord()) continue
       const { nowMs: timeMs, sequence } = reader
       for (const { name, command, isExpiry } of effects.in(reader)) {
-        if (timeMs < this.#sinceMs || timeMs > this.#untilMs) continue
-        const moved = this.#ownership.isElsewhere(timeline, segment, { sequence, timeMs, name })
-        if (moved && (this.#options.all !== true || name.startsWith('flush'))) continue
+        if (timeMs < sinceMs || timeMs > untilMs) continue
+        const moved = ownership.isElsewhere(timeline, segment, { sequence, timeMs, name })
+        if (moved && (!all || name.startsWith('flush'))) continue
         const time = timeText(timeMs)
-        const where = `record ${sequence}${this.#timelines.length > 1 ? ` of ${timeline.name}` : ''}`
+        const where = `record ${sequence}${timelines.length > 1 ? ` of ${timeline.name}` : ''}`
         const entry = { time, timeMs, record: sequence, timeline: timeline.name, command, expired: isExpiry, moved }
         const line = `${time}  ${where}  ${command}${moved ? '  (slot move)' : isExpiry ? '  (expired)' : ''}`
-        this.#output.out(`${this.#options.json === true ? JSON.stringify(entry) : line}\n`)
-        this.#listed++
+        output.out(`${json === true ? JSON.stringify(entry) : line}\n`)
+        listed++
       }
     }
   }
-
-  #isNew(epochId: string, sequence: number): boolean {
-    const runs = this.#seen.get(epochId) ?? []
-    if (runs.some(({ first, end }) => first <= sequence && sequence < end)) return false
-    const run = runs.find(({ end }) => end === sequence)
-    if (run === undefined) this.#seen.set(epochId, [...runs, { first: sequence, end: sequence + 1 }])
-    else run.end++
-    return true
+  for (const { timeline, segment } of wanted) {
+    try {
+      print(timeline, segment)
+    } catch (fault) {
+      if (!(fault instanceof ArchiveFault)) throw fault
+      faults.push({ fault, timeline, untilMs: Math.max(segment.maxMs, segment.throughMs) })
+    }
+    // Lets the output drain.
+    await nextTurn()
   }
+  if (listed === 0) output.err(`The archive has no such command for key ${quoted(key)} of database ${database}.\n`)
+  const [first] = faults
+  if (first === undefined) return
+  const goodTimes = new Map(faults.map(({ fault }) => [fault.path ?? '', fault.goodMs]))
+  const reach = reachText([first.timeline], { ...LATEST, untilMs: first.untilMs }, goodTimes)
+  const messages = faults.slice(0, 10).map(({ fault }) => fault.message)
+  throw new CorruptionError(`The list may be incomplete. ${messages.join(' ')} ${reach}`)
+}
+
+/** Each with a time that keeps them in their order whatever the clock did. */
+function segmentsIn(timeline: Timeline, { sinceMs, untilMs }: Period) {
+  let orderMs = Infinity
+  const startMs = Math.min(firstMsOf(timeline), lastMsOf(timeline))
+  const wanted = timeline.segments.toReversed().flatMap(segment => {
+    const { minMs, maxMs, throughMs, kind } = segment
+    if ((minMs || throughMs) >= startMs) orderMs = Math.min(orderMs, minMs || throughMs)
+    const isWanted = kind === 'data' && maxMs >= sinceMs && minMs <= untilMs
+    return isWanted ? { timeline, segment, orderMs: Math.min(orderMs, Number.MAX_SAFE_INTEGER) } : []
+  })
+  return wanted.reverse()
+}
+
+/** Those within each timeline, and then those between timelines. */
+function* gapsOf(timelines: readonly Timeline[], period: Period): Generator<Fault> {
+  for (const timeline of timelines) {
+    for (const { first, next } of gapsIn(timeline)) {
+      const [fromMs, segment] = [timeline.segments[next - 1]?.throughMs ?? 0, timeline.segments[next]]
+      const untilMs = Math.max(segment.maxMs, segment.throughMs)
+      if (fromMs <= untilMs && (untilMs < period.sinceMs || fromMs >= period.untilMs)) continue
+      yield { fault: new ArchiveFault(missingRecords(first, segment)), timeline, untilMs }
+    }
+  }
+  for (const { earlier, later } of gapsBetween(timelines)) {
+    const [{ end, throughMs }, next] = [earlier.segments.at(-1)!, later.segments[0]]
+    const untilMs = later.segments.map(one => one.minMs || one.throughMs).find(ms => ms > 0) ?? Infinity
+    if (untilMs < period.sinceMs || throughMs >= period.untilMs) continue
+    const message = `The archive lacks the records ${end} to ${next.first - 1}, before timeline ${later.name}.`
+    yield { fault: new ArchiveFault(message), timeline: earlier, untilMs }
+  }
+}
+
+function isNew(seen: Seen, epochId: string, sequence: number): boolean {
+  const runs = seen.getOrInsert(epochId, [])
+  if (runs.some(({ first, end }) => first <= sequence && sequence < end)) return false
+  const run = runs.find(({ end }) => end === sequence)
+  if (run === undefined) runs.push({ first: sequence, end: sequence + 1 })
+  else run.end++
+  return true
 }

@@ -8,7 +8,8 @@ import { ArchiveFault, evidenceAt, recordsOf } from '../../archive/extract.js'
 import type { Point } from '../../archive/routes.js'
 import { agreeUpTo, viewsAt } from '../../archive/views.js'
 import { UsageError } from '../../base/errors.js'
-import { compareVersions } from '../../cluster/evidence/shard-evidence.js'
+import { unlessThrown } from '../../base/failures.js'
+import { newestOf } from '../../cluster/evidence/shard-evidence.js'
 import type { ShardEvidence } from '../../cluster/evidence/shard-evidence.js'
 import { sequenceAt } from '../../storage/wal/journal-record.js'
 import { RecordReader } from '../../storage/wal/record-reader.js'
@@ -59,7 +60,7 @@ function ownerAt({ key }: WantedKey, timelines: readonly Timeline[], ms: number)
   const maps = (live.length > 0 ? live : views).flatMap(
     ({ timeline, last }) => readableEvidence(timeline.segments.slice(0, last + 1), ms)?.map ?? [],
   )
-  const map = maps.sort(compareVersions).at(-1)
+  const map = newestOf(maps)
   return map && ownerIn(map, hashSlot(key))
 }
 
@@ -84,25 +85,16 @@ function shardOfRecord(
 
 /** Also true if the record cannot be read. */
 function mayWrite({ key, database }: WantedKey, segment: Segment, sequence: number): boolean {
-  try {
-    for (const { record } of recordsOf(segment)) {
-      if (sequenceAt(record, 0) !== sequence) continue
-      const reader = new RecordReader(record)
-      return reader.nextRecord() && new DestructiveEffects(key, database, true).in(reader).next().done !== true
-    }
-  } catch (error) {
-    if (!(error instanceof ArchiveFault)) throw error
-  }
-  return true
+  const writes = unlessThrown(ArchiveFault, () => {
+    const found = recordsOf(segment).find(({ record }) => sequenceAt(record, 0) === sequence)
+    const reader = found && new RecordReader(found.record)
+    return reader && reader.nextRecord() && new DestructiveEffects(key, database, true).in(reader).next().done !== true
+  })
+  return writes ?? true
 }
 
 function readableEvidence(segments: readonly Segment[], ms: number): ShardEvidence | undefined {
-  try {
-    return evidenceAt(segments, ms)
-  } catch (error) {
-    if (error instanceof ArchiveFault) return undefined
-    throw error
-  }
+  return unlessThrown(ArchiveFault, () => evidenceAt(segments, ms))
 }
 
 /** Tells a key's own writes from those of a shard that did not have its slot: the copy and clean-up of a slot move. */

@@ -12,7 +12,7 @@ import { isUsable, isWhole, STATUS_CORRUPT } from './check.js'
 import { checkDirectory } from './directory-check.js'
 import { backUpDirectory, buildDirectory, copyDirectory } from './directory-copy.js'
 import type { CopyReport } from './directory-copy.js'
-import { backUpHost, restoreHost } from './host-copy.js'
+import { backUpHost, copyHost } from './host-copy.js'
 import { tool } from './tool-arguments.js'
 
 export const backupTool = tool('backup', {
@@ -53,7 +53,8 @@ export const restoreTool = tool('restore', {
     return output.out(`${folder}: ${restored}\n`)
   }
   if (flags.check === true) for (const path of dataDirectoriesIn(backup)) await refuseCorrupt(path, output)
-  const reports = isHost ? await restoreHost(backup, folder, output) : [await copyDirectory(backup, folder, output)]
+  const copy = (from: string, to: string): Promise<CopyReport> => copyDirectory(from, to, output)
+  const reports = isHost ? await copyHost(backup, folder, copy) : [await copy(backup, folder)]
   for (const [i, path] of dataDirectoriesIn(folder).entries()) output.out(`${reportText(path, reports[i])}\n`)
 })
 

@@ -90,11 +90,8 @@ export async function buildDirectory<T>(
 ): Promise<T> {
   const target = resolve(to)
   const exists = existsSync(target)
-  if (
-    exists &&
-    (!statSync(target).isDirectory() ||
-      readdirSync(target).some(name => name !== 'lost+found' && mayStay?.(name) !== true))
-  ) {
+  const isForeign = (name: string): boolean => name !== 'lost+found' && mayStay?.(name) !== true
+  if (exists && (!statSync(target).isDirectory() || readdirSync(target).some(isForeign))) {
     throw new UsageError(`${to} exists and is not an empty folder: a copy is made in a new one.`)
   }
   makeDirectory(dirname(target))
@@ -124,37 +121,33 @@ function moveContents(draft: string, target: string): void {
 async function copyInto(draft: string, places: DirectoryPaths, output: ToolOutput): Promise<CopyReport> {
   for (let tries = 1; ; tries++) {
     const copy = { store: join(draft, 'store'), journal: join(draft, 'journal') }
-    const held = new HeldSegments(places.journal)
+    using held = new HeldSegments(places.journal)
     using _ = setInterval(() => held.poll(), POLL_MS)
-    try {
-      mkdirSync(copy.store)
-      chooseCopyOnWrite(copy.store)
-      mkdirSync(copy.journal)
-      held.poll()
-      const trimMark = readTrimMark(places.journal)
-      await copyStore(places.store, copy.store, output)
-      held.poll()
-      const position = await positionOf(copy.store)
-      const evidence = readEvidence(places.path)
-      const journalBytes = held.copyTo(copy.journal, position)
-      const slots = slotsOf(evidence)
-      const { findings, records } = checkJournal(copy.journal, () => position, true)
-      if (position + records < trimMark) throw new CorruptionError(lostCheckpoint(position, trimMark))
-      const hasMoved = slots !== slotsOf(readEvidence(places.path))
-      if (findings.length === 0 && !hasMoved) {
-        for (const { path } of listSegments(copy.journal)) await dropFile(path)
-        copyOthers(places.path, draft)
-        copyEvidence(evidence, draft, 'backup')
-        const storeBytes = fileBytes(join(copy.store, DATA_FILE))
-        return { storeBytes, journalBytes, records, ...(slots !== undefined && { slots }) }
-      }
-      if (hasMoved && tries === TRIES_MAX) throw new UsageError('Slots keep moving; try again after the rebalance.')
-      if (!places.inUse || tries === TRIES_MAX) throw new CorruptionError(findings[0])
-      rmSync(copy.store, { recursive: true })
-      rmSync(copy.journal, { recursive: true })
-    } finally {
-      held.close()
+    mkdirSync(copy.store)
+    chooseCopyOnWrite(copy.store)
+    mkdirSync(copy.journal)
+    held.poll()
+    const trimMark = readTrimMark(places.journal)
+    await copyStore(places.store, copy.store, output)
+    held.poll()
+    const position = await positionOf(copy.store)
+    const evidence = readEvidence(places.path)
+    const journalBytes = held.copyTo(copy.journal, position)
+    const slots = slotsOf(evidence)
+    const { findings, records } = checkJournal(copy.journal, () => position, true)
+    if (position + records < trimMark) throw new CorruptionError(lostCheckpoint(position, trimMark))
+    const hasMoved = slots !== slotsOf(readEvidence(places.path))
+    if (findings.length === 0 && !hasMoved) {
+      for (const { path } of listSegments(copy.journal)) await dropFile(path)
+      copyOthers(places.path, draft)
+      copyEvidence(evidence, draft, 'backup')
+      const storeBytes = fileBytes(join(copy.store, DATA_FILE))
+      return { storeBytes, journalBytes, records, ...(slots !== undefined && { slots }) }
     }
+    if (hasMoved && tries === TRIES_MAX) throw new UsageError('Slots keep moving; try again after the rebalance.')
+    if (!places.inUse || tries === TRIES_MAX) throw new CorruptionError(findings[0])
+    rmSync(copy.store, { recursive: true })
+    rmSync(copy.journal, { recursive: true })
   }
 }
 
@@ -240,7 +233,7 @@ class HeldSegments {
     return sum
   }
 
-  close(): void {
+  [Symbol.dispose](): void {
     for (const { fd } of this.#fds.values()) closeSync(fd)
   }
 }

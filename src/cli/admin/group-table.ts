@@ -18,22 +18,19 @@ export function groupRates(
   now: readonly StreamFigures[],
   seconds: number,
 ): Map<string, Rates> {
-  const old = new Map<string, GroupFigures>()
-  for (const { stream, groups } of before) for (const group of groups) old.set(keyOf(stream, group.name), group)
-  const rates = new Map<string, Rates>()
-  for (const { stream, groups } of now) {
-    for (const group of groups) {
-      const was = old.get(keyOf(stream, group.name))
-      if (was?.entriesRead === undefined || group.entriesRead === undefined || seconds <= 0) continue
-      const delivered = Math.max(group.entriesRead - was.entriesRead, 0)
-      const acknowledged = Math.max(delivered - (group.pending - was.pending), 0)
-      rates.set(keyOf(stream, group.name), {
-        deliveredPerS: delivered / seconds,
-        acknowledgedPerS: acknowledged / seconds,
-      })
-    }
+  const [old, rates] = [groupsByKey(before), new Map<string, Rates>()]
+  for (const [key, group] of groupsByKey(now)) {
+    const was = old.get(key)
+    if (was?.entriesRead === undefined || group.entriesRead === undefined || seconds <= 0) continue
+    const delivered = Math.max(group.entriesRead - was.entriesRead, 0)
+    const acknowledged = Math.max(delivered - (group.pending - was.pending), 0)
+    rates.set(key, { deliveredPerS: delivered / seconds, acknowledgedPerS: acknowledged / seconds })
   }
   return rates
+}
+
+function groupsByKey(streams: readonly StreamFigures[]): Map<string, GroupFigures> {
+  return new Map(streams.flatMap(({ stream, groups }) => groups.map(group => [keyOf(stream, group.name), group])))
 }
 
 const HEAD = ['STREAM', 'GROUP', 'CONSUMER', 'LENGTH', 'LAG', 'PENDING', 'OLDEST', 'IDLE', 'READ/S', 'ACK/S', 'BYTES']
@@ -41,31 +38,20 @@ const HEAD = ['STREAM', 'GROUP', 'CONSUMER', 'LENGTH', 'LAG', 'PENDING', 'OLDEST
 const FIRST_NUMBER = 3
 
 export function groupTable(streams: readonly StreamFigures[], rates: ReadonlyMap<string, Rates>): string {
-  const rows: string[][] = [HEAD]
+  const rows: Record<string, string | number | undefined>[] = []
   for (const { stream, length, groups, capacity } of streams) {
-    const bytes = capacity === undefined ? '' : `${sized(capacity.payloadBytes)}+${sized(capacity.deliveryBytes)}`
-    if (groups.length === 0) rows.push([stream, '-', '', String(length), '', '', '', '', '', '', bytes])
-    for (const group of groups) {
-      const rate = rates.get(keyOf(stream, group.name))
-      rows.push([
-        stream,
-        group.name,
-        String(group.consumers.length),
-        String(length),
-        group.lag === undefined ? '?' : String(group.lag),
-        String(group.pending),
-        group.pending === 0 ? '-' : duration(group.oldestPendingAgeMs),
-        '',
-        rate === undefined ? '-' : rate.deliveredPerS.toFixed(0),
-        rate === undefined ? '-' : rate.acknowledgedPerS.toFixed(0),
-        bytes,
-      ])
-      for (const { name, pending, idleMs } of group.consumers) {
-        rows.push(['', '', name, '', '', String(pending), '', duration(idleMs), '', '', ''])
-      }
+    const bytes = capacity && `${sized(capacity.payloadBytes)}+${sized(capacity.deliveryBytes)}`
+    const ofStream = { STREAM: stream, LENGTH: length, BYTES: bytes }
+    if (groups.length === 0) rows.push({ ...ofStream, GROUP: '-' })
+    for (const { name, consumers, lag = '?', pending, oldestPendingAgeMs } of groups) {
+      const rate = rates.get(keyOf(stream, name))
+      const [read, acked] = [rate?.deliveredPerS, rate?.acknowledgedPerS].map(perS => perS?.toFixed(0) ?? '-')
+      const backlog = { LAG: lag, PENDING: pending, OLDEST: pending === 0 ? '-' : duration(oldestPendingAgeMs) }
+      rows.push({ ...ofStream, GROUP: name, CONSUMER: consumers.length, ...backlog, 'READ/S': read, 'ACK/S': acked })
+      for (const one of consumers) rows.push({ CONSUMER: one.name, PENDING: one.pending, IDLE: duration(one.idleMs) })
     }
   }
-  return aligned(rows.map(row => row.map(printable)))
+  return aligned([HEAD, ...rows.map(row => HEAD.map(column => printable(String(row[column] ?? ''))))])
 }
 
 function aligned(rows: readonly (readonly string[])[]): string {
@@ -93,10 +79,6 @@ function duration(ms: number): string {
 
 function sized(bytes: number): string {
   const units = ['B', 'K', 'M', 'G', 'T']
-  let at = 0
-  while (bytes >= 1024 && at < units.length - 1) {
-    bytes /= 1024
-    at++
-  }
-  return `${at === 0 ? bytes : bytes.toFixed(1)}${units[at]}`
+  const at = units.findLastIndex((_, i) => bytes >= 1024 ** i)
+  return at <= 0 ? `${bytes}B` : `${(bytes / 1024 ** at).toFixed(1)}${units[at]}`
 }

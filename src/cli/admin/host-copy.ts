@@ -5,12 +5,12 @@ import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { UsageError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
-import { compareVersions, readEvidence } from '../../cluster/evidence/shard-evidence.js'
+import { newestOf, readEvidence } from '../../cluster/evidence/shard-evidence.js'
 import { Identity } from '../../cluster/failover/identity.js'
 import { SLOT_COUNT } from '../../cluster/records.js'
 import { formatSpans, slotsIn, spansOf } from '../../cluster/reshard/plan.js'
 import { readHostRecord, shardsOf, writeHostRecord } from '../cluster/host/directory.js'
-import { backUpDirectory, buildDirectory, copyDirectory, copyOthers } from './directory-copy.js'
+import { backUpDirectory, buildDirectory, copyOthers } from './directory-copy.js'
 import type { CopyReport } from './directory-copy.js'
 
 const MOVING = 'Slots are moving between the shards, and no backup was made. Try again after the rebalance.'
@@ -45,11 +45,7 @@ function gapsOf(dir: string, slots: readonly number[][]): string[] {
 }
 
 /** @throws UsageError */
-export function restoreHost(from: string, to: string, output: ToolOutput): Promise<CopyReport[]> {
-  return copyHost(from, to, (shard, target) => copyDirectory(shard, target, output))
-}
-
-async function copyHost(
+export async function copyHost(
   from: string,
   to: string,
   copyShard: (from: string, to: string) => Promise<CopyReport>,
@@ -69,11 +65,7 @@ function settledSlots(dir: string): number[][] {
   const all = shardsOf(dir).map(name => readEvidence(join(dir, name)))
   const slots = all.map(evidence => slotsIn(evidence?.held?.slots ?? []))
   const known = all.filter(evidence => evidence !== undefined)
-  const { ranges = [] } =
-    known
-      .map(({ map }) => map)
-      .sort(compareVersions)
-      .at(-1) ?? {}
+  const { ranges = [] } = newestOf(known.map(({ map }) => map)) ?? {}
   const own = ranges.filter(range => known.some(({ shard, held }) => held !== undefined && shard.id === range.shard))
   const held = new Set(slots.flat())
   if (slotsIn(own.map(({ from, to }) => [from, to])).some(slot => !held.has(slot))) throw new UsageError(MOVING)

@@ -43,7 +43,9 @@ const IDS_PER_COMMAND = 1000
 /** The server that loads the stream finds these out by itself. */
 const DERIVED_STATE = [HAS_INDEXED_GROUPS, LETTERS_FROM, LETTERS_EXPECTED_FROM, IDLE_SINCE, IDLE_ACTIVITY]
 
-const JOB_NAMES: readonly string[] = [
+const NOT_COUNTERS: readonly string[] = [
+  ...DERIVED_STATE,
+  AGE_MARKS,
   JOB_STATE.GROUP,
   JOB_STATE.FIELD,
   JOB_STATE.KEEP,
@@ -74,11 +76,10 @@ export function writePolicies(file: StreamFileWriter, stream: StreamValue, onSec
     const delivery = deliveryOf(group)
     if (delivery !== undefined) write(SECTION.policyState, groupState(group, delivery, lists))
   }
+  const state = Object.entries(policy.state).filter(([name]) => !NOT_COUNTERS.includes(name))
   write(
     SECTION.policyState,
-    Object.entries(policy.state)
-      .filter(([name]) => !DERIVED_STATE.includes(name) && name !== AGE_MARKS && !JOB_NAMES.includes(name))
-      .map(([name, value]) => ['COUNTER', name, value]),
+    state.map(pair => ['COUNTER', ...pair]),
   )
   write(
     SECTION.policyState,
@@ -158,27 +159,17 @@ function* groupState(group: StreamGroup, delivery: GroupDelivery, lists: Pending
   for (const origin of originsOf(delivery)) yield [...prefix, 'ORIGIN', origin]
   for (const row of lists.all(group).entries()) {
     const { id } = row
+    const about = (what: string, ...words: Arguments): Arguments => [...prefix, what, formatId(id), ...words]
     const startedMs = delivery.scheduler.starts.of(row)
-    if (startedMs !== undefined) yield [...prefix, 'STARTED', formatId(id), startedMs]
+    if (startedMs !== undefined) yield about('STARTED', startedMs)
     const payload = delivery.payloadOf(id)
-    if (payload !== undefined) yield [...prefix, 'REDRIVEN', formatId(id), ...wordsOf(payload)]
+    if (payload !== undefined) yield [...about('REDRIVEN'), ...wordsOf(payload)]
     const mark = delivery.scheduler.marks.of(id)
-    if (mark === CANCELLED) yield [...prefix, 'CANCELLED', formatId(id)]
-    else if (mark !== undefined) yield [...prefix, 'UNANSWERED', formatId(id), mark]
+    if (mark !== undefined) yield mark === CANCELLED ? about('CANCELLED') : about('UNANSWERED', mark)
     const hold = delivery.scheduler.holdOf(id)
     if (hold === undefined) continue
     const { queue, dueMs, consumer, reason, waitMs, error } = hold
-    yield [
-      ...prefix,
-      'HELD',
-      formatId(id),
-      QUEUE_NAMES[queue],
-      dueMs,
-      consumer,
-      reason,
-      ...optional(waitMs),
-      ...optional(error),
-    ]
+    yield about('HELD', QUEUE_NAMES[queue], dueMs, consumer, reason, ...optional(waitMs), ...optional(error))
   }
   const { backlog, limits, purges, skips } = delivery.scheduler
   for (const { value, pausedUntil = 0, pausedFor, rate, maxPending = 0, maxBacklog = 0 } of limits.all()) {

@@ -8,7 +8,6 @@ import { using } from '../../base/using.js'
 import { StoredKeys } from '../../keyspace/stored-keys.js'
 import type { StoredKey } from '../../keyspace/stored-keys.js'
 import { diskBytesOf, largestFirst, SizeTally } from '../../keyspace/stream-sizes.js'
-import type { Size } from '../../keyspace/stream-sizes.js'
 import { placesIn } from '../../storage/data-directory.js'
 import { unallocatedBytes } from '../../storage/disk/holes.js'
 import { fileBytes } from '../../storage/disk/volume.js'
@@ -21,38 +20,11 @@ import { quoted } from '../../integrity/finding-text.js'
 import { ReadRows } from '../../storage/read-rows.js'
 import { tool } from './tool-arguments.js'
 
-export interface StreamStats {
-  readonly database: number
+interface Measured extends Pick<StoredKey, 'database' | 'load'> {
   /** latin1 */
   readonly key: string
-  readonly entries: number
-  readonly groups: number
-  readonly pending: number
-  /** Bytes of its pages before compression. */
-  readonly bytes: number
   /** An estimate, after compression. */
   readonly diskBytes: number
-}
-
-type Measured = Pick<StreamStats, 'database' | 'key' | 'diskBytes'> & Pick<StoredKey, 'load'>
-
-export interface DirectoryStats {
-  readonly folder: string
-  readonly inUse: boolean
-  /** Per database number, keys by type. */
-  readonly keys: Readonly<Record<string, Readonly<Record<string, number>>>>
-  /** The largest ones, those with the most bytes on the disk first. */
-  readonly streams: readonly StreamStats[]
-  /** For each database: the sum of all its streams that were asked for, and then the largest sums by key prefix. */
-  readonly prefixes: readonly (Size & { readonly database: number; readonly prefix: string })[]
-  readonly tables: Readonly<Record<string, { readonly rows: number; readonly bytes: number }>>
-  readonly fileBytes: number
-  /** Of the file: free pages, which the next checkpoints use. */
-  readonly reclaimableBytes: number
-  /** The part of `reclaimableBytes` that is holes, whose blocks were returned to the file system. */
-  readonly returnedBytes: number
-  readonly journalBytes: number
-  readonly journalSegments: number
 }
 
 const TOP = 10
@@ -71,37 +43,30 @@ export const statsTool = tool('stats', {
 })
 
 /** @param under latin1 */
-export async function statsOf(folder: string, top: number, under = ''): Promise<DirectoryStats> {
+export async function statsOf(folder: string, top: number, under = '') {
   const places = placesIn(folder)
   const segments = listSegments(places.journal)
   const journalBytes = segments.reduce((sum, { path }) => sum + fileBytes(path), 0)
   const rest = { folder, inUse: places.inUse, journalBytes, journalSegments: segments.length }
   if (!existsSync(join(places.store, DATA_FILE))) {
-    return {
-      ...rest,
-      keys: {},
-      streams: [],
-      prefixes: [],
-      tables: {},
-      fileBytes: 0,
-      reclaimableBytes: 0,
-      returnedBytes: 0,
-    }
+    const space = { fileBytes: 0, reclaimableBytes: 0, returnedBytes: 0 }
+    return { ...rest, keys: {}, streams: [], prefixes: [], tables: {}, ...space }
   }
   return using(new Environment(places.store, 'read'), environment => {
     const { fileBytes: storeBytes, freeBytes, tables } = environment.space()
     const named = Object.fromEntries(tables.map((table, i) => [TABLE_NAMES[i], table]))
+    // Free pages are used by the next checkpoints. Some are holes, whose blocks were returned to the file system.
     const returnedBytes = Math.min(unallocatedBytes(statSync(join(places.store, DATA_FILE))), freeBytes)
     const space = { fileBytes: storeBytes, reclaimableBytes: freeBytes, returnedBytes }
     return { ...rest, ...countKeys(environment, top, under), tables: named, ...space }
   })
 }
 
-function countKeys(
-  environment: Environment,
-  top: number,
-  under: string,
-): Pick<DirectoryStats, 'keys' | 'streams' | 'prefixes'> {
+/**
+ * `keys` counts by database and type. `streams` are the largest on the disk, largest first. `prefixes` has for each
+ * database the sum of all its streams that were asked for, and then the largest sums by key prefix.
+ */
+function countKeys(environment: Environment, top: number, under: string) {
   const rows = new ReadRows(environment)
   const keys: Record<string, Record<string, number>> = {}
   const tallies = new Map<number, SizeTally<Measured>>()
@@ -111,8 +76,8 @@ function countKeys(
     counts[type] = (counts[type] ?? 0) + 1
     if (type !== 'stream' || !key.startsWith(under)) continue
     const diskBytes = packedBytes ?? unlessCorrupt(() => diskBytesOf(load() as StreamValue), undefined)
-    if (!tallies.has(database)) tallies.set(database, new SizeTally(top, under))
-    if (diskBytes !== undefined) tallies.get(database)!.add({ database, key, diskBytes, load })
+    const tally = tallies.getOrInsertComputed(database, () => new SizeTally(top, under))
+    if (diskBytes !== undefined) tally.add({ database, key, diskBytes, load })
     rows.cache.advance()
   }
   const largest = [...tallies.values()]
@@ -125,8 +90,8 @@ function countKeys(
   return { keys, streams: largest.flatMap(stream => streamStats(stream) ?? []), prefixes }
 }
 
-/** Undefined when its head or groups are corrupt. */
-function streamStats({ load, ...measured }: Measured): StreamStats | undefined {
+/** Undefined when its head or groups are corrupt. `bytes` are those of its pages before compression. */
+function streamStats({ load, ...measured }: Measured) {
   return unlessCorrupt(() => {
     const stream = load() as StreamValue
     let pending = 0
@@ -137,7 +102,7 @@ function streamStats({ load, ...measured }: Measured): StreamStats | undefined {
 
 const onDisk = (bytes: number): string => `about ${bytes} bytes on disk`
 
-function print(stats: DirectoryStats, output: ToolOutput): void {
+function print(stats: Awaited<ReturnType<typeof statsOf>>, output: ToolOutput): void {
   for (const [database, counts] of Object.entries(stats.keys)) {
     const words = Object.entries(counts).map(([type, count]) => `${count} ${type}`)
     output.out(`database ${database}: ${words.join(', ')}\n`)

@@ -165,15 +165,9 @@ function writeParts(dump: Dump, stream: StreamValue, progress: Progress): { entr
     if (part.kind === 'entries') written.entries = writeEntries(dump, part.entries.runs(), progress)
     else if (part.kind === 'group') {
       const { name, lastDeliveredId, position, entriesRead, consumerCount } = part.state
-      const pending = part.lists.all(part.state).count()
+      const counts = [position ?? entriesRead ?? '', consumerCount, part.lists.all(part.state).count()]
       indexes.clear()
-      dump.file.texts(SECTION.group, [
-        name,
-        formatId(lastDeliveredId),
-        position ?? entriesRead ?? '',
-        consumerCount,
-        pending,
-      ])
+      dump.file.texts(SECTION.group, [name, formatId(lastDeliveredId), ...counts])
     } else if (part.kind === 'consumer') {
       const { number, name, seenMs, activeMs = '' } = part.state
       indexes.set(number, indexes.size)

@@ -1,8 +1,10 @@
 // The file of one stream with its groups: sections with checksums, written and read one at a time, so that a stream of
 // any size passes through little memory. docs/format/stream-file.md draws it.
 
-import { closeSync, fstatSync, fsyncSync, openSync, readSync, writeSync } from 'node:fs'
+import { closeSync, fstatSync, fsyncSync, openSync, readSync } from 'node:fs'
+import { FILE_MODE, writeAll } from '../../base/durable-file.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
+import { orExplain } from '../../base/failures.js'
 import { crc32c } from '../../native/crc32c.js'
 import { ByteReader } from '../../storage/pages/byte-reader.js'
 import { ByteWriter } from '../../storage/pages/byte-writer.js'
@@ -36,11 +38,7 @@ export class StreamFileWriter {
 
   /** @param path must not exist @param version the oldest that holds the stream @throws UsageError */
   constructor(path: string, version = 1) {
-    try {
-      this.#fd = openSync(path, 'wx', 0o640)
-    } catch (error) {
-      throw new UsageError(`The file ${path} cannot be made: ${(error as Error).message}.`)
-    }
+    this.#fd = openFile(path, 'wx', 'made')
     const head = Buffer.alloc(FILE_HEAD_BYTES)
     head.latin1Write(STREAM_FILE_MAGIC)
     head.writeUInt32BE(version, STREAM_FILE_MAGIC.length)
@@ -74,7 +72,7 @@ export class StreamFileWriter {
   }
 
   #write(bytes: Buffer): void {
-    for (let at = 0; at < bytes.length;) at += writeSync(this.#fd, bytes, at)
+    writeAll(this.#fd, bytes)
     this.bytes += bytes.length
   }
 
@@ -97,24 +95,23 @@ export interface Section {
 
 /** The sections of a file in order, the end included. @throws UsageError, CorruptionError: one sentence */
 export function* readStreamFile(path: string): Generator<Section> {
-  let fd: number
-  try {
-    fd = openSync(path, 'r')
-  } catch (error) {
-    throw new UsageError(`The file ${path} cannot be read: ${(error as Error).message}.`)
+  using cleanup = new DisposableStack()
+  const fd = cleanup.adopt(openFile(path, 'r', 'read'), closeSync)
+  checkHead(fd, path)
+  const size = fstatSync(fd).size
+  for (let at = FILE_HEAD_BYTES; ;) {
+    const section = readSection(fd, at, size, path)
+    at += section.bytes
+    yield section
+    if (section.kind === SECTION.end) return
   }
-  try {
-    checkHead(fd, path)
-    const size = fstatSync(fd).size
-    for (let at = FILE_HEAD_BYTES; ;) {
-      const section = readSection(fd, at, size, path)
-      at += section.bytes
-      yield section
-      if (section.kind === SECTION.end) return
-    }
-  } finally {
-    closeSync(fd)
-  }
+}
+
+function openFile(path: string, flags: string, verb: string): number {
+  return orExplain(
+    () => openSync(path, flags, FILE_MODE),
+    why => `The file ${path} cannot be ${verb}: ${why}.`,
+  )
 }
 
 function checkHead(fd: number, path: string): void {

@@ -35,16 +35,7 @@ export interface StreamBase {
   readonly hasGroups: boolean
 }
 
-interface Heading {
-  /** latin1 */
-  readonly key: string
-  readonly database: number
-  readonly expireAtMs: number
-  readonly lastId: string
-  readonly maxDeletedId: string
-  readonly entriesAdded: string
-  readonly length: number
-  readonly groups: number
+type Heading = ReturnType<typeof readHeading> & {
   /** The number of IDs that were known, and a payload for RESTORE with nothing but them and their limits. */
   readonly idempotence?: { readonly ids: number; readonly payload: Buffer }
 }
@@ -69,14 +60,15 @@ export const loadStreamTool = tool('load-stream', {
   }
   const key = options.key === undefined ? Buffer.from(heading.key, 'latin1') : Buffer.from(options.key)
   using client = await connectTool({ ...target, db: target.db ?? heading.database }, 'The stream was not loaded')
-  try {
-    const words = await new StreamLoad(client, file, heading, key).run(options.replace === true, options.policies)
-    output.out(`${quoted(key.latin1Slice())}: ${words}\n`)
-  } catch (error) {
-    if (error instanceof UsageError || error instanceof CorruptionError) throw error
-    throw new UsageError(`The stream was not loaded: ${(error as Error).message}.`)
-  }
+  const load = new StreamLoad(client, file, heading, key)
+  const words = await load.run(options.replace === true, options.policies).catch(notLoaded)
+  output.out(`${quoted(key.latin1Slice())}: ${words}\n`)
 })
+
+export function notLoaded(error: Error): never {
+  if (error instanceof UsageError || error instanceof CorruptionError) throw error
+  throw new UsageError(`The stream was not loaded: ${error.message}.`)
+}
 
 /** Reads the whole file once; its heading. @throws UsageError, CorruptionError unless it is whole and counts right */
 export function verified(path: string): Heading {
@@ -104,7 +96,8 @@ function disordered(path: string): CorruptionError {
   return new CorruptionError(`The file ${path} contradicts itself: its sections are not those that it counts.`)
 }
 
-function readHeading(body: ByteReader): Heading {
+/** The key is latin1. */
+function readHeading(body: ByteReader) {
   const text = (): string => body.sizedText()
   return {
     key: text(),

@@ -4,8 +4,9 @@
 import { existsSync, mkdirSync, mkdtempDisposableSync, statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import type { Redis } from 'ioredis'
 import { hashSlot } from 'millrace-client/shared/hash-slot'
-import { CorruptionError, UsageError } from '../../base/errors.js'
+import { UsageError } from '../../base/errors.js'
 import { timeText } from '../../base/time-text.js'
 import { using } from '../../base/using.js'
 import { readEvidence } from '../../cluster/evidence/shard-evidence.js'
@@ -19,7 +20,7 @@ import { ownerIn } from './archive-shards.js'
 import { Endpoint } from './endpoint.js'
 import { LiftedLimits } from './lifted-limits.js'
 import { dumpStream } from './stream-dump.js'
-import { StreamLoad, verified } from './stream-load.js'
+import { notLoaded, StreamLoad, verified } from './stream-load.js'
 import { tool } from './tool-arguments.js'
 
 const LOAD_REPORT_MS = 2000
@@ -69,12 +70,12 @@ export const restoreStreamTool = tool('restore-stream', {
   const heading = verified(file)
   // An expiry may be the very thing that is being undone.
   if (heading.expireAtMs > 0) output.err(`note: Its expiry at ${timeText(heading.expireAtMs)} is not restored.\n`)
-  const timer = setInterval(() => output.err(`loading ${heading.length} entries into the server\n`), LOAD_REPORT_MS)
+  using _ = setInterval(() => output.err(`loading ${heading.length} entries into the server\n`), LOAD_REPORT_MS)
   const limits = options.keepLimits === true ? undefined : new LiftedLimits()
-  const report = await withOwner(target, name, client => {
+  const report = await withOwner(target, name, async client => {
     const loading = new StreamLoad(client, file, { ...heading, expireAtMs: 0 }, Buffer.from(name, 'latin1'))
     return loading.run(options.replace === true, options.policies, limits)
-  }).finally(() => clearInterval(timer))
+  })
   const former = [...(limits?.former ?? [])].flat().join(' ')
   if (former !== '') output.err(`note: Its limits are lifted. To put them back: XCFGSET ${quoted(name)} ${former}\n`)
   output.out(`${quoted(name)}: ${report}\n`)
@@ -91,16 +92,7 @@ function requireSlot(dir: string, key: string): void {
   )
 }
 
-async function withOwner<T>(
-  target: ServerTarget,
-  key: string,
-  use: (client: ReturnType<Endpoint['nodeOf']>) => Promise<T>,
-): Promise<T> {
+async function withOwner<T>(target: ServerTarget, key: string, use: (client: Redis) => Promise<T>): Promise<T> {
   using endpoint = await Endpoint.connect(target, true)
-  try {
-    return await use(endpoint.nodeOf(key))
-  } catch (error) {
-    if (error instanceof UsageError || error instanceof CorruptionError) throw error
-    throw new UsageError(`The stream was not loaded: ${(error as Error).message}.`)
-  }
+  return await use(endpoint.nodeOf(key)).catch(notLoaded)
 }

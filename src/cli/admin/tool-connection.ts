@@ -5,6 +5,7 @@ import { isIP } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
 import { Cluster, Redis } from 'ioredis'
 import { UsageError } from '../../base/errors.js'
+import { orExplain } from '../../base/failures.js'
 import { printable } from '../../base/printable.js'
 import type { Flags } from './tool-arguments.js'
 
@@ -184,11 +185,12 @@ function tlsOptions(flags: ConnectionFlags, host: string): ConnectionOptions {
 }
 
 function readOption(flag: string, path: string | undefined): Buffer | undefined {
-  try {
-    return path === undefined ? undefined : readFileSync(path)
-  } catch (error) {
-    throw new UsageError(`${flag}: ${(error as Error).message}`)
-  }
+  return path === undefined
+    ? undefined
+    : orExplain(
+        () => readFileSync(path),
+        why => `${flag}: ${why}`,
+      )
 }
 
 /** @throws UsageError */

@@ -7,6 +7,8 @@ import type { ToolOutput } from '../../base/tool.js'
 import { tool } from './tool-arguments.js'
 import { CONNECTION_OPTIONS, connectTool, serverTarget } from './tool-connection.js'
 import type { ServerTarget } from './tool-connection.js'
+import { fieldsOf } from './verify-pair.js'
+import type { Reply } from './verify-pair.js'
 
 const POLL_MS = 250
 const BAR_CELLS = 20
@@ -38,8 +40,8 @@ export const vacuumTool = tool('vacuum', {
 async function nodesOf(target: ServerTarget): Promise<ServerTarget[]> {
   using client = await connectTool(target)
   try {
-    const shards = ((await client.call('CLUSTER', 'SHARDS')) as unknown[][]).map(fieldsOf)
-    const nodes = shards.flatMap(shard => (shard.nodes as unknown[][]).map(fieldsOf))
+    const shards = ((await client.call('CLUSTER', 'SHARDS')) as Reply[]).map(fieldsOf)
+    const nodes = shards.flatMap(shard => (shard.nodes as Reply[]).map(fieldsOf))
     return nodes
       .sort((a, b) => Number(b.role === 'master') - Number(a.role === 'master'))
       .map(node => {
@@ -52,14 +54,18 @@ async function nodesOf(target: ServerTarget): Promise<ServerTarget[]> {
   }
 }
 
-function fieldsOf(pairs: readonly unknown[]): Record<string, unknown> {
-  return Object.fromEntries(pairs.flatMap((name, i) => (i % 2 === 0 ? [[name, pairs[i + 1]]] : [])))
-}
-
 async function vacuum(node: ServerTarget, output: ToolOutput): Promise<void> {
   using caller = await connectTool(node)
   using watcher = await connectTool(node)
-  const bar = new Bar(node.label, output)
+  let shown = ''
+  // A terminal gets one line that is redrawn. Anything else gets a line whenever the bar changes.
+  const show = (percent: number, waitsFor: string): void => {
+    const cells = '#'.repeat(Math.floor((percent * BAR_CELLS) / 100)).padEnd(BAR_CELLS, '-')
+    const line = printable(`${node.label} [${cells}] ${percent} %${waitsFor && `, waiting for ${waitsFor}`}`)
+    if (process.stderr.isTTY) process.stderr.write(`\r\x1b[K${line}`)
+    else if (cells + waitsFor !== shown) output.err(`${line}\n`)
+    shown = cells + waitsFor
+  }
   try {
     // The user may have no right to INFO, and then sees no progress.
     const info = (section: string): Promise<string> => watcher.info(section).catch(() => '')
@@ -68,33 +74,11 @@ async function vacuum(node: ServerTarget, output: ToolOutput): Promise<void> {
     while (!(await Promise.race([ended, sleep(POLL_MS, false, { ref: false })]))) {
       const text = await info('storage')
       const field = (name: string): string => new RegExp(`^vacuum_${name}:(.*)`, 'm').exec(text)?.[1] ?? ''
-      if (field('in_progress') === '1') bar.show(Number(field('progress_percent')), field('waits_for'))
+      if (field('in_progress') === '1') show(Number(field('progress_percent')), field('waits_for'))
     }
-    bar.show(100, '')
+    show(100, '')
     if (isCutOff) throw new Error('this replica had no link to its primary, so it may lack deletions')
   } finally {
-    bar.end()
-  }
-}
-
-/** A terminal gets one line that is redrawn. Anything else gets a line whenever the bar changes. */
-class Bar {
-  #shown = ''
-
-  constructor(
-    readonly label: string,
-    readonly output: ToolOutput,
-  ) {}
-
-  show(percent: number, waitsFor: string): void {
-    const cells = '#'.repeat(Math.floor((percent * BAR_CELLS) / 100)).padEnd(BAR_CELLS, '-')
-    const line = printable(`${this.label} [${cells}] ${percent} %${waitsFor && `, waiting for ${waitsFor}`}`)
-    if (process.stderr.isTTY) process.stderr.write(`\r\x1b[K${line}`)
-    else if (cells + waitsFor !== this.#shown) this.output.err(`${line}\n`)
-    this.#shown = cells + waitsFor
-  }
-
-  end(): void {
-    if (process.stderr.isTTY && this.#shown !== '') process.stderr.write('\n')
+    if (process.stderr.isTTY && shown !== '') process.stderr.write('\n')
   }
 }

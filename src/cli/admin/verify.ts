@@ -95,10 +95,8 @@ export class Verification {
 
   /** Code by name. */
   async #libraries(side: number): Promise<Map<string, string>> {
-    const lists = await this.pair.everywhere<Reply[]>(side, ['FUNCTION', 'LIST', 'WITHCODE']).catch((error: Error) => {
-      if (isUnknownCommand(error)) return []
-      throw error
-    })
+    const ifKnown = (error: Error): Reply[][] | Promise<never> => (isUnknownCommand(error) ? [] : Promise.reject(error))
+    const lists = await this.pair.everywhere<Reply[]>(side, ['FUNCTION', 'LIST', 'WITHCODE']).catch(ifKnown)
     const original = (code: string): string => withoutServerAlias(Buffer.from(code, 'latin1')).latin1Slice()
     const libraries = lists.flatMap(list => list.map(fieldsOf))
     return new Map(libraries.map(library => [String(library.library_name), original(String(library.library_code))]))

@@ -7,7 +7,7 @@ import { newShard, withReplica } from '../../cluster/shard-changes.js'
 import { wholeNumber } from '../admin/tool-connection.js'
 import { subcommand } from './admin.js'
 import type { ClusterAdmin } from './admin.js'
-import { placeNodes, REPLICAS_MAX } from './create.js'
+import { notInSync, placeNodes, REPLICAS_MAX } from './create.js'
 import { existingShard, findShard } from './shard-names.js'
 
 export const addCommand = subcommand('add', {
@@ -72,12 +72,8 @@ async function join(admin: ClusterAdmin, group: readonly NodeRecord[], shardId: 
 
 function untilInSync(admin: ClusterAdmin, nodes: readonly NodeRecord[]): Promise<void> {
   return admin.until(async topology => {
-    for (const node of nodes) {
-      const address = admin.addressOf(node)
-      if (topology.isInSync(node.id)) continue
-      const cause = (await admin.fields(address, ['INFO', 'replication'])).master_link_last_error
-      return `${address} is not in sync${cause ? ` (${cause})` : ''}`
-    }
+    const behind = nodes.find(({ id }) => !topology.isInSync(id))
+    if (behind !== undefined) return notInSync(admin, admin.addressOf(behind))
     for (const node of nodes.filter(({ id }) => topology.shardOfNode(id)?.primary === id)) {
       const info = await admin.fields(admin.addressOf(node), ['CLUSTER', 'INFO'])
       if (info.cluster_writable !== '1') return `${admin.addressOf(node)} does not accept writes`

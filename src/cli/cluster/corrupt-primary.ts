@@ -32,7 +32,9 @@ export async function corruptPrimaryAdvice(
     return `The primary is corrupt, and its replicas are not promoted automatically: run ${failover(following[0])}.`
   }
   const repair = `delete the corrupt keys on ${primary.address} and run SCRUB there`
-  const [own, ...others] = await Promise.all([primary, ...intact].map(({ address }) => accountAt(admin, address)))
+  const accountOf = ({ address }: Member): Promise<NodeAccount | undefined> =>
+    admin.account(address).catch(error => (error instanceof UsageError ? undefined : Promise.reject(error)))
+  const [own, ...others] = await Promise.all([primary, ...intact].map(accountOf))
   const copies = intact.flatMap((node, i) => {
     const account = others[i]
     if (own === undefined || account === undefined || !isCopyOf(own, account)) return []
@@ -59,13 +61,4 @@ function failover({ address }: Member, flags = ''): string {
 /** A new or wiped node has a history of its own. */
 function isCopyOf(a: NodeAccount, b: NodeAccount): boolean {
   return a.journal.history[0].historyId === b.journal.history[0].historyId
-}
-
-async function accountAt(admin: Pick<ClusterAdmin, 'account'>, address: string): Promise<NodeAccount | undefined> {
-  try {
-    return await admin.account(address)
-  } catch (error) {
-    if (error instanceof UsageError) return undefined
-    throw error
-  }
 }

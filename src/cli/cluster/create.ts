@@ -101,15 +101,19 @@ export async function createCluster(
  */
 export function placeNodes<T extends { readonly host: string }>(nodes: readonly T[], shards: number): T[][] {
   const groups = Array.from({ length: shards }, (): T[] => [])
-  const hosts = [...new Set(nodes.map(({ host }) => host))]
-  const byHost = hosts.flatMap(host => nodes.filter(node => node.host === host))
-  byHost.forEach((node, i) => groups[i % shards].push(node))
-  const primaries = new Map(hosts.map(host => [host, 0]))
+  const byHost = Map.groupBy(nodes, ({ host }) => host)
+  for (const [i, node] of [...byHost.values()].flat().entries()) groups[i % shards].push(node)
+  const primaries = new Map(byHost.keys().map(host => [host, 0]))
   for (const group of groups) {
     const [{ host }] = group.sort((a, b) => primaries.get(a.host)! - primaries.get(b.host)!)
     primaries.set(host, primaries.get(host)! + 1)
   }
   return groups
+}
+
+export async function notInSync(admin: ClusterAdmin, address: string): Promise<string> {
+  const cause = (await admin.fields(address, ['INFO', 'replication'])).master_link_last_error
+  return `${address} is not in sync${cause ? ` (${cause})` : ''}`
 }
 
 /** Until every node is in sync and knows all slots, and every primary accepts writes. */
@@ -119,10 +123,7 @@ export function untilServing(admin: ClusterAdmin): Promise<void> {
       const shard = topology.shardOfNode(id)
       if (shard === undefined) continue
       const address = admin.addressOf(node)
-      if (!topology.isInSync(id)) {
-        const cause = (await admin.fields(address, ['INFO', 'replication'])).master_link_last_error
-        return `${address} is not in sync${cause ? ` (${cause})` : ''}`
-      }
+      if (!topology.isInSync(id)) return notInSync(admin, address)
       const info = await admin.fields(address, ['CLUSTER', 'INFO'])
       if (info.cluster_state !== 'ok') return `${address} reports cluster_state:${info.cluster_state}`
       if (id === shard.primary && info.cluster_writable !== '1') return `${address} does not accept writes`

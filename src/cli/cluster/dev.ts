@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { UsageError } from '../../base/errors.js'
+import { orExplain } from '../../base/failures.js'
 import type { ToolOutput } from '../../base/tool.js'
 import { readCommandLine } from '../../config/command-line.js'
 import { withEnvironmentDefaults } from '../../config/environment.js'
@@ -13,7 +14,7 @@ import { tool } from '../admin/tool-arguments.js'
 import { ClusterAdmin } from './admin.js'
 import { createCluster, REPLICAS_MAX, untilServing } from './create.js'
 import { isHostDirectory } from './host/directory.js'
-import { ETCD_READY, etcdArguments, etcdVersionFault, findOnPath, listenFault, LOOPBACK } from './local-process.js'
+import { ETCD_READY, etcdArguments, listenFault, LOOPBACK, requireEtcd } from './local-process.js'
 import { formatStatus, readStatus } from './status.js'
 import { stopCluster, supervisedNode, SupervisedProcess } from './supervisor.js'
 
@@ -34,6 +35,7 @@ interface Plan {
   readonly nodes: number
   readonly replicas: number
   readonly directives: readonly string[]
+  readonly stopSignal: NodeJS.Signals
 }
 
 export const devTool = tool('cluster dev', {
@@ -50,27 +52,18 @@ export const devTool = tool('cluster dev', {
   const existing = existingNodes(flags.dir)
   const nodes = existing.length || wholeNumber('--shards', flags.shards, NODES_MAX) * (replicas + 1)
   if (nodes < 1 || nodes > NODES_MAX) throw new UsageError(`cluster dev: it runs 1 to ${NODES_MAX} nodes, not ${nodes}`)
-  const etcdProgram = findOnPath('etcd')
-  if (etcdProgram === undefined) {
-    throw new UsageError('cluster dev: etcd is not on the PATH. On Debian or Ubuntu: apt-get install etcd-server')
-  }
-  const fault = etcdVersionFault(etcdProgram)
-  if (fault !== undefined) throw new UsageError(`cluster dev: ${fault}`)
+  const etcdProgram = orExplain(requireEtcd, why => `cluster dev: ${why}`)
   const port = await findPorts(wholeNumber('--port', flags.port ?? '0', PORT_MAX - nodes - 1), nodes + 2)
   if (existing.some(home => DirectoryLock.isHeld(home)))
     throw new UsageError(`cluster dev: the cluster in ${flags.dir} is already running`)
   if (existing.length > 0) output.err(`Restarting the ${nodes} nodes in ${flags.dir}, in their existing layout\n`)
   const dir = resolve(flags.dir ?? mkdtempSync(join(tmpdir(), 'millrace-cluster-')))
-  let cluster: DevCluster | undefined
-  const interrupted = new Promise(done => SIGNALS.forEach(signal => process.on(signal, done)))
+  const stopSignal = flags.dir === undefined ? 'SIGKILL' : 'SIGTERM'
   try {
-    cluster = new DevCluster({ etcdProgram, dir, port, nodes, replicas, directives }, output)
-    await Promise.race([interrupted, cluster.start().then(() => interrupted)])
-    return 0
+    await runCluster({ etcdProgram, dir, port, nodes, replicas, directives, stopSignal }, output)
   } catch (error) {
     throw new UsageError(`cluster dev: ${(error as Error).message}`)
   } finally {
-    await cluster?.stop(flags.dir === undefined ? 'SIGKILL' : 'SIGTERM')
     if (flags.dir === undefined) rmSync(dir, { recursive: true, force: true })
   }
 })
@@ -93,66 +86,52 @@ async function findPorts(wanted: number, count: number): Promise<number> {
   return first
 }
 
-class DevCluster {
-  readonly #etcd: SupervisedProcess
-  readonly #nodes: SupervisedProcess[] = []
-  readonly #admin: ClusterAdmin
-
-  constructor(
-    readonly plan: Plan,
-    readonly output: ToolOutput,
-  ) {
-    const { etcdProgram, dir, port, nodes, directives } = plan
-    const url = `http://${LOOPBACK}:${port + nodes}`
-    const supervision = { backoff: BACKOFF, mustStart: true, report: (message: string) => output.err(`${message}\n`) }
-    const etcdCommand = [
-      etcdProgram,
-      ...etcdArguments(join(dir, 'etcd'), url, `http://${LOOPBACK}:${port + nodes + 1}`),
+async function runCluster(plan: Plan, output: ToolOutput): Promise<void> {
+  const { etcdProgram, dir, port, directives } = plan
+  const interrupted = new Promise(done => SIGNALS.forEach(signal => process.on(signal, done)))
+  const [url, peerUrl] = [0, 1].map(i => `http://${LOOPBACK}:${port + plan.nodes + i}`)
+  const supervision = { backoff: BACKOFF, mustStart: true, report: (message: string) => output.err(`${message}\n`) }
+  const etcdCommand = [etcdProgram, ...etcdArguments(join(dir, 'etcd'), url, peerUrl)]
+  const etcd = new SupervisedProcess('etcd', etcdCommand, ETCD_READY, supervision)
+  const pass = directives.find((_, i) => directives[i - 1] === '--requirepass')
+  const nodes = Array.from({ length: plan.nodes }, (_, i) => {
+    const home = join(dir, `node${i}`)
+    const place = ['--bind', LOOPBACK, '--port', String(port + i), '--dir', home]
+    const words = [
+      [...place, '--logfile', `${home}.log`],
+      ['--cluster-enabled', 'yes', '--cluster-etcd', url, '--memory-budget', '256mb', '--shutdown-timeout', '0'],
+      pass === undefined ? [] : ['--masterauth', pass],
+      directives,
     ]
-    this.#etcd = new SupervisedProcess('etcd', etcdCommand, ETCD_READY, supervision)
-    const pass = directives.find((_, i) => directives[i - 1] === '--requirepass')
-    for (let i = 0; i < nodes; i++) {
-      const home = join(dir, `node${i}`)
-      const place = ['--bind', LOOPBACK, '--port', String(port + i), '--dir', home]
-      const words = [
-        [...place, '--logfile', `${home}.log`],
-        ['--cluster-enabled', 'yes', '--cluster-etcd', url, '--memory-budget', '256mb', '--shutdown-timeout', '0'],
-        pass === undefined ? [] : ['--masterauth', pass],
-        directives,
-      ]
-      const commandLine = withEnvironmentDefaults(
-        readCommandLine(words.flat(), () => ''),
-        process.env,
-      )
-      mkdirSync(home, { recursive: true })
-      this.#nodes.push(
-        supervisedNode(`${LOOPBACK}:${port + i}`, { place, commandLine: () => commandLine }, supervision),
-      )
-    }
-    this.#admin = new ClusterAdmin({ etcd: url, pass }, output)
-  }
-
-  async start(): Promise<void> {
-    const admin = this.#admin
-    await this.#etcd.supervise()
+    const commandLine = withEnvironmentDefaults(
+      readCommandLine(words.flat(), () => ''),
+      process.env,
+    )
+    mkdirSync(home, { recursive: true })
+    return supervisedNode(`${LOOPBACK}:${port + i}`, { place, commandLine: () => commandLine }, supervision)
+  })
+  const admin = new ClusterAdmin({ etcd: url, pass }, output)
+  const start = async (): Promise<void> => {
+    await etcd.supervise()
     const exists = (await admin.store.refresh()).shards.size > 0
-    await Promise.all(this.#nodes.map(node => node.supervise()))
-    const addresses = this.#nodes.map(({ name }) => name)
-    await (exists ? untilServing(admin) : createCluster(admin, addresses, this.plan.replicas))
-    const all = [...this.#nodes, this.#etcd]
+    await Promise.all(nodes.map(node => node.supervise()))
+    const addresses = nodes.map(({ name }) => name)
+    await (exists ? untilServing(admin) : createCluster(admin, addresses, plan.replicas))
+    const all = [...nodes, etcd]
     const lines = [
       formatStatus(await readStatus(admin)),
-      `Data and logs: ${this.plan.dir}`,
+      `Data and logs: ${dir}`,
       `Process ids:   ${all.map(({ name, pid }) => `${name.replace(`${LOOPBACK}:`, '')}=${pid}`).join(' ')}`,
-      `Connect:       redis-cli -c -p ${this.plan.port}`,
-      `Inspect:       millrace cluster status --etcd ${admin.flags.etcd}`,
+      `Connect:       redis-cli -c -p ${port}`,
+      `Inspect:       millrace cluster status --etcd ${url}`,
       'The cluster is ready. Press Ctrl-C to stop it.\n',
     ]
-    this.output.out(lines.join('\n'))
+    output.out(lines.join('\n'))
   }
-
-  async stop(signal: NodeJS.Signals): Promise<void> {
-    this.#admin.close()
-    await stopCluster(this.#nodes, this.#etcd, signal)
+  try {
+    await Promise.race([interrupted, start().then(() => interrupted)])
+  } finally {
+    admin.close()
+    await stopCluster(nodes, etcd, plan.stopSignal)
   }
 }

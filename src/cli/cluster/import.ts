@@ -6,7 +6,8 @@ import { mkdirSync, mkdtempDisposableSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { UsageError } from '../../base/errors.js'
-import { createLog } from '../../base/log.js'
+import { orExplain } from '../../base/failures.js'
+import { silentLog } from '../../base/log.js'
 import type { ToolOutput } from '../../base/tool.js'
 import { startServer } from '../../index.js'
 import { withRuntimeTuning } from '../../runtime/tuning.js'
@@ -19,8 +20,7 @@ import { ServerPair } from '../admin/verify-pair.js'
 import { subcommand } from './admin.js'
 import type { ClusterAdmin } from './admin.js'
 import { copyKeys } from './key-copy.js'
-
-const LOOPBACK = '127.0.0.1'
+import { LOOPBACK } from './local-process.js'
 
 export const importCommand = subcommand('import', {
   summary: 'Spreads the files of Redis, Valkey or their clusters over the shards, and verifies the result.',
@@ -37,7 +37,8 @@ export const importCommand = subcommand('import', {
     return await use(cluster)
   }
   if (!replace) await withCluster(refuseData)
-  using scratch = scratchIn(tempDir)
+  const makeScratch = () => mkdtempDisposableSync(join(tempDir, 'millrace-import-'))
+  using scratch = orExplain(makeScratch, why => `--temp-dir: ${why}`)
   const dir = join(scratch.path, 'data')
   mkdirSync(dir)
   return await interruptible(async signal => {
@@ -74,14 +75,6 @@ async function refuseData({ nodes }: Endpoint): Promise<void> {
   )
 }
 
-function scratchIn(parent: string): ReturnType<typeof mkdtempDisposableSync> {
-  try {
-    return mkdtempDisposableSync(join(parent, 'millrace-import-'))
-  } catch (error) {
-    throw new UsageError(`--temp-dir: ${(error as Error).message}`)
-  }
-}
-
 async function load(run: ImportRun, dir: string, output: ToolOutput, signal: AbortSignal): Promise<void> {
   const { keys, libraries, databases, skipped } = await withRuntimeTuning(true, () => run.into(dir, signal))
   if (databases > 1) throw new UsageError(`database ${databases - 1} has keys, but a cluster has only database 0`)
@@ -98,7 +91,7 @@ async function verify(
   output: ToolOutput,
 ): Promise<number> {
   const pass = randomBytes(32).toString('hex')
-  const log = createLog('warning', { write: () => undefined })
+  const log = silentLog()
   const server = await startServer({ dir, bind: [LOOPBACK], port: 0, requirepass: pass, memoryBudget, log })
   try {
     const target = serverTarget({ host: LOOPBACK, port: String(server.port), pass })

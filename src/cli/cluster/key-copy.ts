@@ -6,6 +6,7 @@ import type { Redis } from 'ioredis'
 import { systemClock } from 'millrace-client/shared/clock'
 import { GROUP_OPTIONS, policyArguments } from 'millrace-client/shared/policy-options'
 import { ReplyError, UsageError } from '../../base/errors.js'
+import { unlessThrown } from '../../base/failures.js'
 import { printable } from '../../base/printable.js'
 import type { ToolOutput } from '../../base/tool.js'
 import { using } from '../../base/using.js'
@@ -90,7 +91,7 @@ class KeyCopy {
     const node = this.cluster.nodeOf(name)
     const subject = `key ${quotedName(name)}`
     const dialect = lossesOf(value, DIALECTS['8.8'], systemClock.nowMs()).length > 0 ? OWN_DIALECT : DIALECTS['8.8']
-    const payload = ifSmall(() => dumpOf(value, RESTORE_BYTES_MAX, dialect))
+    const payload = unlessThrown(ReplyError, () => dumpOf(value, RESTORE_BYTES_MAX, dialect))
     if (payload !== undefined) {
       return this.#send(node, ['RESTORE', name, wholeMs(expireAtMs), payload, 'REPLACE', 'ABSTTL'], subject)
     }
@@ -138,7 +139,7 @@ class KeyCopy {
 
 /** Commands can rebuild large groups, except for the consumers' times. */
 export function streamBase(stream: StreamValue, bytesMax = RESTORE_BYTES_MAX): StreamBase {
-  const payload = ifSmall(() => dumpWithoutEntries(stream, true, bytesMax))
+  const payload = unlessThrown(ReplyError, () => dumpWithoutEntries(stream, true, bytesMax))
   return { payload: payload ?? dumpWithoutEntries(stream, false, Infinity), hasGroups: payload !== undefined }
 }
 
@@ -149,15 +150,6 @@ function* definitionCommands({ prefix, settings, groups }: Definition): Generato
     const options = Object.entries({ ...optionsOf(policy), weights: Object.fromEntries(weightsOf(policy)), pauseMs })
     const set = Object.fromEntries(options.filter(([, value]) => value !== null))
     yield ['XPREFIXSET', prefix, 'GROUP', name, ...policyArguments(GROUP_OPTIONS, set)]
-  }
-}
-
-function ifSmall<T>(dump: () => T): T | undefined {
-  try {
-    return dump()
-  } catch (error) {
-    if (error instanceof ReplyError) return undefined
-    throw error
   }
 }
 

@@ -38,12 +38,21 @@ export function findOnPath(name: string): string | undefined {
   return dirs.map(dir => join(dir, name)).find(path => existsSync(path))
 }
 
-/** Why this etcd cannot be used. An etcd that does not tell its version gets its chance to start. */
-export function etcdVersionFault(program: string): string | undefined {
+/** @throws UsageError */
+export function requireProgram(name: string, debianPackage: string): string {
+  const path = findOnPath(name)
+  if (path !== undefined) return path
+  throw new UsageError(`${name} is not on the PATH. On Debian or Ubuntu: apt-get install ${debianPackage}`)
+}
+
+/** An etcd that does not tell its version gets its chance to start. @throws UsageError */
+export function requireEtcd(): string {
+  const program = requireProgram('etcd', 'etcd-server')
   const { stdout } = spawnSync(program, ['--version'], { env: childEnvironment(), timeout: VERSION_TIMEOUT_MS })
   const [, version, major, minor] = /etcd Version: ((\d+)\.(\d+)\S*)/i.exec(String(stdout)) ?? []
   const isOld = Number(major) < 3 || (Number(major) === 3 && Number(minor) < 4)
-  return isOld ? `${program} has version ${version}, which is too old. Put etcd 3.4 or later on the PATH` : undefined
+  if (!isOld) return program
+  throw new UsageError(`${program} has version ${version}, which is too old. Put etcd 3.4 or later on the PATH`)
 }
 
 function childEnvironment(): NodeJS.ProcessEnv {
@@ -78,8 +87,9 @@ export function etcdArguments(dir: string, clientUrl: string, peerUrl: string): 
 export class LocalProcess {
   /** The exit status or signal with which the process last ended. */
   ending: number | NodeJS.Signals | undefined
+  /** Resolves once the process is not running. */
+  closed: Promise<void> = Promise.resolve()
   #child: ChildProcess | undefined
-  #closed: Promise<void> = Promise.resolve()
 
   constructor(
     readonly name: string,
@@ -91,11 +101,6 @@ export class LocalProcess {
   /** Undefined while it is not running. */
   get pid(): number | undefined {
     return this.#child?.pid
-  }
-
-  /** Resolves once the process is not running. */
-  get closed(): Promise<void> {
-    return this.#closed
   }
 
   /** Resolves when it is ready. @throws UsageError with its last output if it exits first */
@@ -111,7 +116,7 @@ export class LocalProcess {
     this.ending = undefined
     const child = spawn(program, args, { stdio, env, cwd, detached, serialization: 'advanced' })
     this.#child = child
-    this.#closed = new Promise(resolve => child.once('close', () => resolve()))
+    this.closed = new Promise(resolve => child.once('close', () => resolve()))
     await new Promise<void>((resolve, reject) => {
       let startup: string | undefined = ''
       const append = (text: string): void => {
@@ -146,6 +151,6 @@ export class LocalProcess {
     this.#child?.kill(signal)
     // A stopped process would not act on the signal.
     this.#child?.kill('SIGCONT')
-    return this.#closed
+    return this.closed
   }
 }

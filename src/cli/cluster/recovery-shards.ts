@@ -39,10 +39,8 @@ const hasKeys = ({ keys }: Copy): boolean => keys.length > 0
 /** Empty nodes that no shard needs are left out. */
 export function recoverShards(topology: Topology, copies: readonly Copy[]): RecoveredShard[] {
   const answered = new Set(copies.map(({ node }) => node.id))
-  return groupCopies(topology, copies).map(group => {
-    const working = workingShard(topology, group, answered)
-    return working ?? rebuiltShard(topology, group, copies)
-  })
+  const groups = groupCopies(topology, copies)
+  return groups.map(group => workingShard(topology, group, answered) ?? rebuiltShard(topology, group, copies))
 }
 
 function groupCopies(topology: Topology, copies: readonly Copy[]): Group[] {

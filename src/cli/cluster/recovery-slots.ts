@@ -1,6 +1,6 @@
 // Which shard of a recovered cluster gets each slot, and what becomes of keys in slots that their shard does not get.
 
-import { compareVersions, mapVersionOf } from '../../cluster/evidence/shard-evidence.js'
+import { compareVersions, mapVersionOf, newestOf } from '../../cluster/evidence/shard-evidence.js'
 import type { ShardEvidence } from '../../cluster/evidence/shard-evidence.js'
 import { SLOT_COUNT } from '../../cluster/records.js'
 import type { SlotRange } from '../../cluster/records.js'
@@ -100,6 +100,6 @@ function newestOwners(topology: Topology, shards: readonly RecoveredShard[]): (s
     maps.push({ ...mapVersionOf(topology), ranges: topology.ranges })
   }
   const owners: (string | undefined)[] = Array.from({ length: SLOT_COUNT })
-  for (const { from, to, shard } of maps.sort(compareVersions).at(-1)?.ranges ?? []) owners.fill(shard, from, to + 1)
+  for (const { from, to, shard } of newestOf(maps)?.ranges ?? []) owners.fill(shard, from, to + 1)
   return owners
 }

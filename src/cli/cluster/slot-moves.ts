@@ -9,6 +9,8 @@ import { SLOTS_KEY } from '../../cluster/records.js'
 import { actorOf, formatSpans, NO_ROOM, PLAN_KEY, planOf, slotsIn, spansOf } from '../../cluster/reshard/plan.js'
 import type { Move, Plan } from '../../cluster/reshard/plan.js'
 import type { Topology } from '../../cluster/topology.js'
+import { fieldsOf } from '../admin/verify-pair.js'
+import type { Reply } from '../admin/verify-pair.js'
 import type { ClusterAdmin } from './admin.js'
 import { shardName } from './shard-names.js'
 
@@ -16,19 +18,7 @@ const POLL_MS = 100
 const LINE_PAUSE_US = 1_000_000
 const MIB = 1024 * 1024
 
-export interface ReshardingStatus {
-  readonly movedSlots: number
-  readonly totalSlots: number
-  /** The current move, in words. */
-  readonly move: string
-  readonly state: string
-  readonly keys: number
-  readonly copiedKeys: number
-  readonly sentBytes: number
-  readonly backlogBytes: number
-  /** Why the move's last attempt failed. */
-  readonly error?: string
-}
+type ReshardingStatus = NonNullable<Awaited<ReturnType<typeof readResharding>>>
 
 export class MovesCancelled extends UsageError {}
 /** The nodes have cancelled the moves, because one did not fit its target. */
@@ -44,24 +34,21 @@ export function describeMove(admin: ClusterAdmin, topology: Topology, { slots, s
   return `${formatSpans(slots)} from ${shardName(admin, topology, source)} to ${shardName(admin, topology, target)}`
 }
 
-/** Undefined when no slots are being moved. */
-export async function readResharding(admin: ClusterAdmin, topology: Topology): Promise<ReshardingStatus | undefined> {
+/** Undefined when no slots are being moved. `error` says why the last attempt of the current move failed. */
+export async function readResharding(admin: ClusterAdmin, topology: Topology) {
   const plan = planOf(topology)
   if (plan === undefined) return undefined
-  const reply = await admin
-    .call<unknown[]>(shardName(admin, topology, actorOf(plan)), ['SLOTMOVE', 'STATUS'])
-    .catch((error: Error): unknown[] => ['state', 'unreachable', 'last-error', error.message])
-  const field = (name: string): unknown => fieldOf(reply, name)
+  const fields = await moveStatus(admin, shardName(admin, topology, actorOf(plan)))
   return {
     movedSlots: plan.movedSlots,
     totalSlots: plan.movedSlots + countSlots(plan.moves),
     move: describeMove(admin, topology, plan.moves[0]),
-    state: field('state') === 'idle' ? 'waiting' : String(field('state')),
-    keys: Number(field('keys') ?? 0),
-    copiedKeys: Number(field('copied-keys') ?? 0),
-    sentBytes: Number(field('sent-bytes') ?? 0),
-    backlogBytes: Number(field('backlog-bytes') ?? 0),
-    error: String(field('last-error')) || undefined,
+    state: fields.state === 'idle' ? 'waiting' : String(fields.state),
+    keys: Number(fields.keys ?? 0),
+    copiedKeys: Number(fields['copied-keys'] ?? 0),
+    sentBytes: Number(fields['sent-bytes'] ?? 0),
+    backlogBytes: Number(fields['backlog-bytes'] ?? 0),
+    error: String(fields['last-error']) || undefined,
   }
 }
 
@@ -137,13 +124,14 @@ export async function untilMade(admin: ClusterAdmin, moves: readonly Move[]): Pr
   const left = moves.filter(({ slots, target }) => admin.store.topology.shardOfSlot(slots[0][0])?.id !== target)
   if (left.length === 0) return
   const source = shardName(admin, admin.store.topology, left[0].source)
-  const reason = fieldOf(await admin.call<unknown[]>(source, ['SLOTMOVE', 'STATUS']).catch(() => []), 'last-error')
+  const reason = (await moveStatus(admin, source))['last-error']
   if (!String(reason).includes(NO_ROOM)) {
     throw new MovesCancelled(`the moves were cancelled with ${countSlots(left)} slots left`)
   }
   throw new MovesStopped(`the moves were stopped with ${countSlots(left)} slots left. ${reason}`)
 }
 
-function fieldOf(status: readonly unknown[], name: string): unknown {
-  return status.find((_, i) => i % 2 === 1 && status[i - 1] === name)
+async function moveStatus(admin: ClusterAdmin, address: string) {
+  const unreachable = ({ message }: Error): Reply => ['state', 'unreachable', 'last-error', message]
+  return fieldsOf(await admin.call<Reply>(address, ['SLOTMOVE', 'STATUS']).catch(unreachable))
 }

@@ -4,12 +4,12 @@ import { UsageError } from '../../base/errors.js'
 import { printable } from '../../base/printable.js'
 import { RECOVER_ADVICE } from '../../cluster/evidence/guard.js'
 import { SLOT_COUNT } from '../../cluster/records.js'
+import { formatSpans } from '../../cluster/reshard/plan.js'
 import type { Topology } from '../../cluster/topology.js'
 import { subcommand } from './admin.js'
 import type { ClusterAdmin } from './admin.js'
 import { corruptPrimaryAdvice } from './corrupt-primary.js'
 import { formatResharding, readResharding } from './slot-moves.js'
-import type { ReshardingStatus } from './slot-moves.js'
 
 /** Degraded: writes are accepted, but a node or etcd has a problem. Down: some writes are not. */
 type Health = 'ok' | 'degraded' | 'down'
@@ -37,26 +37,7 @@ export interface NodeStatus {
   readonly error?: string
 }
 
-export interface ShardStatus {
-  readonly id: string
-  readonly state: Health
-  readonly epoch: number
-  readonly slots: readonly (readonly [from: number, to: number])[]
-  /** The primary is first. */
-  readonly nodes: readonly NodeStatus[]
-  /** What to run, if the shard will not recover by itself. */
-  readonly advice?: string
-}
-
-export interface ClusterStatus {
-  readonly state: Health
-  readonly slotsServed: number
-  /** Read-only: no failover is possible. */
-  readonly etcd: 'up' | 'read-only'
-  readonly shards: readonly ShardStatus[]
-  readonly spares: readonly NodeStatus[]
-  readonly resharding?: ReshardingStatus
-}
+export type ClusterStatus = Awaited<ReturnType<typeof readStatus>>
 
 export const statusCommand = subcommand('status', {
   summary: 'Shows shards, slots, roles and lag; exits with 2 if any slot takes no writes.',
@@ -97,18 +78,22 @@ function isWhole({ inSync, online, error }: NodeStatus): boolean {
   return inSync && online && error === undefined
 }
 
-export async function readStatus(admin: ClusterAdmin): Promise<ClusterStatus> {
+/**
+ * A shard's primary is its first node, and `advice` says what to run if it will not recover by itself. While etcd is
+ * read-only, no failover is possible.
+ */
+export async function readStatus(admin: ClusterAdmin) {
   const topology = await admin.topology()
   if (admin.flags.tls !== true && [...topology.nodes.values()].every(({ port }) => port === 0)) {
     throw new UsageError('the nodes accept only TLS; use --tls')
   }
   const ids = new Set([...[...topology.shards.values()].flatMap(({ nodes }) => nodes), ...topology.nodes.keys()])
   const all = await Promise.all([...ids].map(id => readNode(admin, topology, id)))
-  const reading = [...topology.shards.values()].map(async (shard): Promise<ShardStatus> => {
+  const reading = [...topology.shards.values()].map(async shard => {
     const primary = all.find(({ id }) => id === shard.primary)!
     const replicas = all.filter(node => node !== primary && shard.nodes.includes(node.id))
     const nodes = [primary, ...replicas.map(node => ({ ...node, lag: lagOf(primary, node) }))]
-    const state = primary.writable !== true ? 'down' : nodes.every(isWhole) ? 'ok' : 'degraded'
+    const state: Health = primary.writable !== true ? 'down' : nodes.every(isWhole) ? 'ok' : 'degraded'
     const slots = topology.rangesOf(shard.id).map(({ from, to }) => [from, to] as const)
     const advice = await corruptPrimaryAdvice(admin, topology, nodes)
     return { id: shard.id, state, epoch: shard.epoch, slots, nodes, advice }
@@ -119,7 +104,7 @@ export async function readStatus(admin: ClusterAdmin): Promise<ClusterStatus> {
   const slotsServed = served.reduce((sum, [from, to]) => sum + to - from + 1, 0)
   const etcd = all.some(node => node.etcd === 'read-only') ? 'read-only' : 'up'
   const isOk = shards.every(shard => shard.state === 'ok') && etcd === 'up' && !all.some(node => node.conflict)
-  const state = slotsServed < SLOT_COUNT ? 'down' : isOk ? 'ok' : 'degraded'
+  const state: Health = slotsServed < SLOT_COUNT ? 'down' : isOk ? 'ok' : 'degraded'
   const spares = all.filter(({ role }) => role === 'spare')
   return { state, slotsServed, etcd, shards, spares, resharding: await readResharding(admin, topology) }
 }
@@ -175,8 +160,7 @@ async function readNode(admin: ClusterAdmin, topology: Topology, id: string): Pr
 
 export function formatStatus({ state, slotsServed, etcd, shards, spares, resharding }: ClusterStatus): string {
   const sections = shards.map(shard => {
-    const slots = shard.slots.map(([from, to]) => (from === to ? from : `${from}-${to}`)).join(',') || 'none'
-    const heading = `Shard ${shard.id}: ${shard.state}, epoch ${shard.epoch}, slots ${slots}`
+    const heading = `Shard ${shard.id}: ${shard.state}, epoch ${shard.epoch}, slots ${formatSpans(shard.slots) || 'none'}`
     return [heading, ...shard.nodes.map(formatNode), ...(shard.advice === undefined ? [] : [`  ${shard.advice}`])]
   })
   if (spares.length > 0) sections.push(['In no shard:', ...spares.map(formatNode)])

@@ -128,8 +128,8 @@ export async function stopCluster(
   signal: NodeJS.Signals,
 ): Promise<SupervisedProcess[]> {
   const areClean = await Promise.all(nodes.map(node => node.stop(signal)))
-  const timer = setTimeout(() => void etcd?.kill(), ETCD_STOP_MS)
+  using _ = setTimeout(() => void etcd?.kill(), ETCD_STOP_MS)
   await etcd?.stop(signal)
-  clearTimeout(timer)
+
   return nodes.filter((_, i) => !areClean[i])
 }

@@ -6,14 +6,9 @@ export type SampleQueue = keyof typeof JOB_NAMES
 
 const TENANTS = ['acme', 'globex', 'initech', 'acme-eu', 'acme', 'umbrella', 'globex']
 
-export interface SampleJob {
-  readonly id: string
-  readonly name: string
-  readonly tenant: string
-  readonly data: { readonly order: number; readonly cents: number; readonly orderedAt: Date }
-}
+export type SampleJob = ReturnType<typeof sampleJob>
 
-export function sampleJob(queue: SampleQueue, order: number, nowMs: number): SampleJob {
+export function sampleJob(queue: SampleQueue, order: number, nowMs: number) {
   return {
     id: `${queue.slice(0, -1)}-${order}`,
     name: JOB_NAMES[queue][Number(order % 5 === 0)],

@@ -48,6 +48,8 @@ export function compareVersions(a: MapVersion, b: MapVersion): number {
   return a.generation - b.generation || a.revision - b.revision
 }
 
+export const newestOf = <T extends MapVersion>(maps: T[]): T | undefined => maps.toSorted(compareVersions).at(-1)
+
 export function mapVersionOf(topology: Topology): MapVersion {
   return { generation: topology.generation, revision: topology.revisionOf(SLOTS_KEY) }
 }

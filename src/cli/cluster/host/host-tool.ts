@@ -16,7 +16,7 @@ import { isMissingAddress } from '../../../net/bind-address.js'
 import { DirectoryLock } from '../../../storage/lock.js'
 import { launchDaemon, receiveFromLauncher, reportToLauncher } from '../../daemon.js'
 import { removePidFile, writePidFile } from '../../pid-file.js'
-import { etcdVersionFault, findOnPath, listenFault } from '../local-process.js'
+import { listenFault, requireEtcd, requireProgram } from '../local-process.js'
 import {
   isHostDirectory,
   presentShards,
@@ -75,21 +75,16 @@ async function run(settings: HostSettings): Promise<number> {
   const { values } = settings
   // Without setpriv, etcd and a shard that is busy would outlive a supervisor that is killed.
   requireProgram('setpriv', 'util-linux')
-  const etcdProgram = settings.hasOwnEtcd ? requireProgram('etcd', 'etcd-server') : undefined
-  const fault = etcdProgram && etcdVersionFault(etcdProgram)
-  if (fault) throw new UsageError(fault)
-  const lock = await takeDirectory(settings)
-  try {
-    makeOutputDirectories(values)
-    const logDestination = fileDestination(values.logfile || undefined)
-    const log = createLog(values.loglevel, logDestination)
-    log.notice(`Millrace ${MILLRACE_VERSION} is starting as a host, PID: ${process.pid}`)
-    const host = new Host({ settings, log, logDestination, etcdProgram })
-    writePidFile(values.pidfile, log)
-    return await untilSignal(host, log).finally(() => removePidFile(values.pidfile))
-  } finally {
-    lock.release()
-  }
+  const etcdProgram = settings.hasOwnEtcd ? requireEtcd() : undefined
+  using cleanup = new DisposableStack()
+  cleanup.adopt(await takeDirectory(settings), lock => lock.release())
+  makeOutputDirectories(values)
+  const logDestination = fileDestination(values.logfile || undefined)
+  const log = createLog(values.loglevel, logDestination)
+  log.notice(`Millrace ${MILLRACE_VERSION} is starting as a host, PID: ${process.pid}`)
+  const host = new Host(settings, log, logDestination, etcdProgram)
+  writePidFile(values.pidfile, log)
+  return await untilSignal(host, log).finally(() => removePidFile(values.pidfile))
 }
 
 /** Resolves with the exit status. */
@@ -120,12 +115,6 @@ async function untilSignal(host: Host, log: Log): Promise<number> {
   const isClean = await host.stop(signal)
   log.notice('The host has stopped')
   return isClean ? 0 : 1
-}
-
-function requireProgram(name: string, debianPackage: string): string {
-  const path = findOnPath(name)
-  if (path !== undefined) return path
-  throw new UsageError(`${name} is not on the PATH. On Debian or Ubuntu: apt-get install ${debianPackage}`)
 }
 
 /** Locks the directory and marks it as a host's, after checking that the host can start there. */

@@ -30,15 +30,6 @@ const BACKOFF = { firstMs: 250, maxMs: 30_000 }
 const RETRY_MS = 1000
 const PROGRESS_PAUSE_US = 10_000_000
 
-export interface HostParts {
-  readonly settings: HostSettings
-  readonly log: Log
-  /** Where `log` writes. The shards' output goes there too. */
-  readonly logDestination: LogDestination
-  /** Undefined if the configuration names an external etcd. */
-  readonly etcdProgram: string | undefined
-}
-
 export class Host {
   readonly #settings: HostSettings
   readonly #log: Log
@@ -46,15 +37,20 @@ export class Host {
   readonly #admin: HostAdmin
   readonly #layout: HostLayout
   readonly #etcd: OwnEtcd | undefined
-  readonly #shards: SupervisedProcess[] = []
+  readonly #shards: SupervisedProcess[]
   readonly #backend: HostBackend
   readonly #tls: TlsControl
   readonly #http: HttpService
   readonly #stopping = new AbortController()
   #progressUs = -Infinity
 
-  /** Call with the host's directory locked. @throws UsageError */
-  constructor({ settings, log, logDestination, etcdProgram }: HostParts) {
+  /**
+   * Call with the host's directory locked.
+   * @param logDestination where `log` writes. The shards' output goes there too.
+   * @param etcdProgram undefined if the configuration names an external etcd
+   * @throws UsageError
+   */
+  constructor(settings: HostSettings, log: Log, logDestination: LogDestination, etcdProgram: string | undefined) {
     const { values } = settings
     this.#settings = settings
     this.#log = log
@@ -66,8 +62,8 @@ export class Host {
     this.#layout = new HostLayout(settings, this.#admin, log)
     const supervision: Supervision = { backoff: BACKOFF, report: message => log.warning(message) }
     this.#etcd = etcdProgram === undefined ? undefined : new OwnEtcd(etcdProgram, values.dir, log, supervision)
-    const links = Array.from({ length: settings.shards }, (_, i) => new ShardLink(i, message => this.#send(i, message)))
-    for (const link of links) this.#shards.push(this.#newShard(link, logDestination, supervision))
+    const links = Array.from({ length: settings.shards }, (_, i) => new ShardLink(i, one => this.#shards[i].send(one)))
+    this.#shards = links.map(link => this.#newShard(link, logDestination, supervision))
     this.#backend = new HostBackend(links, systemClock)
     this.#tls = new TlsControl({ ...values, tlsPort: 0 }, log)
     const tlsOptions = () => this.#tls.httpOptions
@@ -113,8 +109,9 @@ export class Host {
     await this.#repeat(() => this.#layout.grow())
     this.#admin.close()
     this.#notify('STATUS=Ready to accept connections')
-    for (const index of this.#shards.keys()) {
-      this.#send(index, { kind: 'configure', settings: this.#settings.dataLimitsOf(index, this.#layout.record) })
+    for (const [index, shard] of this.#shards.entries()) {
+      const settings = this.#settings.dataLimitsOf(index, this.#layout.record)
+      shard.send({ kind: 'configure', settings } satisfies ToNode)
     }
   }
 
@@ -151,10 +148,6 @@ export class Host {
       (wasPresent || shard.wasReady) && !isPresent() ? `the data of ${settings.dirOf(index)} is missing` : undefined
     const shard = supervisedNode(name, setup, { ...supervision, obstacle, onLine, onExit: () => link.closed() })
     return shard
-  }
-
-  #send(index: number, message: ToNode): void {
-    this.#shards[index].send(message)
   }
 
   #describe(): void {

@@ -5,7 +5,7 @@
 
 import { UsageError } from '../../../base/errors.js'
 import type { Log } from '../../../base/log.js'
-import { compareVersions, mapVersionOf, readEvidence } from '../../../cluster/evidence/shard-evidence.js'
+import { compareVersions, mapVersionOf, newestOf, readEvidence } from '../../../cluster/evidence/shard-evidence.js'
 import type { ShardEvidence } from '../../../cluster/evidence/shard-evidence.js'
 import { Identity } from '../../../cluster/failover/identity.js'
 import { DEFAULT_CLUSTER_NAME } from '../../../cluster/records.js'
@@ -58,10 +58,7 @@ export class HostLayout {
         `etcd has a cluster named '${values.clusterName}', but these shards are of another. ${advice}`,
       )
     }
-    const newest = known
-      .map(({ map }) => map)
-      .sort(compareVersions)
-      .at(-1)
+    const newest = newestOf(known.map(({ map }) => map))
     const extra = [...this.#evidence.keys()].filter(index => index >= shards)
     const members = extra.filter(index => {
       if (topology.shardOfNode(new Identity(this.#settings.dirOf(index)).id) !== undefined) return true
@@ -134,11 +131,8 @@ export class HostLayout {
     const spares = copies.filter(({ node }) => topology.shardOfNode(node.id) === undefined)
     this.#save({ balanced: Math.min(this.record.balanced, shards - spares.length) })
     if (this.record.balanced === shards) return
-    if (spares.length > 0)
-      await addShards(
-        admin,
-        spares.map(({ address }) => address),
-      )
+    const addresses = spares.map(({ address }) => address)
+    if (addresses.length > 0) await addShards(admin, addresses)
     try {
       await makeMoves(admin, current => balancingMoves(current))
       if (this.record.balanced > 0) this.#log.notice(`The slots are spread over ${shards} shards`)
