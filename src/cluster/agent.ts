@@ -39,12 +39,6 @@ export interface AgentParts extends Omit<ReplicationParts, 'budget'> {
   readonly replication: ReplicationManager
 }
 
-export interface AgentSetup {
-  readonly store: ClusterStore
-  readonly identity: Identity
-  readonly evidence: ShardEvidence | undefined
-}
-
 const NO_TOPOLOGY = new Topology()
 const UNREGISTERED = 'This node has not registered in etcd'
 const BEATS_PER_TIMEOUT = 10
@@ -53,7 +47,7 @@ const EVIDENCE_SYNC_MS = 1000
 const SHUTDOWN_STEP_MS = 2000
 
 /** The part of startup that can fail; it holds no resources. @throws UsageError */
-export function agentSetup(values: ConfigValues): AgentSetup {
+export function agentSetup(values: ConfigValues) {
   const store = new ClusterStore(storeOptions(values))
   return { store, identity: new Identity(values.dir), evidence: readEvidence(values.dir) }
 }
@@ -88,7 +82,7 @@ export class ClusterAgent implements LocalNode {
   #loggedProblem: string | undefined
   #stopping = false
 
-  constructor(parts: AgentParts, { store, identity, evidence }: AgentSetup) {
+  constructor(parts: AgentParts, { store, identity, evidence }: ReturnType<typeof agentSetup>) {
     this.#parts = parts
     this.#values = parts.config.values
     this.store = store
@@ -179,7 +173,7 @@ export class ClusterAgent implements LocalNode {
     this.#stopping = true
     clearTimeout(this.#timer)
     this.store.close()
-    this.#guard.journal.close()
+    this.#guard.journal.mark.close()
   }
 
   /** After an orderly shutdown has synced and closed the journal. */

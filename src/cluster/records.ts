@@ -1,5 +1,7 @@
 // The cluster's records in etcd, as JSON under one prefix. See docs/format/cluster.md.
 
+import { unlessThrown } from '../base/failures.js'
+
 export const RECORD_VERSION = 1
 export const SLOT_COUNT = 16384
 export const DEFAULT_CLUSTER_NAME = 'default'
@@ -166,12 +168,7 @@ export function encodeRecord(key: string, record: object): string {
 /** Of other kinds of record than those above, only the version is checked. @throws Error */
 export function decodeRecord(key: string, json: string): object {
   const malformed = (): Error => new Error(`the cluster record '${key}' is malformed`)
-  let parsed: unknown
-  try {
-    parsed = JSON.parse(json)
-  } catch {
-    throw malformed()
-  }
+  const parsed: unknown = unlessThrown(SyntaxError, () => JSON.parse(json))
   if (!isObject(parsed) || !isCount(parsed.version)) throw malformed()
   const { version, ...record } = parsed
   if (version !== RECORD_VERSION) throw new Error(`the cluster record '${key}' has the unknown version ${version}`)

@@ -132,10 +132,7 @@ export interface GroupRef extends StreamRef {
 /** 'unknown': the server has not seen enough since its start to tell 'ok' from worse. */
 export type Severity = 'ok' | 'unknown' | 'warning' | 'stuck'
 
-export interface GroupHealth extends GroupRef {
-  readonly severity: Severity
-  /** Worst first, such as 'no consumer has read for 12 minutes'. Empty when the severity is 'ok'. */
-  readonly reasons: readonly string[]
+export interface GroupFigures {
   /** The option that holds entries back at the moment. */
   readonly limitedBy: GroupLimit | null
   readonly lag: number
@@ -150,6 +147,12 @@ export interface GroupHealth extends GroupRef {
   readonly deadLettered: number
   /** Letters that were not redriven, at most the length of their stream. */
   readonly deadLetters: number
+}
+
+export interface GroupHealth extends GroupRef, GroupFigures {
+  readonly severity: Severity
+  /** Worst first, such as 'no consumer has read for 12 minutes'. Empty when the severity is 'ok'. */
+  readonly reasons: readonly string[]
   readonly observedAtMs: number
   /** Only for the group that the stream's job records follow. */
   readonly queue?: QueueHealth

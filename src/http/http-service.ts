@@ -11,9 +11,13 @@ import { startWorker } from '../runtime/worker-thread.js'
 import type { ApiFailure, Health } from './api.js'
 import { addressOf } from './backend/logins.js'
 import { HttpError } from './http-error.js'
-import type { Call, FromWorker, ListenSettings, Port, ToWorker } from './messages.js'
+import type { Call, FromWorker, ListenSettings, ToWorker } from './messages.js'
 
-export type HttpLink = Port<FromWorker, ToWorker>
+/** To the HTTP thread, or to a supervisor. */
+export interface HttpLink {
+  postMessage(message: ToWorker): void
+  on(event: 'message', listener: (message: FromWorker) => void): unknown
+}
 
 export interface HttpBackend {
   health(): Health
@@ -114,7 +118,7 @@ export class HttpService {
   #listen(): void {
     const { httpPort, httpBind, httpAllowedHosts } = this.#host.values
     this.#settings = { port: httpPort, bind: httpBind, allowedHosts: httpAllowedHosts, tls: this.#host.tlsOptions() }
-    post(this.#worker, { kind: 'listen', settings: this.#settings })
+    this.#worker?.postMessage({ kind: 'listen', settings: this.#settings } satisfies ToWorker)
   }
 
   #tick(): void {
@@ -130,16 +134,16 @@ export class HttpService {
   }
 
   #sendHealth(): void {
-    const link = this.#host.link ?? this.#worker
+    const link: HttpLink | undefined = this.#host.link ?? this.#worker
     if (link === undefined || this.#backend === undefined) return
-    this.#guarded(() => post(link, { kind: 'health', health: this.#backend!.health() }))
+    this.#guarded(() => link.postMessage({ kind: 'health', health: this.#backend!.health() }))
   }
 
   async #answer(link: HttpLink, call: Call): Promise<void> {
     try {
-      post(link, { kind: 'result', id: call.id, output: await this.#backend!.handle(call) })
+      link.postMessage({ kind: 'result', id: call.id, output: await this.#backend!.handle(call) })
     } catch (error) {
-      post(link, { kind: 'result', id: call.id, failure: this.#report(error) })
+      link.postMessage({ kind: 'result', id: call.id, failure: this.#report(error) })
     }
   }
 
@@ -159,8 +163,4 @@ export class HttpService {
     this.#host.log.warning(`HTTP: ${error instanceof Error ? error.stack : String(error)}`)
     return { code: 'internal', message: 'The request failed; see the server log.' }
   }
-}
-
-function post(link: HttpLink | undefined, message: ToWorker): void {
-  link?.postMessage(message)
 }

@@ -1,19 +1,7 @@
 // The messages between the HTTP thread and the main thread, and between a host's supervisor and its shards.
 
 import type { TlsOptions } from 'node:tls'
-import type {
-  ApiFailure,
-  ClusterView,
-  GetRoutes,
-  GroupHealth,
-  Health,
-  MailboxList,
-  Name,
-  PostRoutes,
-  PrefixQueue,
-  PrefixRef,
-  SessionInfo,
-} from './api.js'
+import type { ApiFailure, GetRoutes, Health, Name, PostRoutes, SessionInfo } from './api.js'
 
 /** A call that has not started by then never does. */
 export const CALL_TIMEOUT_MS = 10_000
@@ -36,65 +24,10 @@ export interface Peer {
   readonly token?: string
 }
 
-export interface CommandFigures {
-  readonly name: string
-  readonly calls: number
-  readonly failed: number
-  readonly rejected: number
-  readonly totalUs: number
-  /** Calls in each of LATENCY_BOUNDS_US, not cumulative. */
-  readonly buckets: readonly number[]
-}
-
-export interface ReplicaFigures {
-  readonly address: string
-  readonly online: boolean
-  readonly lag: number
-  readonly lagUnit: 'records' | 'bytes'
-  readonly lagSeconds: number
-}
-
-export interface ServerFigures {
-  /** By their names in INFO. */
-  readonly fields: Readonly<Record<string, string | number>>
-  readonly databases: readonly { readonly db: number; readonly keys: number }[]
-  readonly commands: readonly CommandFigures[]
-  /** As Durability.coldReadBuckets(). */
-  readonly coldReadBuckets: readonly number[]
-  readonly replicas: readonly ReplicaFigures[]
-  readonly cluster: ClusterView
-}
-
-export interface GroupSeries {
-  readonly groups: readonly GroupHealth[]
-  readonly omitted: number
-  readonly scanning: boolean
-  readonly oldestObservationMs: number
-}
-
-export interface PrefixSeries {
-  readonly queues: readonly PrefixQueue[]
-  readonly worst: readonly (PrefixRef & { group: Name; stream: Name; entries: number; waitedMs: number })[]
-  readonly omitted: number
-}
-
-/** A part is missing while the data load, or if the user may not see it. */
-export interface MetricsSnapshot {
-  readonly health: Health
-  readonly server: ServerFigures | undefined
-  readonly series: GroupSeries | undefined
-  readonly prefixes: PrefixSeries | undefined
-  readonly mailboxes: MailboxList | undefined
-}
-
-/** By shard. A shard that did not answer has no snapshot. */
-export interface HostMetrics {
-  readonly shards: readonly { readonly snapshot: MetricsSnapshot | undefined; readonly restarts: number }[]
-}
-
 export interface Calls extends GetRoutes, Omit<PostRoutes, '/api/login'> {
   '/api/login': { input: PostRoutes['/api/login']['input']; output: { token: string; session: SessionInfo } }
-  '/metrics': { input: { stream?: readonly Name[] }; output: MetricsSnapshot | HostMetrics }
+  /** A server answers with a MetricsSnapshot, and a host with HostMetrics. */
+  '/metrics': { input: { stream?: readonly Name[] }; output: object }
 }
 
 export type Input<Route extends keyof Calls> = Calls[Route]['input']
@@ -121,12 +54,6 @@ export type ToWorker =
   | { readonly kind: 'result'; readonly id: number; readonly output?: unknown; readonly failure?: ApiFailure }
   | { readonly kind: 'health'; readonly health: Health }
   | { readonly kind: 'listen'; readonly settings: ListenSettings }
-
-/** One end of a link between threads or processes. */
-export interface Port<Received, Sent> {
-  postMessage(message: Sent): void
-  on(event: 'message', listener: (message: Received) => void): unknown
-}
 
 /** Monotonic, and the same in all threads and processes. */
 export function sharedClockMs(): number {

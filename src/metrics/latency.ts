@@ -3,7 +3,7 @@
 import type { LatencyMonitor } from '../commands/table/server.js'
 import type { ServerStats } from './stats.js'
 
-type Sample = readonly [second: number, ms: number]
+type Sample = [second: number, ms: number]
 
 interface EventSamples {
   readonly samples: Sample[]
@@ -31,23 +31,14 @@ export class Latency implements LatencyMonitor {
     const entry = this.events.getOrInsert(event, { samples: [], maxMs: 0 })
     entry.maxMs = Math.max(entry.maxMs, whole)
     const last = entry.samples.at(-1)
-    if (last !== undefined && last[0] === second) {
-      if (whole > last[1]) entry.samples[entry.samples.length - 1] = [second, whole]
-      return
-    }
-    entry.samples.push([second, whole])
+    if (last?.[0] === second) last[1] = Math.max(last[1], whole)
+    else entry.samples.push([second, whole])
     if (entry.samples.length > SAMPLES_MAX) entry.samples.shift()
   }
 
   reset(events: readonly string[]): number {
-    if (events.length === 0) {
-      const count = this.events.size
-      this.events.clear()
-      return count
-    }
-    let count = 0
-    for (const event of events) if (this.events.delete(event)) count++
-    return count
+    const names = events.length === 0 ? [...this.events.keys()] : events
+    return names.filter(event => this.events.delete(event)).length
   }
 
   histogram(command: string): { calls: number; buckets: [number, number][] } | undefined {

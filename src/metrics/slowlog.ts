@@ -51,21 +51,13 @@ export class SlowlogList implements Slowlog {
 
 function shortenedArguments(request: Request, secrets: readonly number[]): Buffer[] {
   const shown = Math.min(request.argc, ARGUMENTS_MAX)
-  const args: Buffer[] = []
-  for (let i = 0; i < shown; i++) {
-    if (shown < request.argc && i === shown - 1) {
-      args.push(Buffer.from(`... (${request.argc - shown + 1} more arguments)`))
-      continue
-    }
-    if (secrets.includes(i)) {
-      args.push(Buffer.from(REDACTED))
-      continue
-    }
+  return Array.from({ length: shown }, (_, i) => {
+    if (shown < request.argc && i === shown - 1) return Buffer.from(`... (${request.argc - shown + 1} more arguments)`)
+    if (secrets.includes(i)) return Buffer.from(REDACTED)
     // Of one in pieces the first is enough to show.
     const bytes = request.large?.get(i)?.chunks[0] ?? request.bytes(i)
     const cut = request.lengths[i] - ARGUMENT_BYTES_MAX
-    if (cut <= 0) args.push(Buffer.from(bytes))
-    else args.push(Buffer.concat([bytes.subarray(0, ARGUMENT_BYTES_MAX), Buffer.from(`... (${cut} more bytes)`)]))
-  }
-  return args
+    if (cut <= 0) return Buffer.from(bytes)
+    return Buffer.concat([bytes.subarray(0, ARGUMENT_BYTES_MAX), Buffer.from(`... (${cut} more bytes)`)])
+  })
 }

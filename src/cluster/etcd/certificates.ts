@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs'
 import type * as Tls from 'node:tls'
-import { UsageError } from '../../base/errors.js'
+import { orExplain } from '../../base/failures.js'
 
 export interface CertificateFiles {
   readonly caCertFile?: string
@@ -37,18 +37,12 @@ export class Certificates {
 function load({ caCertFile, certFile, keyFile }: CertificateFiles): Tls.SecureContext {
   // Loaded on first use, so that a single node does not pay for it.
   const tls = process.getBuiltinModule('node:tls')
-  const [ca, cert, key] = [caCertFile, certFile, keyFile].map(readPem)
-  try {
-    return tls.createSecureContext({ ca, cert, key })
-  } catch (error) {
-    throw new UsageError(`Cannot use the client certificate and key for etcd: ${(error as Error).message}`)
-  }
-}
-
-function readPem(path: string | undefined): Buffer | undefined {
-  try {
-    return path ? readFileSync(path) : undefined
-  } catch (error) {
-    throw new UsageError(`Cannot read a TLS file for etcd: ${(error as Error).message}`)
-  }
+  const [ca, cert, key] = orExplain(
+    () => [caCertFile, certFile, keyFile].map(path => (path ? readFileSync(path) : undefined)),
+    why => `Cannot read a TLS file for etcd: ${why}`,
+  )
+  return orExplain(
+    () => tls.createSecureContext({ ca, cert, key }),
+    why => `Cannot use the client certificate and key for etcd: ${why}`,
+  )
 }

@@ -2,7 +2,6 @@
 // omits fields that are false, zero or empty.
 
 import { Gateway } from './gateway.js'
-import type { EtcdOptions } from './gateway.js'
 
 export interface KeyValue {
   readonly key: string
@@ -44,25 +43,18 @@ function prefixRange(prefix: string): { key: string; range_end: string } {
 }
 
 /** Methods reject with EtcdError. */
-export class EtcdClient {
-  readonly #gateway: Gateway
-
-  /** @throws UsageError */
-  constructor(options: EtcdOptions) {
-    this.#gateway = new Gateway(options)
-  }
-
+export class EtcdClient extends Gateway {
   /** A linearizable read of the keys that changed after revision `since`. */
   async range(prefix: string, since = 0): Promise<Range> {
     const request = { ...prefixRange(prefix), min_mod_revision: String(since + 1) }
-    const { header, count = 0, kvs = [] } = await this.#gateway.call<RangeReply>('kv/range', request, true)
+    const { header, count = 0, kvs = [] } = await this.call<RangeReply>('kv/range', request, true)
     const changed = kvs.map(kv => ({ key: decode(kv.key), value: decode(kv.value), revision: Number(kv.mod_revision) }))
     return { revision: Number(header.revision), count: Number(count), changed }
   }
 
   /** The revision of all of etcd, by a linearizable read of one key. */
   async revision(key: string): Promise<number> {
-    const { header } = await this.#gateway.call<RangeReply>('kv/range', { key: encode(key), count_only: true }, true)
+    const { header } = await this.call<RangeReply>('kv/range', { key: encode(key), count_only: true }, true)
     return Number(header.revision)
   }
 
@@ -79,21 +71,21 @@ export class EtcdClient {
         ? { request_delete_range: { key: encode(key) } }
         : { request_put: { key: encode(key), value: encode(value), lease } },
     )
-    return (await this.#gateway.call<{ succeeded?: true }>('kv/txn', { compare, success }, false)).succeeded === true
+    return (await this.call<{ succeeded?: true }>('kv/txn', { compare, success }, false)).succeeded === true
   }
 
   async grantLease(seconds: number): Promise<string> {
-    return (await this.#gateway.call<{ ID: string }>('lease/grant', { TTL: String(seconds) }, true)).ID
+    return (await this.call<{ ID: string }>('lease/grant', { TTL: String(seconds) }, true)).ID
   }
 
   /** False when the lease has expired. True does not prove that etcd has a quorum. */
   async renewLease(lease: string): Promise<boolean> {
-    const { result } = await this.#gateway.call<{ result: { TTL?: string } }>('lease/keepalive', { ID: lease }, true)
+    const { result } = await this.call<{ result: { TTL?: string } }>('lease/keepalive', { ID: lease }, true)
     return Number(result.TTL) > 0
   }
 
   async revokeLease(lease: string): Promise<void> {
-    await this.#gateway.call('lease/revoke', { ID: lease }, false)
+    await this.call('lease/revoke', { ID: lease }, false)
   }
 
   /**
@@ -101,14 +93,10 @@ export class EtcdClient {
    * at the current revision, so it needs no history that could have been compacted.
    */
   async watch(prefix: string, changed: () => void): Promise<void> {
-    const stream = await this.#gateway.stream('watch', { create_request: prefixRange(prefix) }, WATCH_MS)
+    const stream = await this.stream('watch', { create_request: prefixRange(prefix) }, WATCH_MS)
     for await (const chunk of stream) {
       if (/"(canceled|error)":/.test(String(chunk))) return
       changed()
     }
-  }
-
-  close(): void {
-    this.#gateway.close()
   }
 }

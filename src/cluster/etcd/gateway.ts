@@ -8,6 +8,7 @@ import type { Socket } from 'node:net'
 import { basename, dirname } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { UsageError } from '../../base/errors.js'
+import { unlessThrown } from '../../base/failures.js'
 import { Certificates } from './certificates.js'
 import type { CertificateFiles } from './certificates.js'
 
@@ -199,12 +200,7 @@ interface Envelope {
 
 async function readJson<T>(response: IncomingMessage): Promise<T> {
   const body = await text(response)
-  let json: Envelope | null = null
-  try {
-    json = JSON.parse(body)
-  } catch {
-    // Reported below, with the status.
-  }
+  const json: Envelope | null | undefined = unlessThrown(SyntaxError, () => JSON.parse(body))
   if (response.statusCode === 200 && (json?.header ?? json?.result) !== undefined) return json as T
   const message = json?.message ?? json?.error?.message ?? `unexpected HTTP ${response.statusCode} reply: ${body}`
   throw new EtcdError(String(message).slice(0, ERROR_LENGTH_MAX).trim(), json?.code ?? json?.error?.grpc_code)

@@ -62,7 +62,7 @@ export class EvidenceGuard {
 
   /** About once a second. */
   sync(): void {
-    this.journal.sync()
+    this.journal.mark.sync()
     if (this.#saveFailure !== undefined) this.#save()
   }
 

@@ -19,9 +19,10 @@ export interface GuardedData {
 export class JournalGuard {
   /** Why the mark on disk is out of date. */
   failure: string | undefined
+  /** Others only sync and close it. */
+  readonly mark: JournalMark
   readonly #values: ConfigValues
   readonly #data: GuardedData
-  readonly #mark: JournalMark
   /** The journal's last synced record. */
   readonly #synced: number
 
@@ -29,19 +30,19 @@ export class JournalGuard {
   constructor(values: ConfigValues, data: GuardedData) {
     this.#values = values
     this.#data = data
-    this.#mark = new JournalMark(values.dir, sync => data.syncWatch.blocking(sync))
+    this.mark = new JournalMark(values.dir, sync => data.syncWatch.blocking(sync))
     this.#synced = (readSyncMark(join(values.dir, 'journal')) ?? 1) - 1
   }
 
   /** The last record that the node has vouched for, if its journal ends before it. */
   get lostUpTo(): number | undefined {
-    const { promised } = this.#mark.value
+    const { promised } = this.mark.value
     return promised > this.#data.journal().sequence && this.#values.clusterTestEvidence ? promised : undefined
   }
 
   /** At startup. A power loss may take what was not synced, as `appendfsync` allows. */
   hasLostTail(lostPower: boolean): boolean {
-    const { promised, confirmed, epoch } = this.#mark.value
+    const { promised, confirmed, epoch } = this.mark.value
     const { sequence } = this.#data.journal()
     this.#set({ promised: lostPower ? this.#synced : promised, confirmed: Math.min(confirmed, sequence), epoch })
     return this.lostUpTo !== undefined
@@ -49,7 +50,7 @@ export class JournalGuard {
 
   /** The journal is now the basis: a copy was put in its place, or its node was made the primary of `shard`. */
   restart(shard?: ShardRecord): void {
-    const mark = this.#mark.value
+    const mark = this.mark.value
     const { sequence } = this.#data.journal()
     const confirmed = shard !== undefined && isWaived(mark, shard) ? 0 : Math.min(mark.confirmed, sequence)
     this.#set({ promised: sequence, confirmed, epoch: shard?.epoch ?? mark.epoch })
@@ -60,7 +61,7 @@ export class JournalGuard {
    * @param confirmed -1 if the epoch has confirmed nothing yet
    */
   vouch(promised: number, confirmed: number, epoch: number): void {
-    const mark = this.#mark.value
+    const mark = this.mark.value
     if (confirmed < mark.confirmed) {
       if (promised > mark.promised) this.#set({ ...mark, promised })
     } else if (confirmed > mark.confirmed || promised !== mark.promised || epoch !== mark.epoch) {
@@ -71,7 +72,7 @@ export class JournalGuard {
   /** Undefined if the node has nothing to lose, or an operator has accepted the loss. */
   claim(shard: ShardRecord | undefined): Claim | undefined {
     if (!this.#values.clusterTestEvidence) return undefined
-    const claim = claimOf(this.#data.journal(), this.#mark.value, this.#data.hasKeys())
+    const claim = claimOf(this.#data.journal(), this.mark.value, this.#data.hasKeys())
     return claim === undefined || (shard !== undefined && isWaived(claim, shard)) ? undefined : claim
   }
 
@@ -79,17 +80,9 @@ export class JournalGuard {
     this.#set(NO_MARK)
   }
 
-  sync(): void {
-    this.#mark.sync()
-  }
-
-  close(): void {
-    this.#mark.close()
-  }
-
   #set(mark: Mark): void {
     try {
-      this.#mark.set(mark)
+      this.mark.set(mark)
       this.failure = undefined
     } catch (error) {
       this.failure = (error as Error).message

@@ -8,6 +8,7 @@ import { writeFileAtomically } from '../../base/durable-file.js'
 import { UsageError } from '../../base/errors.js'
 import { reserveOf } from '../../storage/disk/reserve-file.js'
 import { DATA_FILE } from '../../storage/lmdb/store-files.js'
+import type { JournalGuard } from '../evidence/journal-guard.js'
 import type { NodeRecord } from '../records.js'
 
 export const IDENTITY_FILE = 'cluster.json'
@@ -28,12 +29,6 @@ interface Saved {
   readonly revision?: number
   /** The journal's position after an orderly shutdown. */
   readonly stoppedAt?: string
-}
-
-export interface JournalCheck {
-  hasLostTail(lostPower: boolean): boolean
-  /** The data is not what the node had before. */
-  restart(): void
 }
 
 /** Whether two incarnations differ by lost tails of the journal at most. */
@@ -72,7 +67,7 @@ export class Identity {
    * Call before the node registers or journals anything. Returns why it is a new incarnation, if it is.
    * @param known what etcd has recorded of this node
    */
-  start(known: NodeRecord | undefined, position: string, journal?: JournalCheck): string | undefined {
+  start(known: NodeRecord | undefined, position: string, journal?: JournalGuard): string | undefined {
     const saved = this.#saved
     const replaced = this.#whyReplaced(known, position)
     const lostPower = saved?.stoppedAt === undefined && saved?.bootId !== this.#bootId

@@ -30,19 +30,15 @@ export class FrameWriter {
 }
 
 export class FrameReader {
-  readonly #chunks: Buffer[] = []
-  #bytes = 0
-  #header: Buffer | undefined
-
   /** Received, and not yet part of a whole frame. */
-  get bytes(): number {
-    return this.#bytes
-  }
+  bytes = 0
+  readonly #chunks: Buffer[] = []
+  #header: Buffer | undefined
 
   /** Takes `chunk` over. */
   feed(chunk: Buffer): void {
     if (chunk.length > 0) this.#chunks.push(chunk)
-    this.#bytes += chunk.length
+    this.bytes += chunk.length
   }
 
   /** Undefined until a whole frame has arrived. @throws when it holds no command */
@@ -57,8 +53,8 @@ export class FrameReader {
   }
 
   #take(length: number): Buffer | undefined {
-    if (length > this.#bytes) return undefined
-    this.#bytes -= length
+    if (length > this.bytes) return undefined
+    this.bytes -= length
     const chunks: Buffer[] = []
     for (let left = length; left > 0;) {
       const [chunk] = this.#chunks

@@ -29,7 +29,7 @@ export class PeerLink {
     args: readonly (string | number | Buffer)[],
     timeoutMs = Math.min(this.#parts.config.values.replTimeout * 1000, TIMEOUT_MS_MAX),
   ): Promise<void> {
-    const timeout = setTimeout(() => this.#link.close('no answer'), timeoutMs)
+    using _ = setTimeout(() => this.#link.close('no answer'), timeoutMs)
     try {
       if (!this.#authenticated) await authenticate(this.#parts.config.values, this.#link)
       this.#authenticated = true
@@ -38,19 +38,13 @@ export class PeerLink {
       if (reply !== '+OK') throw new Error(reply.replace(/^-(ERR )?/, ''))
     } catch (error) {
       throw new Error(`${this.#name}: ${(error as Error).message}`)
-    } finally {
-      clearTimeout(timeout)
     }
   }
 
   /** Gives the peer a short time to read the latest slot map, and closes the link. Resolves with whether it has. */
-  async refreshAndClose(): Promise<boolean> {
-    const isRefreshed = await this.call(['REFRESH'], REFRESH_MS_MAX).then(
-      () => true,
-      () => false,
-    )
-    this.close()
-    return isRefreshed
+  refreshAndClose(): Promise<boolean> {
+    const refreshed = this.call(['REFRESH'], REFRESH_MS_MAX).finally(() => this.close())
+    return refreshed.then(() => true).catch(() => false)
   }
 
   close(): void {

@@ -49,19 +49,15 @@ export class SlotWriter {
   }
 
   async deleteAll(): Promise<void> {
-    const keys = this.#keys()
-    try {
-      for (let more = true; more;) {
-        let left = DELETIONS_PER_ROUND
-        await this.#run(() => {
-          const next = keys.next()
-          if (next.done === true) return (more = false)
-          this.#write(this.#parts.clock.nowMs(), requestOf(['UNLINK', next.value]))
-          return --left > 0
-        })
-      }
-    } finally {
-      keys.return()
+    using keys = this.#keys()
+    for (let more = true; more;) {
+      let left = DELETIONS_PER_ROUND
+      await this.#run(() => {
+        const next = keys.next()
+        if (next.done === true) return (more = false)
+        this.#write(this.#parts.clock.nowMs(), requestOf(['UNLINK', next.value]))
+        return --left > 0
+      })
     }
   }
 

@@ -114,17 +114,14 @@ export const groupHandlers = {
   async '/api/release'({ client }, { db, stream, group, entries }) {
     const command = ['XNACK', fromName(stream), fromName(group), 'SILENT', 'IDS'] as const
     client.require(db, [...command, 1, 0])
-    const batches = new Map<string, { options: (string | number)[]; ids: string[] }>()
-    for (const { id, consumer, deliveries } of entries) {
-      if (consumer === null) continue
+    const optionsOf = ({ consumer, deliveries }: SeenDelivery): (string | number)[] => {
       const isNumbered = deliveries > 0 && Number.isSafeInteger(deliveries)
-      const options = ['OWNER', fromName(consumer), ...(isNumbered ? ['DELIVERY', deliveries] : [])]
-      const name = JSON.stringify(options)
-      batches.set(name, { options, ids: [...(batches.get(name)?.ids ?? []), id] })
+      return ['OWNER', fromName(consumer!), ...(isNumbered ? ['DELIVERY', deliveries] : [])]
     }
+    const owned = entries.filter(({ consumer }) => consumer !== null)
     let count = 0
-    for (const { ids, options } of batches.values())
-      count += await client.count(db, [...command, ids.length, ...ids, ...options])
+    for (const batch of Map.groupBy(owned, seen => JSON.stringify(optionsOf(seen))).values())
+      count += await client.count(db, [...command, batch.length, ...batch.map(({ id }) => id), ...optionsOf(batch[0])])
     return { count }
   },
 

@@ -124,6 +124,12 @@ export class HttpClient {
   }
 }
 
+/** A reply of alternating names and values. */
+export function mapOf<T>(reply: RawReply | Reply): T {
+  const words = reply as unknown[]
+  return Object.fromEntries(words.flatMap((word, i) => (i % 2 === 0 ? [[String(word), words[i + 1]]] : []))) as T
+}
+
 function failureOf(text: string): HttpError {
   return new HttpError(FAILURE_CODES.find(([pattern]) => pattern.test(text))?.[1] ?? 'refused', toName(text))
 }

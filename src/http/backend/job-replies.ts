@@ -4,6 +4,7 @@ import type { JobState } from 'millrace-client/shared/job-limits'
 import type { JobDetail, Name, Payload } from '../api.js'
 import { bytesToName } from '../names.js'
 import type { ListedJob } from '../queue-api.js'
+import { mapOf } from './http-client.js'
 import type { RawReply } from './http-client.js'
 import { IN_FULL, payloadOf, takeFields } from './payloads.js'
 
@@ -17,11 +18,6 @@ interface JobReply
   readonly added: number
   readonly fields?: Buffer[]
   readonly failures: [attempt: number, atMs: number, message: Buffer, stack: Buffer][]
-}
-
-export function mapOf<T>(reply: RawReply): T {
-  const words = reply as RawReply[]
-  return Object.fromEntries(words.flatMap((word, i) => (i % 2 === 0 ? [[String(word), words[i + 1]]] : []))) as T
 }
 
 const nameOf = (bytes: Buffer | undefined): Name | null => (bytes === undefined ? null : bytesToName(bytes))

@@ -5,13 +5,8 @@ import type { FieldValue, OptionTable } from 'millrace-client/shared/policy-opti
 import type { Counters, Tenant } from '../api.js'
 import { HttpError } from '../http-error.js'
 import { fromName } from '../names.js'
+import { mapOf } from './http-client.js'
 import type { Command, HttpClient, Reply } from './http-client.js'
-
-function fieldsOf(reply: readonly Reply[]): Map<string, FieldValue> {
-  const fields = new Map<string, FieldValue>()
-  for (let i = 0; i < reply.length; i += 2) fields.set(String(reply[i]), reply[i + 1] as FieldValue)
-  return fields
-}
 
 /** Of the group, or without one of the stream. */
 export async function readPolicy<Options>(
@@ -32,7 +27,7 @@ export async function readOptions<Options>(
   db: number,
   command: Command,
 ): Promise<{ policy: Options; counters: Counters }> {
-  const fields = fieldsOf(await client.run(db, command))
+  const fields = new Map(Object.entries(mapOf<Record<string, FieldValue>>(await client.run(db, command))))
   const policy = takeOptions(table, fields)
   return { policy, counters: Object.fromEntries(fields) as Counters }
 }
@@ -49,13 +44,6 @@ export function changeArguments<Options>(table: OptionTable<Options>, changes: P
 }
 
 export function tenantOf(reply: Reply): Tenant {
-  const fields = fieldsOf(reply as Reply[])
-  return {
-    value: fields.get('value'),
-    waiting: fields.get('waiting'),
-    inFlight: fields.get('in-flight'),
-    weight: fields.get('weight'),
-    oldestId: fields.get('oldest-id'),
-    limitedBy: fields.get('limited-by'),
-  } as Tenant
+  const { value, waiting, 'in-flight': inFlight, weight, 'oldest-id': oldestId, ...rest } = mapOf<Counters>(reply)
+  return { value, waiting, inFlight, weight, oldestId, limitedBy: rest['limited-by'] } as Tenant
 }

@@ -5,14 +5,13 @@ import { unlessCorrupt } from '../../base/errors.js'
 import { globMatch } from '../../base/glob.js'
 import { queuesOf } from '../../commands/queue/queues-of.js'
 import type { ReadyQueue } from '../../types/queue/prefix/ready-queue.js'
-import type { GroupHealth, PrefixQueue, PrefixRef } from '../api.js'
+import type { GroupHealth, Name, PrefixGroupRef, PrefixQueue, PrefixRef } from '../api.js'
 import { SEVERITIES, worstFirst } from '../health/diagnosis.js'
 import type { Diagnosis } from '../health/diagnosis.js'
 import type { GroupTracker } from '../health/group-tracker.js'
 import { describeQueue, worstQueueFirst } from '../health/queue-diagnosis.js'
 import type { Task } from '../health/stream-reader.js'
 import type { Suspect } from '../health/survey.js'
-import type { PrefixSeries } from '../messages.js'
 import { fromName, NAME_BYTES_MAX, toName } from '../names.js'
 import { allowedUnderPrefix } from './actions.js'
 import { notFound, PAGE_ITEMS, stuckMsOf } from './context.js'
@@ -25,11 +24,6 @@ export const GET_PREFIX: Command = ['XPREFIXGET', '']
 /** Of each queue in a scrape. */
 const WORST_SERIES = 5
 const [UNKNOWN, WARNING, STUCK] = (['unknown', 'warning', 'stuck'] as const).map(name => SEVERITIES.indexOf(name))
-
-interface Listed {
-  readonly health: PrefixQueue
-  readonly queue: ReadyQueue
-}
 
 function healthOf(ctx: RequestContext, tracker: GroupTracker, db: number, queue: ReadyQueue): PrefixQueue {
   const nowMs = ctx.reader.nowMs()
@@ -61,14 +55,9 @@ function healthOf(ctx: RequestContext, tracker: GroupTracker, db: number, queue:
 }
 
 /** The first `count` queues that the user may see, worst first, and as many prefixes without a group. */
-function* list(
-  ctx: RequestContext,
-  tracker: GroupTracker,
-  count: number,
-  isWanted = (_prefix: string): boolean => true,
-): Task<{ queues: Listed[]; plain: PrefixRef[]; omitted: number; isCut: boolean }> {
+function* list(ctx: RequestContext, tracker: GroupTracker, count: number, isWanted = (_prefix: string) => true) {
   const { client } = ctx
-  const all: Listed[] = []
+  const all: { health: PrefixQueue; queue: ReadyQueue }[] = []
   const plain: PrefixRef[] = []
   for (const database of tracker.keyspace.databases) {
     const { index: db } = database
@@ -112,15 +101,10 @@ function* worstStreams(ctx: RequestContext, tracker: GroupTracker, queue: ReadyQ
 }
 
 /** At most `count` queues and as many streams. @param patterns latin1 globs, of which a prefix must match one */
-export function* prefixSeries(
-  ctx: RequestContext,
-  tracker: GroupTracker,
-  count: number,
-  patterns?: readonly string[],
-): Task<PrefixSeries> {
+export function* prefixSeries(ctx: RequestContext, tracker: GroupTracker, count: number, patterns?: readonly string[]) {
   const isWanted = (prefix: string): boolean => patterns?.some(pattern => globMatch(pattern, prefix)) ?? true
   const { queues, omitted } = yield* list(ctx, tracker, count, isWanted)
-  const worst: PrefixSeries['worst'][number][] = []
+  const worst: (PrefixGroupRef & { stream: Name; entries: number; waitedMs: number })[] = []
   let characters = 0
   for (const { health, queue } of queues) {
     if (worst.length === count) break

@@ -8,7 +8,6 @@ import type { Diagnosis } from '../health/diagnosis.js'
 import type { GroupTracker } from '../health/group-tracker.js'
 import type { Observation } from '../health/observation.js'
 import type { Task } from '../health/stream-reader.js'
-import type { GroupSeries } from '../messages.js'
 import { stuckMsOf } from './context.js'
 import type { RequestContext } from './context.js'
 import type { Command } from './http-client.js'
@@ -38,12 +37,8 @@ interface Selection {
   readonly by?: Distance
 }
 
-export async function rankGroups(
-  ctx: RequestContext,
-  tracker: GroupTracker,
-  count: number,
-  { patterns, queues, by }: Selection,
-): Promise<GroupSeries> {
+export async function rankGroups(ctx: RequestContext, tracker: GroupTracker, count: number, selection: Selection) {
+  const { patterns, queues, by } = selection
   const { client, reader } = ctx
   const isVisible = ({ db, key, jobs }: Observation): boolean =>
     (queues === undefined || queues === (jobs !== undefined)) &&

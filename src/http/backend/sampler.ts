@@ -6,11 +6,11 @@ import { anonymousBytes } from '../../runtime/process-memory.js'
 import { COLD_READ_BOUNDS_US } from '../../storage/lmdb/cold-read-stats.js'
 import type { Sample } from '../api.js'
 import { LATENCY_BOUNDS_US, sharedClockMs } from '../messages.js'
-import type { CommandFigures } from '../messages.js'
 
 const SAMPLES_MAX = 600
 
-export function commandFigures({ stats, latency }: Server): CommandFigures[] {
+/** `buckets` has the calls in each of LATENCY_BOUNDS_US, not cumulative. */
+export function commandFigures({ stats, latency }: Server) {
   return Array.from(stats.commands, ([name, { calls, usec, failedCalls, rejectedCalls }]) => {
     const buckets = LATENCY_BOUNDS_US.map(() => 0)
     let below = 0
@@ -22,20 +22,10 @@ export function commandFigures({ stats, latency }: Server): CommandFigures[] {
   })
 }
 
-interface Totals {
-  readonly atMs: number
-  readonly counts: Pick<
-    Sample,
-    'commands' | 'adds' | 'reads' | 'acks' | 'errors' | 'coldReads' | 'blockingColdReads' | 'coldReadBytes'
-  >
-  readonly buckets: readonly number[]
-  readonly coldBuckets: readonly number[]
-}
-
 export class Sampler {
   readonly samples: Sample[] = []
   readonly #server: Server
-  #previous: Totals | undefined
+  #previous: ReturnType<typeof totalsOf> | undefined
 
   constructor(server: Server) {
     this.#server = server
@@ -43,23 +33,21 @@ export class Sampler {
 
   sample(): void {
     const figures = this.#server.durability.figures()
-    const [before, now] = [this.#previous, this.#totals(figures)]
+    const [before, now] = [this.#previous, totalsOf(this.#server, figures)]
     this.#previous = now
     if (before === undefined || now.atMs === before.atMs) return
     // CONFIG RESETSTAT or a full sync makes the totals fall.
-    const rate = (name: keyof Totals['counts']): number =>
-      (Math.max(now.counts[name] - before.counts[name], 0) * 1000) / (now.atMs - before.atMs)
+    const rates = { ...now.counts }
+    for (const name of Object.keys(rates) as (keyof typeof rates)[]) {
+      rates[name] = (Math.max(now.counts[name] - before.counts[name], 0) * 1000) / (now.atMs - before.atMs)
+    }
     const added = (name: 'buckets' | 'coldBuckets'): number[] =>
       now[name].map((count, i) => Math.max(count - before[name][i], 0))
     const [buckets, coldBuckets] = [added('buckets'), added('coldBuckets')]
     if (this.samples.length === SAMPLES_MAX) this.samples.shift()
     this.samples.push({
       atMs: this.#server.clock.nowMs(),
-      commands: rate('commands'),
-      adds: rate('adds'),
-      reads: rate('reads'),
-      acks: rate('acks'),
-      errors: rate('errors'),
+      ...rates,
       latencyP50Us: quantileOf(LATENCY_BOUNDS_US, buckets, 0.5),
       latencyP99Us: quantileOf(LATENCY_BOUNDS_US, buckets, 0.99),
       memoryBytes: anonymousBytes(),
@@ -68,32 +56,29 @@ export class Sampler {
       storeLiveBytes: figures.storeLiveBytes,
       storeFreeBytes: figures.storeFreeBytes,
       storeReturnedBytes: figures.storeReturnedBytes,
-      coldReads: rate('coldReads'),
-      blockingColdReads: rate('blockingColdReads'),
-      coldReadBytes: rate('coldReadBytes'),
       coldReadP50Us: quantileOf(COLD_READ_BOUNDS_US, coldBuckets, 0.5),
       coldReadP99Us: quantileOf(COLD_READ_BOUNDS_US, coldBuckets, 0.99),
     })
   }
+}
 
-  #totals(figures: Record<string, number>): Totals {
-    const { stats, durability } = this.#server
-    const calls = (name: string): number => stats.commands.get(name)?.calls ?? 0
-    const commands = commandFigures(this.#server)
-    return {
-      atMs: sharedClockMs(),
-      counts: {
-        commands: stats.commandsProcessed,
-        adds: calls('xadd') + calls('xjobadd'),
-        reads: calls('xread') + calls('xreadgroup'),
-        acks: calls('xack') + calls('xackdel') + calls('xjobdone') + calls('xmack'),
-        errors: stats.totalErrorReplies,
-        coldReads: figures.coldReadsFetched + figures.coldReadsBlocking,
-        blockingColdReads: figures.coldReadsBlocking,
-        coldReadBytes: figures.coldReadBytes,
-      },
-      buckets: LATENCY_BOUNDS_US.map((_, i) => commands.reduce((sum, { buckets }) => sum + buckets[i], 0)),
-      coldBuckets: durability.coldReadBuckets(),
-    }
+function totalsOf(server: Server, figures: Record<string, number>) {
+  const { stats, durability } = server
+  const calls = (name: string): number => stats.commands.get(name)?.calls ?? 0
+  const commands = commandFigures(server)
+  return {
+    atMs: sharedClockMs(),
+    counts: {
+      commands: stats.commandsProcessed,
+      adds: calls('xadd') + calls('xjobadd'),
+      reads: calls('xread') + calls('xreadgroup'),
+      acks: calls('xack') + calls('xackdel') + calls('xjobdone') + calls('xmack'),
+      errors: stats.totalErrorReplies,
+      coldReads: figures.coldReadsFetched + figures.coldReadsBlocking,
+      blockingColdReads: figures.coldReadsBlocking,
+      coldReadBytes: figures.coldReadBytes,
+    },
+    buckets: LATENCY_BOUNDS_US.map((_, i) => commands.reduce((sum, { buckets }) => sum + buckets[i], 0)),
+    coldBuckets: durability.coldReadBuckets(),
   }
 }

@@ -5,7 +5,6 @@ import type { Server } from '../../commands/table/server.js'
 import type { Health } from '../api.js'
 import type { StreamReader } from '../health/stream-reader.js'
 import { HttpError } from '../http-error.js'
-import type { ServerFigures } from '../messages.js'
 import { fromName } from '../names.js'
 import { PAGE_ITEMS } from './context.js'
 import type { Handlers } from './context.js'
@@ -48,11 +47,15 @@ function stateOf(reader: StreamReader): Health {
   return { state: 'ready', message: 'The server is ready.' }
 }
 
-function databasesOf({ keyspace }: Server): ServerFigures['databases'] {
+function databasesOf({ keyspace }: Server) {
   return keyspace.databases.filter(db => db.size > 0).map(db => ({ db: db.index, keys: db.size }))
 }
 
-function serverFigures(server: Server): ServerFigures {
+/** A part is missing while the data load, or if the user may not see it. */
+export type MetricsSnapshot = Awaited<ReturnType<(typeof serverHandlers)['/metrics']>>
+
+/** `fields` are by their names in INFO. */
+function serverFigures(server: Server) {
   const lines = infoText(server, SECTIONS).matchAll(/^(\w+):(.*)/gm)
   return {
     fields: Object.fromEntries(Array.from(lines, ([, name, value]) => [name, value])),

@@ -4,13 +4,12 @@ import { SLOT_COUNT } from 'millrace-client/shared/hash-slot'
 import type { Cluster, NodeView } from '../../commands/table/cluster.js'
 import type { Server } from '../../commands/table/server.js'
 import type { ClusterNode, ClusterView } from '../api.js'
-import type { ReplicaFigures } from '../messages.js'
 import { toName } from '../names.js'
 import { addressOf } from './logins.js'
 
 type Topology = Omit<ClusterView, 'writeRefusal'>
 
-export function replicaFigures({ replication }: Server): ReplicaFigures[] {
+export function replicaFigures({ replication }: Server) {
   const lags = replication.replicaLags?.() ?? []
   // A replica that has reconnected is listed twice until its old link times out.
   const byAddress = new Map(lags.map(({ host, port, ...figures }) => [toName(`${host}:${port}`), figures]))

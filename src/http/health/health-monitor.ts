@@ -7,7 +7,6 @@ import { HttpError } from '../http-error.js'
 import { sharedClockMs } from '../messages.js'
 import { GroupTracker } from './group-tracker.js'
 import { MailboxShards } from './mailbox-shards.js'
-import { cancel } from './stream-reader.js'
 import type { StreamReader, Task } from './stream-reader.js'
 
 interface Schedule {
@@ -160,10 +159,7 @@ function* limited(task: Task<void>, stepsMax: number): Task<number> {
   const untilMs = sharedClockMs() + REQUEST_MS_MAX
   let steps = 0
   const mayGoOn = (): boolean => ++steps < FREE_STEPS || (steps < stepsMax && sharedClockMs() < untilMs)
-  try {
-    while (mayGoOn() && task.next().done !== true) yield
-    return steps
-  } finally {
-    cancel(task)
-  }
+  using running = task
+  while (mayGoOn() && running.next().done !== true) yield
+  return steps
 }

@@ -21,6 +21,7 @@ import type { JobRecords } from '../../types/queue/jobs/job-records.js'
 import { timeOf } from '../../types/queue/policy/aging.js'
 import { isPlain } from '../../types/queue/prefix/readiness.js'
 import { letterTargetOf } from '../../types/queue/prefix/resolve.js'
+import type { GroupFigures } from '../api.js'
 import type { QueueCounts } from '../queue-api.js'
 import { stepwise } from './stream-reader.js'
 import type { StreamReader, Task } from './stream-reader.js'
@@ -51,35 +52,25 @@ interface Activity {
 }
 
 /** Names are latin1, and ages are as of `atMs`. */
-export interface Observation extends Activity {
+export interface Observation extends GroupFigures, Activity {
   readonly db: number
   readonly key: string
   readonly group: string
   readonly streamId: number
   readonly atMs: number
-  readonly lag: number
-  readonly pending: number
   readonly unowned: number
   /** Unowned entries that `>` will not deliver. */
   readonly unclaimed: number
   readonly trimmedPending: number
-  readonly consumers: number
   /** Changes whenever the first unread entry may have, unless its ID gives its age. */
   readonly position: string
-  readonly oldestUnreadMs: number | null
   /**
    * If the ID does not give that age, and the consumers last read before the server's start: the time from that start
    * to when the entry was first seen.
    */
   readonly unreadAfterStartMs: number | null
-  readonly oldestPendingMs: number | null
-  readonly idleMs: number | null
   readonly firstPendingDeliveries: number
   readonly ackWaitMs: number
-  readonly limitedBy: GroupLimit | null
-  readonly redelivered: number
-  readonly deadLettered: number
-  readonly deadLetters: number
   readonly refusedLetters: number
   /** Entries that wait for another delivery. */
   readonly retrying: number
@@ -270,11 +261,8 @@ function oldestDeliveryMs(group: StreamGroup): number | undefined {
 
 function lastReadMs({ executor }: StreamReader, at: OpenStream, group: StreamGroup, nowMs: number): number | undefined {
   const { blocked } = executor.runner
-  if (
-    blocked.countOn(at.db, at.key) > 0 &&
-    blocked.waitsOn(at.db, at.key).some(wait => wait.reader?.group === group.name)
-  )
-    return nowMs
+  const waits = blocked.countOn(at.db, at.key) > 0 ? blocked.waitsOn(at.db, at.key) : undefined
+  if (waits?.some(wait => wait.reader?.group === group.name)) return nowMs
   if (group.consumerCount === 0 || group.consumerCount > VISITS_MAX) return undefined
   let lastMs = 0
   group.inspectConsumers(({ seenMs }) => (lastMs = Math.max(lastMs, seenMs)))

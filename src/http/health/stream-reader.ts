@@ -65,7 +65,7 @@ export class StreamReader {
       await pause?.((clock.monotonicUs() - startUs) / 1000)
       isOver = await nextSlice(clock, SLICE_US)
     }
-    cancel(task)
+    task[Symbol.dispose]()
     throw new HttpError('unavailable', 'The server is loading its data.')
   }
 
@@ -123,7 +123,7 @@ export class StreamReader {
       } while (exists())
       return undefined
     } finally {
-      cancel(task)
+      task[Symbol.dispose]()
       chunks?.close()
       stream.object?.unpin(false)
       if (afterwards === 'unload' && this.available && this.keyspace === keyspace && exists()) info.release()
@@ -168,11 +168,6 @@ function snapshotOf({ rows, record }: PackedStream): ChunkSnapshot {
 /** A packed stream has no id, and may be promoted, so it passes for any stream of its name. */
 export function isSameStream(found: KeyInfo | undefined, objectId: number): boolean {
   return found !== undefined && (found.objectId === objectId || objectId === PACKED)
-}
-
-/** Runs the task's `finally` blocks. */
-export function cancel(task: Task<unknown>): void {
-  task.return(undefined)
 }
 
 /** Repeats `read`, which changes nothing, until the groups or consumers that it needs have been indexed. */

@@ -24,6 +24,9 @@ export interface Answer<T> {
 
 const WORST_STREAMS_MAX = 50
 const LARGEST_MAX = 100
+const ENTRY_COUNTS = ['backlog', 'lag', 'pending', 'deadLetters'] as const
+const STREAM_COUNTS = ['streams', 'readyStreams', 'waitingStreams', 'warningStreams', 'stuckStreams'] as const
+const SUMMED = [...ENTRY_COUNTS, ...STREAM_COUNTS, 'blockedReaders'] as const
 
 function worstGroupFirst(a: GroupHealth, b: GroupHealth): number {
   const levels = SEVERITIES.indexOf(b.severity) - SEVERITIES.indexOf(a.severity)
@@ -86,22 +89,12 @@ function mergeQueue(parts: readonly Answer<PrefixQueue>[]): PrefixQueue {
   const [worst] = parts.toSorted((a, b) => worstQueueFirst(a.output, b.output))
   const all = <Field extends keyof PrefixQueue>(field: Field): PrefixQueue[Field][] =>
     parts.map(({ output }) => output[field])
-  const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0)
   const ascending = (values: readonly (number | null)[]): number[] =>
     values.filter(value => value !== null).sort((a, b) => a - b)
   return {
     ...worst.output,
     reasons: worst.output.reasons.map(reason => `${reason} on shard ${worst.shard}`),
-    streams: sum(all('streams')),
-    backlog: sum(all('backlog')),
-    lag: sum(all('lag')),
-    pending: sum(all('pending')),
-    readyStreams: sum(all('readyStreams')),
-    waitingStreams: sum(all('waitingStreams')),
-    warningStreams: sum(all('warningStreams')),
-    stuckStreams: sum(all('stuckStreams')),
-    deadLetters: sum(all('deadLetters')),
-    blockedReaders: sum(all('blockedReaders')),
+    ...Object.fromEntries(SUMMED.map(field => [field, all(field).reduce((a, b) => a + b)])),
     oldestMs: ascending(all('oldestMs')).at(-1) ?? null,
     oldestReadyMs: ascending(all('oldestReadyMs')).at(-1) ?? null,
     idleMs: ascending(all('idleMs')).at(0) ?? null,

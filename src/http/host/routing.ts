@@ -1,11 +1,12 @@
 // Routes a request to a host's shards: to the shard that has the stream, to all at once, or to each in turn.
 
 import { hashSlot } from 'millrace-client/shared/hash-slot'
-import type { Name, Page, Paging } from '../api.js'
+import type { Name } from '../api.js'
 import { PAGE_ITEMS } from '../backend/context.js'
+import type { MetricsSnapshot } from '../backend/server-routes.js'
 import { HttpError } from '../http-error.js'
 import { sharedClockMs } from '../messages.js'
-import type { Call, Calls, HostMetrics, Input, MetricsSnapshot, Output } from '../messages.js'
+import type { Call, Calls, Input, Output } from '../messages.js'
 import { fromName } from '../names.js'
 import {
   mergeClusterViews,
@@ -24,6 +25,9 @@ const GATHER_MS = 4000
 const PREFIXES_MAX = 1000
 /** A host's cursor is a shard's cursor, followed by that shard's number in this many digits. */
 const INDEX_DIGITS = 2
+
+/** By shard. A shard that did not answer has no snapshot. */
+export type HostMetrics = { readonly snapshot: MetricsSnapshot | undefined; readonly restarts: number }[]
 
 type Shards = readonly ShardLink[]
 type Handlers = {
@@ -67,20 +71,22 @@ function preferred(shards: Shards): ShardLink {
 }
 
 /** One page of a list that runs through `shards` in their order. */
-async function pageOf<T>(
+async function pageOf<Route extends '/api/streams' | '/api/jobs' | '/api/prefix-letters'>(
   shards: Shards,
-  { cursor, count = PAGE_ITEMS }: Paging,
-  load: (shard: ShardLink, paging: Paging) => Promise<Page<T>>,
-): Promise<Page<T>> {
+  route: Route,
+  caller: Caller,
+  input: Input<Route>,
+) {
+  const { cursor, count = PAGE_ITEMS } = input
   const cursorAt = ({ index }: ShardLink, inner = ''): string => inner + String(index).padStart(INDEX_DIGITS, '0')
   const first = cursor === undefined ? 0 : shards.findIndex(shard => cursor.endsWith(cursorAt(shard)))
   if (first < 0) throw new HttpError('bad-request', 'The cursor is not valid.')
-  const items: T[] = []
+  const items: Output<Route>['items'][number][] = []
   let absent = 0
   for (const [i, shard] of shards.slice(first).entries()) {
     if (items.length >= count) return { items, next: cursorAt(shard) }
     const paging = { cursor: (i === 0 && cursor?.slice(0, -INDEX_DIGITS)) || undefined, count: count - items.length }
-    const page = await load(shard, paging).catch((error: unknown): Page<T> => {
+    const page = await shard.call(route, caller, { ...input, ...paging }).catch((error: unknown) => {
       if (!isAbsent(error) || ++absent === shards.length) throw error
       return { items: [], next: null }
     })
@@ -95,7 +101,7 @@ const HANDLERS: Handlers = {
     const answers = await gather(shards, '/metrics', caller, input)
     const snapshotOf = (index: number) =>
       answers.find(({ shard }) => shard === index)?.output as MetricsSnapshot | undefined
-    return { shards: shards.map(({ index, restarts }) => ({ snapshot: snapshotOf(index), restarts })) }
+    return shards.map(({ index, restarts }) => ({ snapshot: snapshotOf(index), restarts }))
   },
 
   async '/api/overview'(shards, caller, { shard = 0, sinceMs }) {
@@ -124,17 +130,12 @@ const HANDLERS: Handlers = {
   '/api/streams'(shards, caller, input) {
     // An exact match comes first.
     const first = ownerOf(serving(shards), input.search ?? '')
-    const order = [first, ...serving(shards).filter(shard => shard !== first)]
-    return pageOf(order, input, (shard, paging) => shard.call('/api/streams', caller, { ...input, ...paging }))
+    return pageOf([first, ...serving(shards).filter(shard => shard !== first)], '/api/streams', caller, input)
   },
 
-  '/api/jobs': (shards, caller, input) =>
-    pageOf(serving(shards), input, (shard, paging) => shard.call('/api/jobs', caller, { ...input, ...paging })),
+  '/api/jobs': (shards, caller, input) => pageOf(serving(shards), '/api/jobs', caller, input),
 
-  '/api/prefix-letters': (shards, caller, input) =>
-    pageOf(serving(shards), input, (shard, paging) =>
-      shard.call('/api/prefix-letters', caller, { ...input, ...paging }),
-    ),
+  '/api/prefix-letters': (shards, caller, input) => pageOf(serving(shards), '/api/prefix-letters', caller, input),
 
   async '/api/prefix-redrive'(shards, caller, input) {
     const primaries = serving(shards).filter(({ place }) => place.isPrimary)

@@ -26,7 +26,6 @@ export class ShardLink {
   readonly #send: (message: FromWorker) => void
   /** Undefined until the process takes calls. */
   #shard: MainThread | undefined
-  #deliver: (message: ToWorker) => void = () => undefined
 
   constructor(
     readonly index: number,
@@ -45,9 +44,9 @@ export class ShardLink {
 
   receive(message: ToWorker | ShardPlace): void {
     if (message.kind === 'place') return void (this.place = message)
-    this.#shard ??= new MainThread({ postMessage: this.#send, on: (_event, listener) => (this.#deliver = listener) })
+    this.#shard ??= new MainThread(this.#send)
     if (message.kind === 'health') this.health = message.health
-    this.#deliver(message)
+    this.#shard.receive(message)
   }
 
   /** The shard's process has ended. */

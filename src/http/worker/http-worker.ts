@@ -21,7 +21,7 @@ const LIMITS: ServerOptions = {
   connectionsCheckingInterval: 5000,
 }
 
-const main = new MainThread(parentPort!)
+const main = new MainThread(message => parentPort!.postMessage(message))
 const servers: Server[] = []
 let app: FastifyInstance | undefined
 let listening: Promise<void> = Promise.resolve()
@@ -51,7 +51,7 @@ async function listen(settings: ListenSettings): Promise<void> {
 }
 
 parentPort!.on('message', (message: ToWorker) => {
-  if (message.kind !== 'listen') return
+  if (message.kind !== 'listen') return main.receive(message)
   listening = listening
     .then(() => listen(message.settings))
     .catch((error: Error) => main.post({ kind: 'listen-failed', message: error.message }))

@@ -3,7 +3,7 @@
 import type { ApiFailure, Health } from '../api.js'
 import { HttpError } from '../http-error.js'
 import { CALL_TIMEOUT_MS, sharedClockMs } from '../messages.js'
-import type { Calls, FromWorker, Output, Peer, Port, ToWorker } from '../messages.js'
+import type { Calls, FromWorker, Output, Peer, ToWorker } from '../messages.js'
 
 /** Calls on the main thread at a time. Others wait here, where they cost no memory for results. */
 const RUNNING_MAX = 8
@@ -14,7 +14,7 @@ const PROBE_TIMEOUT_MS = 500
 const BUSY: Health = { state: 'busy', message: 'The server is busy and does not answer.' }
 
 export class MainThread {
-  readonly #port: Port<ToWorker, FromWorker>
+  readonly post: (message: FromWorker) => void
   /** A call stays after its timeout, so that messages cannot pile up for a blocked thread. */
   readonly #running = new Map<number, (result: Extract<ToWorker, { kind: 'result' }>) => void>()
   readonly #waiting = new Set<() => void>()
@@ -23,24 +23,21 @@ export class MainThread {
   #probe: Promise<Health> | undefined
   #endProbe: ((health: Health) => void) | undefined
 
-  constructor(port: Port<ToWorker, FromWorker>) {
-    this.#port = port
-    port.on('message', (message: ToWorker) => {
-      if (message.kind === 'health') {
-        this.#health = message.health
-        this.#endProbe?.(message.health)
-        this.#probe = undefined
-      } else if (message.kind === 'result') {
-        this.#running.get(message.id)?.(message)
-        this.#running.delete(message.id)
-        const [next] = this.#waiting
-        next?.()
-      }
-    })
+  constructor(post: (message: FromWorker) => void) {
+    this.post = post
   }
 
-  post(message: FromWorker): void {
-    this.#port.postMessage(message)
+  receive(message: ToWorker): void {
+    if (message.kind === 'health') {
+      this.#health = message.health
+      this.#endProbe?.(message.health)
+      this.#probe = undefined
+    } else if (message.kind === 'result') {
+      this.#running.get(message.id)?.(message)
+      this.#running.delete(message.id)
+      const [next] = this.#waiting
+      next?.()
+    }
   }
 
   /** Fails all calls, once the other end is gone. */

@@ -5,16 +5,9 @@ import { Registry } from 'prom-client'
 import type { Metric } from 'prom-client'
 import { COLD_READ_BOUNDS_US } from '../../storage/lmdb/cold-read-stats.js'
 import type { ClusterView, MailboxList, MailboxShard, ServerState } from '../api.js'
+import type { MetricsSnapshot } from '../backend/server-routes.js'
+import type { HostMetrics } from '../host/routing.js'
 import { LATENCY_BOUNDS_US } from '../messages.js'
-import type {
-  CommandFigures,
-  GroupSeries,
-  HostMetrics,
-  MetricsSnapshot,
-  PrefixSeries,
-  ReplicaFigures,
-  ServerFigures,
-} from '../messages.js'
 import { GROUP_METRICS, INFO_METRICS, MAILBOX_METRICS, PREFIX_METRICS } from './metric-definitions.js'
 
 const STATES: readonly ServerState[] = [
@@ -27,6 +20,7 @@ const STATES: readonly ServerState[] = [
   'disk-stalled',
 ]
 
+type Part<Name extends keyof MetricsSnapshot> = NonNullable<MetricsSnapshot[Name]>
 type Labels = Readonly<Record<string, string | number>>
 type Value = number | boolean | null
 
@@ -82,26 +76,26 @@ class Scrape {
     items: readonly T[],
     labelsOf: (item: T) => Labels,
   ): (name: string, help: string, valueOf: (item: T) => Value) => void {
-    const labelled = items.map(item => ({ item, labels: labelsOf(item) }))
+    const labels = items.map(labelsOf)
     return (name, help, valueOf) => {
-      const known = labelled.filter(({ item }) => valueOf(item) !== null)
-      this.add(
-        name,
-        help,
-        known.map(({ item, labels }) => ({ value: Number(valueOf(item)), sharedLabels: labels })),
-      )
+      const series = items.flatMap((item, i) => {
+        const value = valueOf(item)
+        return value === null ? [] : { value: Number(value), sharedLabels: labels[i] }
+      })
+      this.add(name, help, series)
     }
   }
 }
 
-export function renderMetrics(metrics: MetricsSnapshot | HostMetrics): Promise<string> {
+/** @param metrics the answer to a call of '/metrics' */
+export function renderMetrics(metrics: object): Promise<string> {
   const scrape = new Scrape()
-  if ('shards' in metrics) addHost(scrape, metrics)
-  else addSnapshot(scrape, metrics)
+  if (Array.isArray(metrics)) addHost(scrape, metrics)
+  else addSnapshot(scrape, metrics as MetricsSnapshot)
   return scrape.text()
 }
 
-function addHost(scrape: Scrape, { shards }: HostMetrics): void {
+function addHost(scrape: Scrape, shards: HostMetrics): void {
   for (const [shard, { snapshot, restarts }] of shards.entries()) {
     scrape.shard = shard
     scrape.one('host_shard_up', '1 if the shard answered this scrape.', snapshot !== undefined)
@@ -114,7 +108,7 @@ function addSnapshot(scrape: Scrape, { health, server, series, prefixes, mailbox
   scrape.per(STATES, state => ({ state }))('state', '1 for the current state.', state => state === health.state)
   if (server !== undefined) {
     addServer(scrape, server)
-    addCommands(scrape, server.commands)
+    addCommands(scrape, server)
     addColdReads(scrape, server)
     if (server.cluster.enabled) addCluster(scrape, server.cluster)
   }
@@ -123,7 +117,7 @@ function addSnapshot(scrape: Scrape, { health, server, series, prefixes, mailbox
   if (mailboxes !== undefined) addMailboxes(scrape, mailboxes)
 }
 
-function addServer(scrape: Scrape, { fields, databases, replicas, cluster }: ServerFigures): void {
+function addServer(scrape: Scrape, { fields, databases, replicas, cluster }: Part<'server'>): void {
   const role = fields.role === 'master' ? 'primary' : 'replica'
   scrape.one('info', 'Version and role.', 1, { version: fields.millrace_version, role })
   for (const [name, field, help, divisor = 1] of INFO_METRICS) scrape.one(name, help, Number(fields[field]) / divisor)
@@ -136,19 +130,15 @@ function addServer(scrape: Scrape, { fields, databases, replicas, cluster }: Ser
     '1 while this primary lacks the replicas or the role to write.',
     cluster.writeRefusal !== null,
   )
-  addReplicas(scrape, replicas)
-}
-
-function addReplicas(scrape: Scrape, replicas: readonly ReplicaFigures[]): void {
   const perReplica = scrape.per(replicas, ({ address }) => ({ replica: address }))
-  const lagIn = (unit: ReplicaFigures['lagUnit']) => (one: ReplicaFigures) => (one.lagUnit === unit ? one.lag : null)
+  const lagIn = (unit: 'records' | 'bytes') => (one: (typeof replicas)[0]) => (one.lagUnit === unit ? one.lag : null)
   perReplica('replication_online', '1 once the replica has finished its full sync.', replica => replica.online)
   perReplica('replication_lag_records', 'Journal records a Millrace replica has not acknowledged.', lagIn('records'))
   perReplica('replication_lag_bytes', 'Bytes a Redis replica has not acknowledged.', lagIn('bytes'))
   perReplica('replication_ack_age_seconds', "Time since the replica's last acknowledgement.", one => one.lagSeconds)
 }
 
-function addCommands(scrape: Scrape, commands: readonly CommandFigures[]): void {
+function addCommands(scrape: Scrape, { commands }: Part<'server'>): void {
   const perCommand = scrape.per(commands, ({ name }) => ({ command: name }))
   perCommand('commands_total', 'Commands run.', command => command.calls)
   perCommand('commands_failed_total', 'Commands that ran and returned an error.', command => command.failed)
@@ -171,7 +161,7 @@ function addCommands(scrape: Scrape, commands: readonly CommandFigures[]): void 
   scrape.add(name, 'Run time of commands, without waiting.', values, 'histogram')
 }
 
-function addColdReads(scrape: Scrape, { fields, coldReadBuckets }: ServerFigures): void {
+function addColdReads(scrape: Scrape, { fields, coldReadBuckets }: Part<'server'>): void {
   const name = 'cold_read_duration_seconds'
   let count = 0
   const values: Series[] = coldReadBuckets.map((reads, i) => ({
@@ -213,7 +203,7 @@ function addCluster(scrape: Scrape, view: ClusterView): void {
   perNode('cluster_node_in_sync', '1 for a member of the in-sync set.', node => node.inSync)
 }
 
-function addGroups(scrape: Scrape, { groups, omitted, scanning, oldestObservationMs }: GroupSeries): void {
+function addGroups(scrape: Scrape, { groups, omitted, scanning, oldestObservationMs }: Part<'series'>): void {
   const perGroup = scrape.per(groups, ({ db, stream, group }) => ({ db, stream, group }))
   for (const [name, help, valueOf] of GROUP_METRICS) perGroup(name, help, valueOf)
   const jobs = groups.flatMap(({ db, stream, group, queue }) =>
@@ -235,7 +225,7 @@ function addMailboxes(scrape: Scrape, { shards, truncated }: MailboxList): void 
   scrape.one('mailbox_shards_truncated', '1 if the series of some mailbox shards are left out.', truncated)
 }
 
-function addPrefixes(scrape: Scrape, { queues, worst, omitted }: PrefixSeries): void {
+function addPrefixes(scrape: Scrape, { queues, worst, omitted }: Part<'prefixes'>): void {
   const perQueue = scrape.per(queues, ({ db, prefix, group }) => ({ db, prefix, group }))
   for (const [name, help, valueOf] of PREFIX_METRICS) perQueue(name, help, valueOf)
   const perStream = scrape.per(worst, ({ db, prefix, group, stream }) => ({ db, prefix, group, stream }))
