@@ -22,15 +22,10 @@ export interface StartMessage {
 export type ToNode = StartMessage | { readonly kind: 'configure'; readonly settings: Settings } | FromWorker
 export type FromNode = ToWorker | ShardPlace
 
-export interface SupervisorChannel {
-  readonly commandLine: CommandLine
-  readonly httpLink: HttpLink | undefined
-  /** Call once the server exists. */
-  attach(server: MillraceServer): void
-}
+export type SupervisorChannel = NonNullable<Awaited<ReturnType<typeof connectToSupervisor>>>
 
-/** Resolves with undefined if this process has no such supervisor. */
-export async function connectToSupervisor(): Promise<SupervisorChannel | undefined> {
+/** Resolves with undefined if this process has no such supervisor. Call `attach` once the server exists. */
+export async function connectToSupervisor() {
   if (process.env[SUPERVISED_VARIABLE] === undefined || process.send === undefined) return undefined
   delete process.env[SUPERVISED_VARIABLE]
   // SIGKILL, because process.exit() would wait for a running checkpoint. The journal has every acknowledged write.

@@ -6,10 +6,9 @@ import type { Worker } from 'node:worker_threads'
 import { CorruptionError, ReplyError, UsageError } from '../base/errors.js'
 import type { Log } from '../base/log.js'
 import type { ConfigValues } from '../config/config.js'
-import { parseBindAddress } from '../net/bind-address.js'
+import { formatAddress, parseBindAddress } from '../net/bind-address.js'
 import { startWorker } from '../runtime/worker-thread.js'
 import type { ApiFailure, Health } from './api.js'
-import { addressOf } from './backend/logins.js'
 import { HttpError } from './http-error.js'
 import type { Call, FromWorker, ListenSettings, ToWorker } from './messages.js'
 
@@ -65,7 +64,7 @@ export class HttpService {
     if (this.#closed) return
     this.#timer = setInterval(() => this.#guarded(() => this.#tick()), TICK_MS).unref()
     if (link !== undefined) return
-    const address = addressOf({ ip: parseBindAddress(httpBind[0]).host, port })
+    const address = formatAddress(parseBindAddress(httpBind[0]).host, port)
     this.#host.log.notice(`The console and metrics are at ${httpTls ? 'https' : 'http'}://${address}/`)
   }
 

@@ -2,34 +2,10 @@
 // Redis' names stand in commands/info.
 
 import { performance } from 'node:perf_hooks'
-import type { CommandStat, RateName, Stats } from '../commands/table/server.js'
+import { CommandStat, Counters } from '../commands/table/server.js'
+import type { RateName, Stats } from '../commands/table/server.js'
 import { LatencyHistogram } from './latency-histogram.js'
 import { Rates } from './rates.js'
-
-class Counters {
-  connectionsReceived = 0
-  commandsProcessed = 0
-  netInputBytes = 0
-  netOutputBytes = 0
-  netReads = 0
-  netWrites = 0
-  netRequests = 0
-  netBatches = 0
-  queryLimitDisconnections = 0
-  slowReaderDisconnections = 0
-  outputLimitDisconnections = 0
-  cycleExpiredKeys = 0
-  cycleExpiredFields = 0
-  expireCycleMs = 0
-  rejectedConnections = 0
-  expiredKeys = 0
-  expiredFields = 0
-  evictedKeys = 0
-  evictedClients = 0
-  evictedScripts = 0
-  totalErrorReplies = 0
-  unexpectedErrorReplies = 0
-}
 
 export class ServerStats extends Counters implements Stats {
   readonly commands = new Map<string, RowStat>()
@@ -105,14 +81,7 @@ export class ServerStats extends Counters implements Stats {
 
 const ERROR_CODES_MAX = 128
 
-export class RowStat implements CommandStat {
-  calls = 0
-  usec = 0
-  rejectedCalls = 0
-  failedCalls = 0
-  slowCalls = 0
-  slowUsec = 0
-  slowUsecMax = 0
+export class RowStat extends CommandStat {
   readonly histogram = new LatencyHistogram()
 
   countSlow(us: number): void {

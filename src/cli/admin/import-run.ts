@@ -1,13 +1,14 @@
 // What `millrace import` and `millrace cluster import` share: their options, and loading files with progress.
 
 import { statSync } from 'node:fs'
+import { batches } from '../../base/batches.js'
 import { UsageError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
 import { Config } from '../../config/config.js'
-import type { ConfigValues } from '../../config/config.js'
 import type { Directive } from '../../config/config-file.js'
+import { utf8Bytes } from '../../http/names.js'
 import { importFiles } from '../../server/import/import-files.js'
-import type { ImportOptions, ImportReport } from '../../server/import/import-files.js'
+import type { ImportOptions } from '../../server/import/import-files.js'
 import { Progress } from './progress.js'
 import type { Flags } from './tool-arguments.js'
 
@@ -20,33 +21,23 @@ export const IMPORT_OPTIONS = {
 
 type ImportFlags = Flags<typeof IMPORT_OPTIONS>
 
-export class ImportRun {
-  readonly bytes: number
-  /** The defaults, with the given memory budget. */
-  readonly values: ConfigValues
-  readonly #files: readonly string[]
-  readonly #options: ImportOptions
+export type ImportRun = ReturnType<typeof importRun>
 
-  /** @throws UsageError */
-  constructor(files: readonly string[], flags: ImportFlags, output: ToolOutput, origin?: ImportOptions['origin']) {
-    const { memoryBudget, skipModules, allowTruncated, renameCommand = [] } = flags
-    this.values = Config.fromCommandLine(memoryBudget === undefined ? [] : ['--memory-budget', memoryBudget]).values
-    this.bytes = files.reduce((sum, path) => sum + statSync(path).size, 0)
-    this.#files = files
-    const progress = new Progress(output, 'imported % bytes', this.bytes)
-    this.#options = {
-      origin,
-      skipModules,
-      allowTruncated,
-      renames: renamesOf(renameCommand),
-      settings: { memoryBudget: this.values.memoryBudget },
-      onProgress: done => progress.update(done),
-    }
+/** `values` are the defaults, with the given memory budget. @throws UsageError */
+export function importRun(files: string[], flags: ImportFlags, output: ToolOutput, origin?: ImportOptions['origin']) {
+  const { memoryBudget, skipModules, allowTruncated, renameCommand = [] } = flags
+  const { values } = Config.fromCommandLine(memoryBudget === undefined ? [] : ['--memory-budget', memoryBudget])
+  const bytes = files.reduce((sum, path) => sum + statSync(path).size, 0)
+  const progress = new Progress(output, 'imported % bytes', bytes)
+  const options: ImportOptions = {
+    origin,
+    skipModules,
+    allowTruncated,
+    renames: renamesOf(renameCommand),
+    settings: { memoryBudget: values.memoryBudget },
+    onProgress: done => progress.update(done),
   }
-
-  into(dir: string, signal: AbortSignal): Promise<ImportReport> {
-    return importFiles(this.#files, dir, { ...this.#options, signal })
-  }
+  return { bytes, values, into: (dir: string, signal: AbortSignal) => importFiles(files, dir, { ...options, signal }) }
 }
 
 /** SIGINT and SIGTERM abort the signal with a UsageError while `work` runs. */
@@ -58,10 +49,6 @@ export async function interruptible<T>(work: (signal: AbortSignal) => Promise<T>
 }
 
 function renamesOf(names: readonly string[]): Directive[] {
-  const words = names.map(name => Buffer.from(name).latin1Slice())
-  return Array.from({ length: Math.ceil(words.length / 2) }, (_, i) => ({
-    name: 'rename-command',
-    words: words.slice(2 * i, 2 * i + 2),
-    where: 'command line',
-  }))
+  const pairs = batches(names.values().map(utf8Bytes), { items: 2 })
+  return Array.from(pairs, words => ({ name: 'rename-command', words, where: 'command line' }))
 }

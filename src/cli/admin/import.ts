@@ -4,7 +4,7 @@ import { withRuntimeTuning } from '../../runtime/tuning.js'
 import { sourceFiles } from '../../server/import/import-source.js'
 import { isRedisFile } from '../../storage/data-directory.js'
 import { buildDirectory } from './directory-copy.js'
-import { IMPORT_OPTIONS, ImportRun, interruptible } from './import-run.js'
+import { IMPORT_OPTIONS, importRun, interruptible } from './import-run.js'
 import { tool } from './tool-arguments.js'
 
 export const importTool = tool('import', {
@@ -14,11 +14,10 @@ export const importTool = tool('import', {
   ...IMPORT_OPTIONS,
   '--json': 'the report as JSON',
 }).action(async ([source], { dir, json, ...flags }, output) => {
-  const run = new ImportRun(sourceFiles(source), flags, output)
-  const { bytes, values } = run
+  const { bytes, values, into } = importRun(sourceFiles(source), flags, output)
   const mayStay = (name: string): boolean => isRedisFile(name) || /\.(conf|acl|log|pid)$/.test(name)
   const { keys, libraries, databases, skipped } = await interruptible(signal =>
-    withRuntimeTuning(true, () => buildDirectory(dir, draft => run.into(draft, signal), mayStay)),
+    withRuntimeTuning(true, () => buildDirectory(dir, draft => into(draft, signal), mayStay)),
   )
   if (json === true) output.out(`${JSON.stringify({ source, dir, bytes, keys, libraries, databases, skipped })}\n`)
   else {

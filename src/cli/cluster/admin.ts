@@ -14,6 +14,7 @@ import type { NodeRecord } from '../../cluster/records.js'
 import { ClusterStore } from '../../cluster/store.js'
 import type { Change } from '../../cluster/store.js'
 import type { Topology } from '../../cluster/topology.js'
+import { formatAddress } from '../../net/bind-address.js'
 import { tool } from '../admin/tool-arguments.js'
 import type { Flags, Syntax } from '../admin/tool-arguments.js'
 import { connectTool, serverTarget, TLS_OPTIONS, wholeNumber } from '../admin/tool-connection.js'
@@ -69,10 +70,6 @@ function parseAddress(address: string): { host: string; port: string } {
   const [, ipv6, name, port] = /^(?:\[([\w:.%]+)\]|([\w.-]+)):(\d{1,5})$/.exec(address) ?? []
   if (Number(port) > 0 && Number(port) <= 65_535) return { host: ipv6 ?? name, port }
   throw new UsageError(`a node's address is HOST:PORT, not '${address.replace(/^.*@/s, '...@')}'`)
-}
-
-function formatAddress(host: string, port: number): string {
-  return `${host.includes(':') ? `[${host}]` : host}:${port}`
 }
 
 /** A change made on top of records that are out of date would hide that they are. */

@@ -11,10 +11,11 @@ import { silentLog } from '../../base/log.js'
 import type { ToolOutput } from '../../base/tool.js'
 import { startServer } from '../../index.js'
 import { withRuntimeTuning } from '../../runtime/tuning.js'
+import type { ImportRun } from '../admin/import-run.js'
 import { serverTarget } from '../admin/tool-connection.js'
 import { sourceFiles } from '../../server/import/import-source.js'
 import { Endpoint } from '../admin/endpoint.js'
-import { IMPORT_OPTIONS, ImportRun, interruptible } from '../admin/import-run.js'
+import { IMPORT_OPTIONS, importRun, interruptible } from '../admin/import-run.js'
 import { Verification } from '../admin/verify.js'
 import { ServerPair } from '../admin/verify-pair.js'
 import { subcommand } from './admin.js'
@@ -31,7 +32,7 @@ export const importCommand = subcommand('import', {
 }).action(async (admin, sources, { replace = false, tempDir = tmpdir(), ...flags }) => {
   const { output } = admin
   const origin = sources.length > 1 ? 'shards' : 'server'
-  const run = new ImportRun(sources.flatMap(sourceFiles), flags, output, origin)
+  const run = importRun(sources.flatMap(sourceFiles), flags, output, origin)
   const withCluster = async <T>(use: (cluster: Endpoint) => Promise<T>): Promise<T> => {
     using cluster = await connectCluster(admin)
     return await use(cluster)

@@ -1,7 +1,6 @@
 // Which shard of a recovered cluster gets each slot, and what becomes of keys in slots that their shard does not get.
 
 import { compareVersions, mapVersionOf, newestOf } from '../../cluster/evidence/shard-evidence.js'
-import type { ShardEvidence } from '../../cluster/evidence/shard-evidence.js'
 import { SLOT_COUNT } from '../../cluster/records.js'
 import type { SlotRange } from '../../cluster/records.js'
 import { formatSpans, rangesOfOwners, slotsIn, spansOf } from '../../cluster/reshard/plan.js'
@@ -19,27 +18,12 @@ export interface RecoveredSlots {
 }
 
 /** A shard, by what the data of its primary says. */
-class Holder {
-  readonly id: string
-  readonly name: string
-  readonly evidence: ShardEvidence | undefined
-  readonly keys: ReadonlyMap<number, number>
-  readonly held: ReadonlySet<number>
-  readonly moving: ReadonlySet<number>
-
-  constructor({ record, best }: RecoveredShard) {
-    this.id = record.id
-    this.name = best.address
-    this.evidence = best.evidence?.shard.id === record.id ? best.evidence : undefined
-    this.keys = new Map(best.keys)
-    this.held = new Set(slotsIn(this.evidence?.held?.slots ?? []))
-    this.moving = new Set(slotsIn(this.evidence?.move?.slots ?? []))
-  }
-
-  /** It has taken part in every move, whether or not it has seen the end. */
-  get isCurrent(): boolean {
-    return this.evidence?.held !== undefined && this.evidence.copy === undefined
-  }
+function holderOf({ record: { id }, best }: RecoveredShard) {
+  const evidence = best.evidence?.shard.id === id ? best.evidence : undefined
+  const [held, moving] = [evidence?.held, evidence?.move].map(part => new Set(slotsIn(part?.slots ?? [])))
+  // It has taken part in every move, whether or not it has seen the end.
+  const isCurrent = evidence?.held !== undefined && evidence.copy === undefined
+  return { id, name: best.address, evidence, keys: new Map(best.keys), held, moving, isCurrent }
 }
 
 /** Slots by the sentence or pair of shards that they belong to. */
@@ -54,7 +38,7 @@ class SlotLists extends Map<string, number[]> {
 }
 
 export function recoverSlots(topology: Topology, shards: readonly RecoveredShard[]): RecoveredSlots {
-  const holders = shards.map(shard => new Holder(shard))
+  const holders = shards.map(holderOf)
   const byAge = holders.filter(({ held }) => held.size > 0)
   byAge.sort((a, b) => compareVersions(b.evidence!.held!, a.evidence!.held!))
   const mapped = newestOwners(topology, shards)
@@ -64,7 +48,7 @@ export function recoverSlots(topology: Topology, shards: readonly RecoveredShard
     const named = holders.find(({ id }) => id === mapped[slot])
     const proven = named?.isCurrent === true ? named : byAge.find(({ held }) => held.has(slot))
     const having = holders.filter(({ keys }) => keys.has(slot)).sort((a, b) => b.keys.get(slot)! - a.keys.get(slot)!)
-    const isLeftover = ({ held, moving }: Holder): boolean =>
+    const isLeftover = ({ held, moving }: ReturnType<typeof holderOf>): boolean =>
       proven !== undefined && (held.has(slot) || moving.has(slot))
     const expected = proven ?? named
     const unexplained = expected?.keys.has(slot) === true ? undefined : having.find(one => !isLeftover(one))

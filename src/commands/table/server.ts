@@ -15,47 +15,51 @@ import type { Scripts } from './scripts.js'
 import type { Session, SubscriptionKind, TrackingOptions } from './session.js'
 import type { CommandTable } from './table.js'
 
-export interface CommandStat {
-  calls: number
-  usec: number
-  rejectedCalls: number
-  failedCalls: number
+export class CommandStat {
+  calls = 0
+  usec = 0
+  rejectedCalls = 0
+  failedCalls = 0
   /** Calls that went into the slow log. */
-  slowCalls: number
-  slowUsec: number
-  slowUsecMax: number
+  slowCalls = 0
+  slowUsec = 0
+  slowUsecMax = 0
 }
 
 export type RateName = 'commands' | 'inputBytes' | 'outputBytes' | 'loopCycles' | 'loopUs'
 
 /** Counters of INFO, reset by CONFIG RESETSTAT. */
-export interface Stats {
-  connectionsReceived: number
-  commandsProcessed: number
-  netInputBytes: number
-  netOutputBytes: number
-  netReads: number
-  netWrites: number
+export class Counters {
+  connectionsReceived = 0
+  commandsProcessed = 0
+  netInputBytes = 0
+  netOutputBytes = 0
+  netReads = 0
+  netWrites = 0
   /** Sums of Traffic.requests and Traffic.batches. */
-  netRequests: number
-  netBatches: number
-  rejectedConnections: number
-  queryLimitDisconnections: number
-  outputLimitDisconnections: number
-  slowReaderDisconnections: number
+  netRequests = 0
+  netBatches = 0
+  rejectedConnections = 0
+  queryLimitDisconnections = 0
+  outputLimitDisconnections = 0
+  slowReaderDisconnections = 0
   /** The share of the expire cycle in `expiredKeys` and `expiredFields`, and the time that it took. */
-  cycleExpiredKeys: number
-  cycleExpiredFields: number
-  expireCycleMs: number
-  expiredKeys: number
+  cycleExpiredKeys = 0
+  cycleExpiredFields = 0
+  expireCycleMs = 0
+  expiredKeys = 0
   /** Fields of hashes. */
-  expiredFields: number
-  evictedKeys: number
-  evictedClients: number
+  expiredFields = 0
+  evictedKeys = 0
+  evictedClients = 0
+  evictedScripts = 0
+  totalErrorReplies = 0
+  unexpectedErrorReplies = 0
+}
+
+export interface Stats extends Counters {
   keyspaceHits: number
   keyspaceMisses: number
-  totalErrorReplies: number
-  unexpectedErrorReplies: number
   /** By full command name. */
   readonly commands: Map<string, CommandStat>
   /** By error code ('ERR', 'WRONGTYPE'). */

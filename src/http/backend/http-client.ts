@@ -5,13 +5,13 @@ import { NO_TRANSPORT } from '../../exec/clients/no-transport.js'
 import { ClientSession } from '../../exec/clients/session.js'
 import type { Transport } from '../../exec/clients/transport.js'
 import type { Executor } from '../../exec/executor.js'
+import { formatAddress } from '../../net/bind-address.js'
 import { requestOf } from '../../resp/request.js'
 import type { ApiFailure } from '../api.js'
 import { HttpError } from '../http-error.js'
 import { sharedClockMs } from '../messages.js'
 import type { Call } from '../messages.js'
 import { bytesToName, toName } from '../names.js'
-import { addressOf } from './logins.js'
 
 export interface ClientHost {
   readonly executor: Executor
@@ -112,7 +112,7 @@ export class HttpClient {
   }
 
   #transport(): Transport {
-    return { ...NO_TRANSPORT, address: addressOf(this.#call.peer) }
+    return { ...NO_TRANSPORT, address: formatAddress(this.#call.peer.ip, this.#call.peer.port) }
   }
 
   #identify(session: ClientSession, db: number): ClientSession {

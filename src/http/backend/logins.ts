@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto'
 import type { AclUser } from '../../commands/acl/acl-user.js'
 import type { Server } from '../../commands/table/server.js'
-import { isLoopback } from '../../net/bind-address.js'
+import { formatAddress, isLoopback } from '../../net/bind-address.js'
 import { HttpError } from '../http-error.js'
 import type { Peer } from '../messages.js'
 import { Sessions } from './sessions.js'
@@ -17,10 +17,6 @@ interface Login {
 
 export const LOGIN_REVOKED = 'Your login has ended, because its password was removed, or its user disabled or deleted.'
 const LOGIN_LOST = 'Your login has ended, because the server has restarted or the login was too old.'
-
-export function addressOf({ ip, port }: Peer): string {
-  return `${ip.includes(':') ? `[${ip}]` : ip}:${port}`
-}
 
 export class Logins {
   readonly #sessions: Sessions<Login>
@@ -74,7 +70,7 @@ export class Logins {
     const username = name || 'default'
     const user = users.get(username)
     if (user?.accepts(password) === true) return user
-    const clientInfo = `addr=${addressOf(peer)} name=http`
+    const clientInfo = `addr=${formatAddress(peer.ip, peer.port)} name=http`
     users.log.add({ reason: 'auth', context: 'toplevel', object: 'AUTH', username, clientInfo, atMs: clock.nowMs() })
     throw new HttpError('unauthorized', 'The user name or password is wrong, or the user is disabled.')
   }

@@ -3,9 +3,9 @@
 import { SLOT_COUNT } from 'millrace-client/shared/hash-slot'
 import type { Cluster, NodeView } from '../../commands/table/cluster.js'
 import type { Server } from '../../commands/table/server.js'
+import { formatAddress } from '../../net/bind-address.js'
 import type { ClusterNode, ClusterView } from '../api.js'
 import { toName } from '../names.js'
-import { addressOf } from './logins.js'
 
 type Topology = Omit<ClusterView, 'writeRefusal'>
 
@@ -30,7 +30,7 @@ function shardedView({ replication }: Server, cluster: Cluster): Topology {
   const lags = replication.replicaLags?.() ?? []
   const node = ({ id, ip, port, tlsPort, health }: NodeView, role: ClusterNode['role']): ClusterNode => ({
     id,
-    address: addressOf({ ip, port: port || tlsPort }),
+    address: formatAddress(ip, port || tlsPort),
     role,
     self: id === cluster.myId,
     online: health !== 'fail',

@@ -15,7 +15,7 @@ import { MIB, PORT_MAX } from '../../../config/option.js'
 import { beforeSecrets } from '../../../config/redaction.js'
 import { replicationTlsOptions, serverTlsOptions, tlsPath } from '../../../config/tls-options.js'
 import { utf8Bytes } from '../../../http/names.js'
-import { isLoopback, parseBindAddress } from '../../../net/bind-address.js'
+import { formatAddress, isLoopback, parseBindAddress } from '../../../net/bind-address.js'
 import { defaultReserve } from '../../../storage/disk/space-policy.js'
 import { volumeOf } from '../../../storage/disk/volume.js'
 import type { Settings } from '../../supervisor-channel.js'
@@ -94,8 +94,7 @@ export class HostSettings {
   /** Where the supervisor connects to a shard. */
   addressOf(index: number): string {
     const { tlsReplication, tlsPort, port } = this.shardValues
-    const host = this.localHost.includes(':') ? `[${this.localHost}]` : this.localHost
-    return `${host}:${(tlsReplication ? tlsPort : port) + index}`
+    return formatAddress(this.localHost, (tlsReplication ? tlsPort : port) + index)
   }
 
   /** Whether shard `index` could announce the address of `node`. The announced address depends on its ACL users. */
