@@ -50,7 +50,8 @@ export const restoreTool = tool('restore', {
       throw new UsageError(`${backup} is a host's folder or a backup, which holds one moment. Name an archive.`)
     const plans = await findPoint(backup, flags, output)
     const restored = await buildDirectory(folder, draft => restorePoint(plans, draft, flags, output))
-    return output.out(`${folder}: ${restored}\n`)
+    output.out(`${folder}: ${restored}\n`)
+    return
   }
   if (flags.check === true) for (const path of dataDirectoriesIn(backup)) await refuseCorrupt(path, output)
   const copy = (from: string, to: string): Promise<CopyReport> => copyDirectory(from, to, output)

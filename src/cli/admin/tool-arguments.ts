@@ -38,7 +38,7 @@ export type Flags<Table> = { readonly [Key in keyof Table as NameOf<Key>]?: Valu
 /** The action runs unless help was asked for. It resolves with the exit status, or with nothing for 0. */
 export function tool<Table extends Syntax>(name: string, syntax: Table) {
   return {
-    action(run: (args: string[], flags: Flags<Table>, output: ToolOutput) => Promise<number | void>): ToolRun {
+    action(run: (args: string[], flags: Flags<Table>, output: ToolOutput) => Promise<number | undefined>): ToolRun {
       return async (argv, output) => {
         const command = commandOf(name, syntax, output)
         try {

@@ -46,7 +46,7 @@ type AdminFlags = Partial<Flags<typeof ADMIN_OPTIONS>> & { readonly etcd: string
 
 /** As tool(), with the options that all subcommands have. A failure is reported in one line. */
 export function subcommand<Table extends Syntax>(name: string, syntax: Table) {
-  const action = (act: (admin: ClusterAdmin, args: string[], flags: Flags<Table>) => Promise<number | void>) => {
+  const action = (act: (admin: ClusterAdmin, args: string[], flags: Flags<Table>) => Promise<number | undefined>) => {
     const whole: Syntax & typeof ADMIN_OPTIONS = { ...syntax, ...ADMIN_OPTIONS }
     const run = tool(`cluster ${name}`, whole).action(async (args, flags, output) => {
       let admin: ClusterAdmin | undefined

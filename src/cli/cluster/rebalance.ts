@@ -6,12 +6,13 @@ import { cancelled, isSpan, PLAN_KEY, planOf, slotsIn } from '../../cluster/resh
 import type { Move } from '../../cluster/reshard/plan.js'
 import { balancingMoves, movesTo } from '../../cluster/reshard/planner.js'
 import type { Topology } from '../../cluster/topology.js'
+import type { Flags } from '../admin/tool-arguments.js'
 import { subcommand } from './admin.js'
 import type { ClusterAdmin } from './admin.js'
 import { existingShard, findShard } from './shard-names.js'
 import { countSlots, describeMove, makeMoves, startMoves, untilMade } from './slot-moves.js'
 
-export const rebalanceCommand = subcommand('rebalance', {
+const SYNTAX = {
   summary: 'Moves slots online until all shards have equally many.',
   '--slots <list>': 'move only these, such as 0-99,512',
   '--to <shard>': 'their new shard, given by its id or one of its nodes',
@@ -19,9 +20,15 @@ export const rebalanceCommand = subcommand('rebalance', {
   '--force': 'DELETE the keys that a shard has hidden in the slots that it gets',
   '--no-wait': 'return as soon as the nodes have the plan',
   '--cancel': { help: 'stop the moves in progress', conflicts: ['slots', 'to', 'dryRun'] },
-}).action(async (admin, _, { slots, to, dryRun, wait, force, cancel }) => {
-  const print = (line: string): void => admin.output.out(`${line}\n`)
-  if (cancel === true) return print(await cancelMoves(admin, wait))
+}
+
+type Options = Flags<typeof SYNTAX>
+
+export const rebalanceCommand = subcommand('rebalance', SYNTAX).action(async (admin, _, options) => {
+  admin.output.out(`${await (options.cancel === true ? cancel : rebalance)(admin, options)}\n`)
+})
+
+async function rebalance(admin: ClusterAdmin, { slots, to, dryRun, wait, force }: Options): Promise<string> {
   if ((slots === undefined) !== (to === undefined)) throw new UsageError('--slots and --to go together')
   const chosen = slots === undefined ? [] : parseSlots(slots)
   const target = to === undefined ? undefined : await findShard(admin, to)
@@ -30,14 +37,14 @@ export const rebalanceCommand = subcommand('rebalance', {
   const topology = await admin.topology()
   if (dryRun === true) {
     const moves = choose(topology)
-    for (const move of moves) print(describeMove(admin, topology, move))
-    return print(`Would move ${countSlots(moves)} slots`)
+    const lines = moves.map(move => describeMove(admin, topology, move))
+    return [...lines, `Would move ${countSlots(moves)} slots`].join('\n')
   }
   const count = wait ? await makeMoves(admin, choose, force) : countSlots(await startMoves(admin, choose, force))
-  print(count === 0 ? 'No slots are left to move' : `${wait ? 'Moved' : 'Moving'} ${count} slots`)
-})
+  return count === 0 ? 'No slots are left to move' : `${wait ? 'Moved' : 'Moving'} ${count} slots`
+}
 
-async function cancelMoves(admin: ClusterAdmin, wait: boolean): Promise<string> {
+async function cancel(admin: ClusterAdmin, { wait }: Options): Promise<string> {
   if (planOf(await admin.topology()) === undefined) return 'No slots are being moved'
   await admin.update(topology => {
     const plan = planOf(topology)

@@ -28,18 +28,16 @@ export const recoverCommand = subcommand('recover', {
   const topology = await admin.store.refresh()
   const plan = planRecovery(topology, copies)
   admin.output.out(formatPlan(plan))
-  if (plan.writes.length === 0)
-    return admin.output.out("etcd's records agree with the nodes; there is nothing to recover.\n")
-  if (yes !== true) {
-    return admin.output.out(
-      `Nothing was changed. To carry this out, add --yes${plan.risks.length > 0 ? ' --force' : ''}\n`,
-    )
-  }
-  if (plan.risks.length > 0 && force !== true) {
+  if (plan.writes.length === 0) {
+    admin.output.out("etcd's records agree with the nodes; there is nothing to recover.\n")
+  } else if (yes !== true) {
+    admin.output.out(`Nothing was changed. To carry this out, add --yes${plan.risks.length > 0 ? ' --force' : ''}\n`)
+  } else if (plan.risks.length > 0 && force !== true) {
     throw new UsageError('nothing was changed. Resolve what MAY LOSE WRITES, or add --force to accept the loss')
+  } else {
+    await carryOut(admin, topology, plan)
+    admin.output.out(formatStatus(await readStatus(admin)))
   }
-  await carryOut(admin, topology, plan)
-  admin.output.out(formatStatus(await readStatus(admin)))
 })
 
 /** Resolves once the shards serve. @param basis the records that the plan was made from */

@@ -160,7 +160,8 @@ async function readNode(admin: ClusterAdmin, topology: Topology, id: string): Pr
 
 export function formatStatus({ state, slotsServed, etcd, shards, spares, resharding }: ClusterStatus): string {
   const sections = shards.map(shard => {
-    const heading = `Shard ${shard.id}: ${shard.state}, epoch ${shard.epoch}, slots ${formatSpans(shard.slots) || 'none'}`
+    const slots = formatSpans(shard.slots) || 'none'
+    const heading = `Shard ${shard.id}: ${shard.state}, epoch ${shard.epoch}, slots ${slots}`
     return [heading, ...shard.nodes.map(formatNode), ...(shard.advice === undefined ? [] : [`  ${shard.advice}`])]
   })
   if (spares.length > 0) sections.push(['In no shard:', ...spares.map(formatNode)])
