@@ -30,7 +30,7 @@ import { PolicyOutcome } from '../delivery/policy-outcome.js'
 import { setIdleSince } from '../policy/idle.js'
 import { EFFECT_FRAMING_BYTES } from '../policy/policies.js'
 import { trueCronMs } from '../schedule/rules.js'
-import { startAging } from './stream-aging.js'
+import { advanceAging } from './stream-aging.js'
 
 const BATCH = 256
 const BATCH_BYTES = 1 << 20
@@ -70,7 +70,8 @@ export function retimeStream(ctx: CommandContext, key: string, stream: StreamVal
   const isMarked = isIdle(stream) && idleExpiryMs(stream) !== undefined
   const idleMs = isMarked ? steps.restarted(policy.counter(IDLE_SINCE), ctx.nowMs) : undefined
   if (idleMs !== undefined) setIdleSince(ctx, key, stream, idleMs)
-  if (steps.isBehind) startAging(ctx, key, stream)
+  // A step back may have left IDs and marks in the future.
+  if (steps.isBehind) policy.wakeAt(advanceAging(ctx, key, stream))
   return walk<Buffer>(steps, stream, 'schedule', from => retimeScheduled(ctx, key, stream, from))
 }
 

@@ -9,11 +9,6 @@ import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { EFFECT_FRAMING_BYTES, ID_ARGUMENT_BYTES } from '../policy/policies.js'
 
-/** After the clock has stepped back, which may have left IDs and marks in the future. */
-export function startAging(ctx: CommandContext, key: string, stream: StreamValue): void {
-  policyOf(stream)!.wakeAt(advanceAging(ctx, key, stream))
-}
-
 /** Marks the entries that need it, and removes the marks of entries that are gone. Returns when a new mark expires. */
 export function advanceAging(ctx: CommandContext, key: string, stream: StreamValue): number {
   const { nowMs } = ctx

@@ -28,16 +28,12 @@ import { afterAcknowledgement } from '../policy/acknowledged.js'
 import { openGroup } from '../../stream/groups/preload.js'
 import { idsOfBlock, takeIdBlock } from '../../stream/write/reference-policy.js'
 
-const IDS_ERRORS = { notPositive: streamErrors.nackIdsNotPositive, mismatch: streamErrors.nackIdsMismatch }
+export const IDS_ERRORS = { notPositive: streamErrors.nackIdsNotPositive, mismatch: streamErrors.nackIdsMismatch }
 const Answer = { Finished: 0, Waiting: 1, InFlight: 2 } as const
 
-interface GroupEntries {
-  readonly key: string
-  readonly group: string
-  readonly ids: readonly StreamId[]
-}
+type GroupEntries = ReturnType<typeof parseEntries>
 
-function parseEntries(a: Args): GroupEntries {
+function parseEntries(a: Args) {
   const names = { key: a.key(), group: a.text() }
   if (!a.take('IDS')) throw new ReplyError(streamErrors.nackIdsMissing)
   const block = takeIdBlock(a, IDS_ERRORS)
@@ -61,7 +57,7 @@ function statusesOf(ctx: CommandContext, { key, group, ids }: GroupEntries): Ent
   return ids.map(id => statusOf(found.stream, found.group, id))
 }
 
-export const xstatus = defineQueueCommand<GroupEntries>({
+export const xstatus = defineQueueCommand({
   name: 'xstatus',
   arity: -6,
   flags: Flag.ReadOnly | Flag.Fast,
@@ -125,7 +121,7 @@ export function cancelEntries(ctx: CommandContext, { key, group: name, ids }: Gr
   return answers
 }
 
-export const xcancel = defineQueueCommand<GroupEntries>({
+export const xcancel = defineQueueCommand({
   name: 'xcancel',
   arity: -6,
   flags: Flag.Write | Flag.Fast,

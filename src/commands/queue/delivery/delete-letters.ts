@@ -2,7 +2,6 @@
 
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { STREAM_ID_TEXT_BYTES_MAX } from '../../../base/stream-id.js'
-import type { StreamId } from '../../../base/stream-id.js'
 import { wordsOf } from '../../../types/queue/delivery/entry-fields.js'
 import { preloadEntries } from '../../../types/stream/preload.js'
 import { pagedStream } from '../../stream/forms.js'
@@ -22,13 +21,9 @@ import { PolicyOutcome } from './policy-outcome.js'
 /** The most bytes that an ID takes in the journal. */
 const ID_BYTES = STREAM_ID_TEXT_BYTES_MAX + 16
 
-interface Deletion {
-  readonly key: string
-  readonly name: string
-  readonly letterIds: readonly StreamId[]
-}
+type Deletion = ReturnType<typeof parseDeletion>
 
-function parseDeletion(a: Args): Deletion {
+function parseDeletion(a: Args) {
   const [key, name] = [a.key(), a.text()]
   if (!a.take('LETTERS')) throw new ReplyError(replyErrors.syntax)
   const letterIds = takeIdList(a, 'LETTERS')
@@ -59,7 +54,7 @@ function deleteLetters(ctx: CommandContext, { key, name, letterIds }: Deletion):
   return ids.length
 }
 
-export const xdelletters = defineQueueCommand<Deletion>({
+export const xdelletters = defineQueueCommand({
   name: 'xdelletters',
   arity: -6,
   flags: Flag.Write | Flag.Frees,

@@ -1,6 +1,7 @@
 // How much a policy may store when disk space is short. The rules are those of stream/groups/disk-limits.ts.
 
 import { DiskLevel } from '../../../base/disk-headroom.js'
+import { ReplyError } from '../../../base/errors.js'
 import { deliveryOf, jobsOfGroup, limitsOf } from '../../../types/queue/accessors.js'
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
 import { JOB_CLAIM_BYTES } from '../../../types/queue/jobs/job-records.js'
@@ -39,6 +40,12 @@ export function lookAheadMax(ctx: CommandContext): number {
 /** Milliseconds until a blocked reader under a policy should see whether there is more room; Infinity for never. */
 export function nextRoomMs(ctx: CommandContext, group: StreamGroup): number {
   return limitsConsumers(ctx) && group.hasNew() ? SPACE_POLL_MS : Infinity
+}
+
+/** Transactions and scripts are judged before they begin. @throws ReplyError */
+export function requireGrowthRoom(ctx: CommandContext, bytes: number): void {
+  const refusal = ctx.isTopLevel ? ctx.server.durability.disk.refusal('growth', bytes) : undefined
+  if (refusal !== undefined) throw new ReplyError(refusal)
 }
 
 /** Before XNACK makes a policy hold `rows`. @throws ReplyError */

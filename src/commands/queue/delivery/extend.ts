@@ -3,12 +3,11 @@
 import { DiskLevel } from '../../../base/disk-headroom.js'
 import { ReplyError } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
-import type { StreamId } from '../../../base/stream-id.js'
 import { deliveryOf } from '../../../types/queue/accessors.js'
 import { preloadMarks } from '../../../types/queue/scheduler/preload-turns.js'
 import type { Pending } from '../../../types/stream/pel/pending.js'
 import { preloadPending } from '../../../types/stream/preload.js'
-import type { Count } from '../../../types/stream/stream-api.js'
+import { writeValue } from '../../shared/reply-fields.js'
 import { diskReaches } from '../../shared/room.js'
 import { withRoom } from '../../stream/forms.js'
 import { noteSeen } from '../../stream/groups/consumers.js'
@@ -16,7 +15,9 @@ import { groupOf, streamToWrite } from '../../stream/lookup.js'
 import type { KeyedGroup } from '../../stream/target.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
-import { defineStreamCommand, Flag, keysAt } from '../../table/spec.js'
+import { Flag } from '../../table/spec.js'
+import { defineQueueCommand, UPDATES_KEY } from '../define.js'
+import { IDS_ERRORS } from './cancel.js'
 import { takeDeliveryNumber } from './failures.js'
 import { PolicyOutcome } from './policy-outcome.js'
 import { takeOwnToken, takeProgress } from '../jobs/job-arguments.js'
@@ -26,26 +27,16 @@ import { ClaimOutcome } from '../../stream/groups/outcomes.js'
 import { openGroup } from '../../stream/groups/preload.js'
 import { idsOfBlock, takeIdBlock } from '../../stream/write/reference-policy.js'
 
-const IDS_ERRORS = { notPositive: streamErrors.nackIdsNotPositive, mismatch: streamErrors.nackIdsMismatch }
 const PROGRESS_MISMATCH = 'ERR PROGRESS needs one value for each ID'
 const Answer = { Cancelled: -1, Lost: 0, Extended: 1 } as const
 
-interface Extend {
-  readonly key: string
-  readonly group: string
-  readonly consumer: string
-  readonly ids: readonly StreamId[]
-  /** DELIVERY: the command applies only to deliveries with this number. */
-  readonly number: Count | undefined
-  /** PROGRESS: one value for each ID. */
-  readonly progress: readonly string[] | undefined
-  readonly token: string | undefined
-}
+type Extend = ReturnType<typeof parseExtend>
 
-function parseExtend(a: Args): Extend {
+function parseExtend(a: Args) {
   const names = { key: a.key(), group: a.text(), consumer: a.text() }
   if (!a.take('IDS')) throw new ReplyError(streamErrors.nackIdsMissing)
   const block = takeIdBlock(a, IDS_ERRORS)
+  // The command then applies only to deliveries with this number.
   const number = a.remaining > 1 && a.take('DELIVERY') ? takeDeliveryNumber(a) : undefined
   const hasProgress = a.take('PROGRESS')
   if (hasProgress && a.remaining < block.count) throw new ReplyError(PROGRESS_MISMATCH)
@@ -96,16 +87,14 @@ function runExtend(ctx: CommandContext, extend: Extend): void {
   group.settlePending()
   if (answers.includes(Answer.Extended)) consumer!.setActive(nowMs)
   outcome.journal(nowMs, true)
-  reply.array(answers.length)
-  for (const answer of answers) reply.integer(answer)
+  writeValue(reply, answers)
 }
 
-export const xextend = defineStreamCommand<Extend>({
+export const xextend = defineQueueCommand({
   name: 'xextend',
   arity: -7,
   flags: Flag.Write | Flag.Fast | Flag.Delivers,
-  keys: keysAt(['RW', 'update'], 1),
-  since: '8.8.0',
+  keys: UPDATES_KEY,
   summary: 'Restarts the idle time of the pending entries that a consumer owns, and tells which those are.',
   complexity: 'O(log N) per ID',
   syntax:

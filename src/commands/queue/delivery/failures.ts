@@ -7,7 +7,6 @@ import { COUNT_MAX } from '../../../types/stream/count.js'
 import { LETTER } from '../../../types/queue/jobs/job-record.js'
 import { Queue } from '../../../types/queue/scheduler/hold.js'
 import { unansweredMark } from '../../../types/queue/scheduler/marks.js'
-import { subQueueOf, tenantOf } from '../../../types/queue/scheduler/route.js'
 import { backoffMs } from '../../../types/queue/delivery/group-policy.js'
 import { PackedStream } from '../../../types/stream/stream-api.js'
 import type { Count, Pending, StreamGroup, WireSlice } from '../../../types/stream/stream-api.js'
@@ -104,46 +103,6 @@ export function adopt(outcome: PolicyOutcome, row: Pending): void {
   const hold = scheduler.holdOf(row.id)
   if (hold !== undefined) outcome.hold(row.id, row.deliveries, hold, scheduler.routeOf(row.id))
   else fail(outcome, failureOf(row, row.deliveries === COUNT_MAX ? 'fatal' : 'nack'), 0, 0)
-}
-
-export interface PolicyNack {
-  readonly ids: readonly StreamId[]
-  readonly fatal: boolean
-  readonly force: boolean
-  readonly isRefunded: boolean
-  readonly isUnstarted: boolean
-  readonly error: string | undefined
-  readonly stack: string | undefined
-  readonly delayMs: number | undefined
-  deliveriesAfter(before: Count | undefined): Count
-}
-
-/** XNACK under a policy or with DELAY. Returns how many entries it released. */
-export function nackWithPolicy(ctx: CommandContext, target: KeyedGroup, nack: PolicyNack): number {
-  const { stream, group } = target
-  const { error, stack, isRefunded } = nack
-  requireNackRoom(ctx, () =>
-    nack.ids.map(id => group.pending(id)).filter(row => nack.force || row?.owner !== undefined),
-  )
-  return PolicyOutcome.record(ctx, target, outcome => {
-    let released = 0
-    for (const id of nack.ids) {
-      const row = group.pending(id)
-      if (row === undefined && !(nack.force && stream.has(id))) continue
-      const queue = deliveryOf(group)?.scheduler.holdOf(id)?.queue
-      if (queue === Queue.Dead || (queue === Queue.New && !nack.fatal)) continue
-      const deliveries = nack.deliveriesAfter(row?.deliveries)
-      const reason = nack.fatal ? 'fatal' : 'nack'
-      const failure = { id, deliveries, consumer: row?.ownerName ?? '', reason, error, isRefunded, stack }
-      const returnsTokens = nack.isUnstarted && row?.owner !== undefined && deliveryOf(group) !== undefined
-      const subQueue = returnsTokens ? subQueueOf(outcome.delivery.scheduler.survivingRouteOf(id)) : ''
-      fail(outcome, failure, ctx.nowMs, nack.delayMs)
-      if (returnsTokens) outcome.returnToken(subQueue === '' ? undefined : tenantOf(subQueue))
-      outcome.count('nacked')
-      released++
-    }
-    return released
-  })
 }
 
 export interface FailedDelivery {

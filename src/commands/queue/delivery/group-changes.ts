@@ -46,8 +46,6 @@ export type Change =
   | readonly [kind: 'refresh', tenants: readonly string[], returnedTokens?: number]
   | readonly [kind: 'pass', id: Buffer, entriesRead: Count | null]
 
-export type { RoutedEntry }
-
 /** What a prefix cannot do to a group. */
 const OWN_KINDS: ReadonlySet<string> = new Set(['policy', 'pause', 'weight', 'limits'])
 

@@ -1,9 +1,9 @@
 // Remembers which letters of a dead-letter stream belong to which stream and group, so that XREDRIVE need not read
 // those of all others again. It is a cache: searches fill it, and it goes when the stream is unloaded.
 
-import { equalIds, getId, ID_MIN, STREAM_ID_BYTES } from '../../../base/stream-id.js'
+import { equalIds, ID_MIN, idKey, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { keyOf } from '../../../types/queue/scheduler/keys.js'
+import { idIn } from '../../../types/queue/scheduler/keys.js'
 import type { Stream } from '../../../types/stream/stream-api.js'
 
 /** About 20 MB of heap, so only the latest stream keeps its index. */
@@ -53,14 +53,14 @@ export class LetterIndex {
     this.lastId = id
     this.#position++
     if (origin === undefined) return
-    this.#ids.set(origin, (this.#ids.get(origin) ?? '') + keyOf('', id).latin1Slice())
+    this.#ids.set(origin, (this.#ids.get(origin) ?? '') + idKey(id))
     this.#letters++
   }
 
   /** Ascending, as of now. Some may have been deleted. */
   lettersOf(source: Stream, origin: number): Iterator<StreamId, undefined> {
     let ids = this.#ids.get(origin) ?? ''
-    while (ids !== '' && !source.has(idAt(ids, 0))) {
+    while (ids !== '' && !source.has(idIn(ids, 0))) {
       ids = ids.slice(STREAM_ID_BYTES)
       this.#letters--
     }
@@ -70,10 +70,6 @@ export class LetterIndex {
   }
 }
 
-function idAt(ids: string, at: number): StreamId {
-  return getId(keyOf(ids.slice(at, at + STREAM_ID_BYTES)), 0)
-}
-
 function* eachId(ids: string): Generator<StreamId, undefined> {
-  for (let at = 0; at < ids.length; at += STREAM_ID_BYTES) yield idAt(ids, at)
+  for (let at = 0; at < ids.length; at += STREAM_ID_BYTES) yield idIn(ids, at)
 }

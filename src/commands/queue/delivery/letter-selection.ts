@@ -1,10 +1,11 @@
 // The options that select the dead letters of a redrive. A letter must match every option that is given.
 
 import { ReplyError, replyErrors } from '../../../base/errors.js'
-import { compareIds, formatId } from '../../../base/stream-id.js'
+import { formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { fieldOf, sliceOfEntry } from '../../../types/queue/delivery/entry-fields.js'
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
+import { ascending } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
 import { takeName } from '../policy/group-options.js'
 import { idsOfBlock, takeIdBlock } from '../../stream/write/reference-policy.js'
@@ -27,11 +28,10 @@ export interface LetterSelection {
 }
 
 /** Takes the list that follows `keyword`. The result is ascending, with each ID once. @throws ReplyError */
-export function takeIdList(a: Args, keyword: string): StreamId[] {
+export function takeIdList(a: Args, keyword: string): readonly StreamId[] {
   const notPositive = `ERR ${keyword} needs a number from 1 to ${IDS_MAX}, and that many IDs`
   if (a.remaining === 0) throw new ReplyError(notPositive)
-  const ids = idsOfBlock(a, takeIdBlock(a, { notPositive, mismatch: notPositive }, IDS_MAX)).sort(compareIds)
-  return ids.filter((id, i) => i === 0 || compareIds(ids[i - 1], id) !== 0)
+  return ascending(idsOfBlock(a, takeIdBlock(a, { notPositive, mismatch: notPositive }, IDS_MAX)))
 }
 
 /**

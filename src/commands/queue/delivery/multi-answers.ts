@@ -17,7 +17,8 @@ import {
 import { streamToWrite } from '../../stream/lookup.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
-import { defineStreamCommand, Flag, keysAt } from '../../table/spec.js'
+import { Flag, keysAt } from '../../table/spec.js'
+import { defineQueueCommand } from '../define.js'
 import { takeDeliveryNumber } from './failures.js'
 import type { FailedDelivery } from './failures.js'
 import { errorText } from './letter-header.js'
@@ -74,12 +75,11 @@ function preloadAllAcks(db: Database, { group, streams }: Answers<StreamId>): vo
   })
 }
 
-export const xmack = defineStreamCommand<Answers<StreamId>>({
+export const xmack = defineQueueCommand<Answers<StreamId>>({
   name: 'xmack',
   arity: -7,
   flags: Flag.Write | Flag.Fast | Flag.MovableKeys | Flag.Frees,
   keys: [{ flags: ['RW', 'update'], begin: { index: 1 }, find: { keyNumIndex: 0, firstKey: 1, step: 1 } }],
-  since: '8.8.0',
   summary: 'Acknowledges pending entries of several streams, with one IDS block for each key, and returns how many.',
   complexity: 'O(log N) per ID',
   syntax: 'numkeys key [key ...] group IDS numids id [id ...] [IDS numids id [id ...] ...]',
@@ -120,12 +120,11 @@ function preloadFailures(db: Database, { group, streams }: Failures): void {
   })
 }
 
-export const xmnack = defineStreamCommand<Failures>({
+export const xmnack = defineQueueCommand<Failures>({
   name: 'xmnack',
   arity: -8,
   flags: Flag.Write | Flag.Fast | Flag.Delivers,
   keys: keysAt(['RW', 'update'], 3, -1, FAILURE_WORDS),
-  since: '8.8.0',
   summary: "Fails a consumer's deliveries as XNACK FAIL does, each with its own delay (-1 for the backoff) and reason.",
   complexity: 'O(log N) per ID',
   syntax: 'group consumer key id delivery:integer ms reason [key id delivery:integer ms reason ...]',

@@ -6,7 +6,9 @@ import { formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { deliveryOf } from '../../../types/queue/accessors.js'
 import { STACK_BYTES_MAX } from '../../../types/queue/jobs/job-failure.js'
+import { Queue } from '../../../types/queue/scheduler/hold.js'
 import { preloadMarks } from '../../../types/queue/scheduler/preload-turns.js'
+import { subQueueOf, tenantOf } from '../../../types/queue/scheduler/route.js'
 import type { Count, StreamGroup } from '../../../types/stream/stream-api.js'
 import { writeValue } from '../../shared/reply-fields.js'
 import type { Nack, NackOptions } from '../../stream/groups/nack-request.js'
@@ -21,7 +23,8 @@ import { requireUnrevoked } from '../jobs/job-once.js'
 import { afterAcknowledgement } from '../policy/acknowledged.js'
 import { takePolicyNumber } from '../policy/group-options.js'
 import { EFFECT_FRAMING_BYTES, ID_ARGUMENT_BYTES, policyGroup } from '../policy/policies.js'
-import { failOwned, nackWithPolicy, takeDeliveryNumber } from './failures.js'
+import { requireNackRoom } from './disk-limits.js'
+import { fail, failOwned, takeDeliveryNumber } from './failures.js'
 import type { FailedDelivery } from './failures.js'
 import { errorText } from './letter-header.js'
 import { PolicyOutcome } from './policy-outcome.js'
@@ -112,14 +115,8 @@ function failAll(
   const { key, stream, group } = target
   const { delayMs, error, stack, isUnstarted } = options
   if (delayMs !== undefined || (!ctx.replaying && deliveryOf(group)?.hasPolicy === true)) {
-    const [fatal, isRefunded] = [nack.mode === 'fatal', nack.mode === 'silent']
-    // A dead letter shows the true count.
-    const counted: Nack = fatal ? { ...nack, mode: 'fail' } : nack
-    const after = (before?: Count): Count => deliveriesAfter(counted, before)
-    const { ids, force } = nack
-    const request = { ids, force, fatal, isRefunded, isUnstarted, error, stack, delayMs, deliveriesAfter: after }
     const roomy = { key, ...policyGroup(ctx, key, group.name) }
-    return withFinished(ctx, roomy, () => nackWithPolicy(ctx, roomy, request))
+    return withFinished(ctx, roomy, () => nackWithPolicy(ctx, roomy, nack, options))
   }
   const marks = deliveryOf(group)?.scheduler.marks
   const isCancelled = (id: StreamId): boolean => marks?.isCancelled(id) === true
@@ -140,6 +137,37 @@ function failAll(
   }
   if (cancelled.length > 0) afterAcknowledgement(ctx, key, stream, group, cancelled.length)
   return cancelled.length + released
+}
+
+/** XNACK under a policy or with DELAY. Returns how many entries it released. */
+function nackWithPolicy(ctx: CommandContext, target: KeyedGroup, nack: Nack, options: FailureOptions): number {
+  const { stream, group } = target
+  const { delayMs, error, stack, isUnstarted } = options
+  const [fatal, isRefunded] = [nack.mode === 'fatal', nack.mode === 'silent']
+  // A dead letter shows the true count.
+  const counted: Nack = fatal ? { ...nack, mode: 'fail' } : nack
+  requireNackRoom(ctx, () =>
+    nack.ids.map(id => group.pending(id)).filter(row => nack.force || row?.owner !== undefined),
+  )
+  return PolicyOutcome.record(ctx, target, outcome => {
+    let released = 0
+    for (const id of nack.ids) {
+      const row = group.pending(id)
+      if (row === undefined && !(nack.force && stream.has(id))) continue
+      const queue = deliveryOf(group)?.scheduler.holdOf(id)?.queue
+      if (queue === Queue.Dead || (queue === Queue.New && !fatal)) continue
+      const deliveries = deliveriesAfter(counted, row?.deliveries)
+      const reason = fatal ? 'fatal' : 'nack'
+      const failure = { id, deliveries, consumer: row?.ownerName ?? '', reason, error, isRefunded, stack }
+      const returnsTokens = isUnstarted && row?.owner !== undefined && deliveryOf(group) !== undefined
+      const subQueue = returnsTokens ? subQueueOf(outcome.delivery.scheduler.survivingRouteOf(id)) : ''
+      fail(outcome, failure, ctx.nowMs, delayMs)
+      if (returnsTokens) outcome.returnToken(subQueue === '' ? undefined : tenantOf(subQueue))
+      outcome.count('nacked')
+      released++
+    }
+    return released
+  })
 }
 
 /** In a form that Redis accepts. */

@@ -14,7 +14,7 @@ import type { Hold } from '../../../types/queue/scheduler/hold.js'
 import type { Mark } from '../../../types/queue/scheduler/marks.js'
 import { PURGE_BY } from '../../../types/queue/scheduler/purges.js'
 import type { Purge } from '../../../types/queue/scheduler/purges.js'
-import type { Route } from '../../../types/queue/scheduler/route.js'
+import type { Route, RoutedEntry } from '../../../types/queue/scheduler/route.js'
 import { encodeLimits } from '../../../types/queue/scheduler/tenant-limits.js'
 import type { OwnLimits } from '../../../types/queue/scheduler/tenant-limits.js'
 import { KEEPS_TURNS } from '../../../types/queue/scheduler/tenants.js'
@@ -31,7 +31,7 @@ import { inJobBatch, jobsToChange, journalJobs } from '../jobs/job-store.js'
 import type { JobStream } from '../jobs/job-store.js'
 import { policyGroup } from '../policy/policies.js'
 import { applyChange, encodeIds, encodeRouted, fitsPacked } from './group-changes.js'
-import type { Change, RoutedEntry } from './group-changes.js'
+import type { Change } from './group-changes.js'
 
 /** Whether the group has or had a policy. */
 export function hasDelivery(target: KeyedGroup): boolean {
@@ -310,13 +310,7 @@ function routeBytes(route: Route): Buffer | null {
   return route === '' ? null : Buffer.from(route, 'latin1')
 }
 
-interface GroupState {
-  readonly key: string
-  readonly group: string
-  readonly changes: readonly Change[]
-}
-
-function parseGroupState(a: Args): GroupState {
+function parseGroupState(a: Args) {
   try {
     return { key: a.text(), group: a.text(), changes: Array.from(packr.unpack(a.bytes()) as Change[]) }
   } catch {
@@ -324,7 +318,7 @@ function parseGroupState(a: Args): GroupState {
   }
 }
 
-export const xgroupstate = defineQueueCommand<GroupState>({
+export const xgroupstate = defineQueueCommand({
   name: 'xgroupstate',
   arity: 4,
   flags: Flag.Write | Flag.Internal,

@@ -3,6 +3,7 @@
 
 import { deliveryOf, isQuiet } from '../../../types/queue/accessors.js'
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
+import { timeOf } from '../../../types/queue/policy/aging.js'
 import { letterTargetOf } from '../../../types/queue/prefix/resolve.js'
 import { oneMore } from '../../../types/stream/count.js'
 import { HOLD_NEW, Queue } from '../../../types/queue/scheduler/hold.js'
@@ -12,19 +13,19 @@ import type { Turns } from '../../../types/queue/scheduler/turns.js'
 import { hasChunks, mayBeCold, preloadDelivery, preloadEntries, preloadPending } from '../../../types/stream/preload.js'
 import { preloadTurns } from '../../../types/queue/scheduler/preload-turns.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import type { Stream, StreamGroup } from '../../../types/stream/stream-api.js'
+import type { Stream, StreamGroup, WireSlice } from '../../../types/stream/stream-api.js'
 import { pagedGroup } from '../../stream/forms.js'
+import type { Attempt, Attempts } from '../../stream/read/numbered-reply.js'
 import { EntriesReply } from '../../stream/read/replies.js'
 import type { StreamReply } from '../../stream/read/replies.js'
 import type { KeyedGroup, ReadTarget } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
 import { queuesOf } from '../queues-of.js'
-import { attemptsOf } from './attempts.js'
 import { nextRoomMs } from './disk-limits.js'
 import { catchUpWithTimer, reindexPending } from './group-timer.js'
 import { jobsToChange } from '../jobs/job-store.js'
 import { endRemovedAmong } from '../jobs/removed-jobs.js'
-import { NumberedReply } from '../../stream/read/numbered-reply.js'
+import { AFTER_UNANSWERED, LAST_ATTEMPT, NumberedReply } from '../../stream/read/numbered-reply.js'
 import { DeliveriesReply } from '../../stream/groups/claim-read.js'
 import { DeliveryPlan } from '../../stream/groups/delivery-plan.js'
 import type { ChosenTarget } from '../../stream/groups/delivery-plan.js'
@@ -36,7 +37,7 @@ import { failExhausted } from './failures.js'
 import { advanceIndex, nextAdvanceMs, STEP_ENTRIES } from './indexing.js'
 import { raiseLowWaterMark } from './low-water-mark.js'
 import { hasDelivery, PolicyOutcome } from './policy-outcome.js'
-import { idlePolicyFor, mayCutPlan, readPathOf } from './read-path.js'
+import { idlePolicyFor, mayCutPlan, mayHaveOtherAdd, readPathOf } from './read-path.js'
 import { nextTurns, ReadPlan } from './read-plan.js'
 import type { Planned } from './read-plan.js'
 import { takeTurns } from './read-turns.js'
@@ -282,4 +283,20 @@ function replyOf({ key, group }: KeyedGroup, plan: ReadPlan, options: ReadOption
   const retries = deliveries.flatMap(({ row, entry, isRetry }) => (isRetry ? [{ row: row!, entry }] : []))
   const others = deliveries.flatMap(({ entry, isRetry }) => (isRetry ? [] : [entry]))
   return new DeliveriesReply(key, retries, others, nowMs)
+}
+
+/** What WITHDELIVERY tells. Call before the entries are delivered. */
+function attemptsOf(delivery: GroupDelivery, planned: readonly Planned[], withAdded: boolean): Attempts {
+  const attempts = new Map<WireSlice, Attempt>()
+  const { mayAllowOnlyOne } = delivery
+  for (const { id, entry, row } of planned) {
+    const storedMs = withAdded && mayHaveOtherAdd(delivery, id) ? delivery.jobOf(id)?.addedMs : undefined
+    const addedMs = storedMs === timeOf(id) ? undefined : storedMs
+    if (row === undefined && !mayAllowOnlyOne && addedMs === undefined) continue
+    const before = row?.deliveries ?? 0
+    const wasUnanswered = row !== undefined && delivery.scheduler.marks.wasUnanswered(row.id, before)
+    const flags = (delivery.isLastAttempt(id, before) ? LAST_ATTEMPT : 0) | (wasUnanswered ? AFTER_UNANSWERED : 0)
+    attempts.set(entry, { number: oneMore(before), flags, addedMs })
+  }
+  return attempts
 }

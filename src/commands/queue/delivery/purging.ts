@@ -34,11 +34,11 @@ export function purgeSome(outcome: PolicyOutcome, max: number): void {
   if (purges.field === undefined && policy.fairBy !== undefined) outcome.setValue(PURGE_BY, policy.fairBy)
   const [from, to] = [purges.from!, purges.to!]
   let next = routedEnd(backlog)
-  const select = <T>(items: Iterable<T>, idOf: (item: T) => StreamId, isPurged: (item: T) => boolean): StreamId[] => {
+  const select = <T extends { id: StreamId }>(items: Iterable<T>, isPurged: (item: T) => boolean): StreamId[] => {
     const ids: StreamId[] = []
     let seen = 0
     for (const item of items) {
-      const id = idOf(item)
+      const { id } = item
       if (compareIds(id, to) > 0 || (next !== undefined && compareIds(id, next) >= 0)) break
       if (ids.length === max || seen++ === SEEN_PER_REMOVED * max) {
         next = id
@@ -48,16 +48,9 @@ export function purgeSome(outcome: PolicyOutcome, max: number): void {
     }
     return ids
   }
-  const unread = select(
-    backlog.routesFrom(from),
-    ({ id }) => id,
-    ({ id, route }) => purges.covers(tenantOf(subQueueOf(route)), id),
-  )
-  const held = select(
-    scheduler.heldFrom(from),
-    id => id,
-    id => scheduler.isPurged(id),
-  )
+  const unread = select(backlog.routesFrom(from), ({ id, route }) => purges.covers(tenantOf(subQueueOf(route)), id))
+  const heldEntries = scheduler.heldFrom(from).map(id => ({ id }))
+  const held = select(heldEntries, ({ id }) => scheduler.isPurged(id))
   outcome.drop(unread)
   for (const id of held) outcome.ack(id)
   if (next === undefined || compareIds(next, to) > 0) outcome.endPurges()

@@ -1,16 +1,17 @@
 // Chooses how `XREADGROUP … >` serves a group.
 
 import { compareIds } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
 import { deliveryOf } from '../../../types/queue/accessors.js'
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
+import { idsTellAdds } from '../../../types/queue/jobs/job-times.js'
 import { idlePolicyOf } from '../../../types/queue/prefix/readiness.js'
 import { Queue } from '../../../types/queue/scheduler/hold.js'
 import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import { newEntriesMax } from '../../stream/groups/disk-limits.js'
 import type { ReadOptions } from '../../stream/read/options.js'
 import type { CommandContext } from '../../table/context.js'
-import { mayHaveOtherAdd } from './attempts.js'
 
 /** A planned read takes no more than this, since its reply is not streamed and others wait for it. */
 export const PLAN_BYTES_MAX = 8 << 20
@@ -80,4 +81,9 @@ export function hasPendingAhead(group: StreamGroup): boolean {
 export function mayCutPlan({ countMax, sizeMax, keys }: ReadOptions): boolean {
   if (countMax !== undefined) return true
   return sizeMax !== undefined && (keys.length > 1 || sizeMax < 2 * PLAN_BYTES_MAX)
+}
+
+/** Whether a job from this entry on may have been added at another time than its entry ID has. */
+export function mayHaveOtherAdd({ jobs }: GroupDelivery, id: StreamId): boolean {
+  return jobs !== undefined && !idsTellAdds(jobs.policy, id)
 }

@@ -9,7 +9,7 @@ import { LOOK_AHEAD_DEFAULT } from '../../../types/queue/delivery/group-policy.j
 import { Allowance } from '../../../types/queue/scheduler/allowance.js'
 import { Queue } from '../../../types/queue/scheduler/hold.js'
 import { laneOf, NO_VALUE } from '../../../types/queue/scheduler/route.js'
-import type { Route } from '../../../types/queue/scheduler/route.js'
+import type { Route, RoutedEntry } from '../../../types/queue/scheduler/route.js'
 import { Section } from '../../../types/queue/scheduler/scheduler.js'
 import { inTurns, Turns } from '../../../types/queue/scheduler/turns.js'
 import type { StreamGroup, Pending, WireSlice } from '../../../types/stream/stream-api.js'
@@ -19,7 +19,6 @@ import type { ReadBudget } from '../../stream/read/budget.js'
 import type { ReadOptions } from '../../stream/read/options.js'
 import { newEntriesMax } from '../../stream/groups/disk-limits.js'
 import { lookAheadMax } from './disk-limits.js'
-import type { RoutedEntry } from './group-changes.js'
 import { hasPendingAhead, PLAN_BYTES_MAX, readPathOf } from './read-path.js'
 
 /** One read looks at no more than this, since its reply is not streamed and others wait for it. */

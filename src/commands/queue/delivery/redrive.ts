@@ -34,12 +34,6 @@ import { PolicyOutcome } from './policy-outcome.js'
 export const BYTES_MAX = 16 << 20
 const STEP_BYTES = 256 << 10
 
-interface RedriveOptions {
-  readonly key: string
-  readonly group: string
-  readonly selection: LetterSelection
-}
-
 /**
  * Whether the group can take a letter back: not while the entry's ID is in use in the group, or FILTER excludes it.
  * @param group undefined while the group's stream is absent; `policy` is used only in that case
@@ -193,7 +187,7 @@ export function returnToGroup(outcome: PolicyOutcome, originals: readonly (Origi
   })
 }
 
-function runRedrive(ctx: CommandContext, { key, group, selection }: RedriveOptions): void {
+function redrive(ctx: CommandContext, key: string, group: string, selection: LetterSelection): number {
   const own = lettersOfGroup(ctx, 'XREDRIVE', key, group)
   if (selection.tenant !== undefined && own.policy.fairBy === undefined) throw new ReplyError(TENANT_NEEDS_FAIRBY)
   let [sourceKey, found] = [own.sourceKey, [] as Letter[]]
@@ -203,16 +197,16 @@ function runRedrive(ctx: CommandContext, { key, group, selection }: RedriveOptio
     requireKeyAccess(ctx, 'XREDRIVE', sourceKey, 'RW')
     if ((found = findLetters(ctx, own, source, selection)).length > 0) break
   }
-  if (found.length === 0) return ctx.reply.integer(0)
+  if (found.length === 0) return 0
   const streamBytes = own.group === undefined ? STREAM_BYTES + key.length : 0
   const bytesOf = (letter: Letter): number =>
     redrivenBytes(key, group, letter) + (letter === found[0] ? streamBytes : 0)
   const letters = lettersThatFit(ctx, found, bytesOf)
   if (own.group === undefined) ctx.reserveEffects(letters.reduce((sum, letter) => sum + 2 * bytesOf(letter), 0))
-  ctx.reply.integer(returnLetters(ctx, { key, group, sourceKey }, letters))
+  return returnLetters(ctx, { key, group, sourceKey }, letters)
 }
 
-export const xredrive = defineQueueCommand<RedriveOptions>({
+export const xredrive = defineQueueCommand({
   name: 'xredrive',
   arity: -3,
   flags: Flag.Write | Flag.DenyOom,
@@ -223,5 +217,5 @@ export const xredrive = defineQueueCommand<RedriveOptions>({
     'key group [COUNT count] [TENANT tenant] [IDS numids:integer id [id ...]] ' +
     '[LETTERS numletters:integer letter-id [letter-id ...]] [NX]',
   parse: a => ({ key: a.key(), group: a.text(), selection: takeSelection(a, true) }),
-  run: runRedrive,
+  run: (ctx, { key, group, selection }) => ctx.reply.integer(redrive(ctx, key, group, selection)),
 })

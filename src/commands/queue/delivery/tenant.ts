@@ -1,7 +1,8 @@
 // XTENANT: sets the limits of one tenant of a group with FAIRBY, shows it, and purges it.
 
+import { Queue } from '../../../types/queue/scheduler/hold.js'
 import { writeFields } from '../../shared/reply-fields.js'
-import { fieldsOfOption, optionsIn, TENANT_OPTIONS } from 'millrace-client/shared/policy-options'
+import { fieldsOfOption, optionsIn, PURGED_RETRIES_MAX, TENANT_OPTIONS } from 'millrace-client/shared/policy-options'
 import type { GroupLimit, TenantOptions } from 'millrace-client/shared/policy-options'
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { ageOfId } from '../../../base/stream-id.js'
@@ -23,7 +24,6 @@ import { defineQueueCommand } from '../define.js'
 import { advanceIndex, INDEXED_AT_ONCE } from './indexing.js'
 import { PolicyOutcome } from './policy-outcome.js'
 import { PURGE_RUNS } from './purging.js'
-import { RETRIES_LISTED, retriesToPurge } from './tenant-retries.js'
 import { parseTenantOptions, takeName } from '../policy/group-options.js'
 import { reindexPending } from './group-timer.js'
 import { absentPolicyOf, createForPause } from '../prefix/absent-streams.js'
@@ -31,14 +31,10 @@ import { nextPolicyOf } from '../prefix/adoption.js'
 import { policyGroup } from '../policy/policies.js'
 
 const NEEDS_FAIRBY = 'ERR XTENANT needs a group with FAIRBY'
+/** Twice as many entries are listed as are purged, since readers may take some while the survey yields. */
+const RETRIES_LISTED = 2 * PURGED_RETRIES_MAX
 
-interface TenantName {
-  readonly key: string
-  readonly group: string
-  readonly value: string
-}
-
-function parseName(a: Args): TenantName {
+function parseName(a: Args) {
   return { key: a.key(), group: a.text(), value: takeName(a, 'XTENANT') }
 }
 
@@ -161,6 +157,20 @@ const get = defineQueueCommand({
     ])
   },
 })
+
+/**
+ * The listed entries that still wait for a retry. Undefined if the survey must be repeated: unlisted entries remain,
+ * but a reply below PURGED_RETRIES_MAX would tell the client that none do.
+ */
+function retriesToPurge({ delivery: { scheduler }, returningIds, returning }: TenantSurvey): StreamId[] | undefined {
+  const ids: StreamId[] = []
+  for (const id of returningIds) {
+    const queue = scheduler.holdOf(id)?.queue
+    if (queue === undefined || queue === Queue.Dead || scheduler.isSetAside(id)) continue
+    if (ids.push(id) === PURGED_RETRIES_MAX) return ids
+  }
+  return returning > returningIds.length ? undefined : ids
+}
 
 const purge = defineQueueCommand({
   name: 'xtenant|purge',

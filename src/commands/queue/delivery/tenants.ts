@@ -22,15 +22,8 @@ const VALUE_BYTES_MAX = 256
 /** By the values of Limit. */
 const LIMIT_NAMES = [null, 'maxpendingper', 'rateper', 'pause'] as const
 
-interface TenantQuery {
-  readonly key: string
-  readonly group: string
-  by: 'size' | 'age'
-  count: number
-}
-
-function parseTenants(a: Args): TenantQuery {
-  const query: TenantQuery = { key: a.key(), group: a.text(), by: 'size', count: COUNT_DEFAULT }
+function parseTenants(a: Args) {
+  const query = { key: a.key(), group: a.text(), by: 'size' as 'size' | 'age', count: COUNT_DEFAULT }
   while (a.remaining > 0) {
     if (a.take('COUNT')) query.count = takeInRange(a, 'COUNT', 1, COUNT_MAX)
     else if (!a.take('BY')) a.end()
@@ -64,7 +57,7 @@ function valueOf(group: StreamGroup, { tenant: { key }, oldestId }: RankedTenant
   return value?.toString('latin1', 0, VALUE_BYTES_MAX) ?? `sha512:${Buffer.from(key, 'latin1').toString('hex', 1, 9)}`
 }
 
-export const xtenants = defineQueueCommand<TenantQuery>({
+export const xtenants = defineQueueCommand({
   name: 'xtenants',
   arity: -3,
   flags: Flag.ReadOnly,

@@ -37,25 +37,18 @@ const IDS_MAX = 256
 /** Bounds a removal by ID, since a reused ID may have died any number of times. */
 const OLDER_MAX = 1000
 
-interface Action {
-  readonly key: string
-  readonly kind: 'retry' | 'promote' | 'whole' | 'letters'
-  readonly token: string | undefined
-  readonly ids: ReadonlySet<string> | undefined
-  /** Empty with IDs. */
-  readonly cursor: string
-  readonly filter: JobFilter | undefined
-}
+type Kind = 'retry' | 'promote' | 'whole' | 'letters'
+type Action = ReturnType<typeof parseAction>
 
 /** The states of the jobs that an action can change. */
-const STATES: Readonly<Record<Action['kind'], readonly JobState[]>> = {
+const STATES: Readonly<Record<Kind, readonly JobState[]>> = {
   retry: ['dead'],
   promote: ['scheduled', 'waiting'],
   whole: JOB_STATES,
   letters: ['dead'],
 }
 
-function parseAction(a: Args, given?: Action['kind']): Action {
+function parseAction(a: Args, given?: Kind) {
   const [key, token] = [a.key(), takeOnceToken(a)]
   const kind = given ?? (a.take('LETTERS') ? 'letters' : 'whole')
   const length = a.take('IDS') ? takeInRange(a, 'numids', 1, IDS_MAX) : 0
@@ -149,44 +142,39 @@ function run(ctx: CommandContext, action: Action): void {
   writeValue(ctx.reply, ids === undefined ? [next, count] : count)
 }
 
+const ACTION = { arity: -3, complexity: 'O(log N) per job', run }
 const SELECTION_SYNTAX = `<cursor | IDS numids:integer job-id [job-id ...]> [${FILTER_SYNTAX}]`
 
-export const xjobretry = defineQueueCommand<Action>({
+export const xjobretry = defineQueueCommand({
+  ...ACTION,
   name: 'xjobretry',
-  arity: -3,
   flags: Flag.Write | Flag.DenyOom,
   keys: keysAt(['RW', 'access', 'update'], 1),
   summary: 'Returns dead jobs to their queue, by their IDs or by a filter, and replies with their number.',
-  complexity: 'O(log N) per job',
   syntax: `key [ONCE token] ${SELECTION_SYNTAX}`,
   checksRoom: request => request.large === undefined,
   parse: a => parseAction(a, 'retry'),
-  run,
 })
 
-export const xjobpromote = defineQueueCommand<Action>({
+export const xjobpromote = defineQueueCommand({
+  ...ACTION,
   name: 'xjobpromote',
-  arity: -3,
   flags: Flag.Write,
   keys: keysAt(['RW', 'access', 'update'], 1),
   summary:
     'Makes delayed jobs and waiting retries due now, by their IDs or by a filter, and replies with their number.',
-  complexity: 'O(log N) per job',
   syntax: `key [ONCE token] ${SELECTION_SYNTAX}`,
   parse: a => parseAction(a, 'promote'),
-  run,
 })
 
-export const xjobremove = defineQueueCommand<Action>({
+export const xjobremove = defineQueueCommand({
+  ...ACTION,
   name: 'xjobremove',
-  arity: -3,
   flags: Flag.Write | Flag.Frees,
   keys: keysAt(['RW', 'access', 'delete'], 1),
   summary: 'Deletes jobs with their records, data and letters, by their IDs or by a filter. Open jobs are cancelled.',
-  complexity: 'O(log N) per job',
   syntax: `key [ONCE token] [LETTERS] ${SELECTION_SYNTAX}`,
   parse: a => parseAction(a),
-  run,
 })
 
 export const xjobrevoke = defineQueueCommand({

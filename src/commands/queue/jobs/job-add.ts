@@ -11,12 +11,12 @@ import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/metadata.js'
 import { takeInRange } from '../../stream/arguments.js'
 import { defineQueueCommand, UPDATES_KEY } from '../define.js'
+import { requireGrowthRoom } from '../delivery/disk-limits.js'
 import { addJob } from '../policy/addition.js'
 import { EFFECT_FRAMING_BYTES } from '../policy/policies.js'
 import { scheduleEntry, takeScheduledFields } from '../schedule/schedule.js'
 import { takeOnceToken } from './job-arguments.js'
 import { countDuplicates, lookUpArrival, requestedId } from './job-arrival.js'
-import type { JobRequest } from './job-arrival.js'
 import { jobsNeeded } from './job-config.js'
 import { FOREIGN_TOKEN } from './job-once.js'
 import { inJobBatch, storeReceipt } from './job-store.js'
@@ -27,20 +27,9 @@ const MAX_DELIVER_MAX = 2 ** 31 - 1
 /** In a receipt, which has one character for each job: this, or the job's reply. */
 const REFUSED = '-'
 
-interface NewJob extends JobRequest {
-  readonly delayMs: number
-  /** Of a delayed job. */
-  readonly fields: Buffer | undefined
-}
+type NewJob = ReturnType<typeof takeJob>
 
-interface Adds {
-  readonly key: string
-  readonly token: string | undefined
-  readonly isBatch: boolean
-  readonly list: readonly NewJob[]
-}
-
-function takeJob(a: Args, isBatch: boolean): NewJob {
+function takeJob(a: Args, isBatch: boolean) {
   const reuses = isBatch && a.take('REUSE')
   const maxDeliver = isBatch && a.take('MAXDELIVER') ? takeInRange(a, 'MAXDELIVER', 1, MAX_DELIVER_MAX) : 0
   const delayMs = takeInRange(a, 'the delay', 0, TIME_MS_MAX)
@@ -51,7 +40,9 @@ function takeJob(a: Args, isBatch: boolean): NewJob {
   return { from, to: (a.at = from + words), reuses, maxDeliver, delayMs, fields }
 }
 
-function parseAdds(a: Args): Adds {
+type Adds = ReturnType<typeof parseAdds>
+
+function parseAdds(a: Args) {
   const key = a.key()
   const token = takeOnceToken(a)
   const isBatch = a.take('JOBS')
@@ -87,11 +78,7 @@ function addOne(ctx: CommandContext, target: JobStream, job: NewJob, id: string)
 function requireRoom(ctx: CommandContext, jobs: number): void {
   if (!ctx.isTopLevel) return
   requireMemoryRoom(ctx)
-  const refusal = ctx.server.durability.disk.refusal(
-    'growth',
-    ctx.request.to - ctx.request.from + jobs * JOB_CLAIM_BYTES,
-  )
-  if (refusal !== undefined) throw new ReplyError(refusal)
+  requireGrowthRoom(ctx, ctx.request.to - ctx.request.from + jobs * JOB_CLAIM_BYTES)
 }
 
 /** Returns the reply or the refusal of each job. */
@@ -127,7 +114,7 @@ function addAll(ctx: CommandContext, target: JobStream, { token, list }: Adds): 
   })
 }
 
-export const xjobadd = defineQueueCommand<Adds>({
+export const xjobadd = defineQueueCommand({
   name: 'xjobadd',
   arity: -5,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,

@@ -31,7 +31,6 @@ import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { changeState } from '../policy/policies.js'
 import { BAD_JOB_ID } from './job-arguments.js'
-import { cancelJobs } from './job-events.js'
 import { changeJobs, prepareJobChanges, jobsToChange } from './job-store.js'
 import type { JobStream } from './job-store.js'
 
@@ -165,15 +164,9 @@ export function countDuplicates(ctx: CommandContext, { key, jobs: { policy } }: 
   changeState(ctx, key, ['COUNTER', JOB_STATE.DUPLICATES, count], () => policy.setCounter(JOB_STATE.DUPLICATES, count))
 }
 
-function scheduledJob(jobs: JobRecords, item: Item): JobRecord | undefined {
+export function scheduledJob(jobs: JobRecords, item: Item): JobRecord | undefined {
   const token = scheduleKey(firstDueMsOf(item), sequenceOf(item.key))
   return jobs.openAt(tokenLocation(token)) ?? jobs.openAt(PLACE.SCHEDULED_BY_TIME + token.latin1Slice())
-}
-
-/** @param remove removes the scheduled entry */
-export function cancelScheduled(ctx: CommandContext, target: JobStream, item: Item, remove: () => void): void {
-  const job = scheduledJob(target.jobs, item)
-  cancelJobs(ctx, target, job === undefined ? [] : [job], remove)
 }
 
 /** The record of a due entry. Also reads what admitDue() needs for that record. @throws PageMiss */

@@ -126,6 +126,8 @@ export const xjobinfo = defineQueueCommand({
     const stream = streamAt(ctx, key)
     const jobs = jobsOf(stream)
     if (jobs === undefined) return ctx.reply.nullArray()
+    const letters = unlessCorrupt(() => new QueueLetters(ctx, jobsNeeded(key, stream)), undefined)
+    const former = letters?.keys.filter(one => one !== letters.key) ?? []
     writeFields(ctx.reply, [
       ['group', jobs.group],
       ['field', jobs.field],
@@ -135,15 +137,10 @@ export const xjobinfo = defineQueueCommand({
       ['bytes', jobs.bytes],
       ['duplicates', jobs.policy.counter(JOB_STATE.DUPLICATES)],
       ...keepDeadField(jobs),
-      ...unlessCorrupt(() => formerLettersField(new QueueLetters(ctx, jobsNeeded(key, stream))), []),
+      ...(former.length === 0 ? [] : [['former-deadletters', former] as const]),
     ])
   },
 })
-
-function formerLettersField({ key, keys }: QueueLetters): [string, string[]][] {
-  const former = keys.filter(one => one !== key)
-  return former.length === 0 ? [] : [['former-deadletters', former]]
-}
 
 /** The caller journals the change. @throws ReplyError */
 export function setJobCounter(ctx: CommandContext, key: string, name: string, value: number): void {

@@ -1,6 +1,6 @@
 // XJOBCOUNTS, XJOBHISTORY, XJOBSCAN and XJOBDETAILS: they count and list the jobs of a queue.
 
-import { writeFields, writeValue } from '../../shared/reply-fields.js'
+import { writeField, writeFields, writeValue } from '../../shared/reply-fields.js'
 import { isFinalState, JOB_STATES } from 'millrace-client/shared/job-limits'
 import { causeOf } from '../../../base/error-cause.js'
 import { formatId } from '../../../base/stream-id.js'
@@ -97,9 +97,8 @@ export function writeListed(reply: Reply, { scalars, fields, failures }: Listed)
     reply.wire(fields, 0, fields.length)
   }
   if (failures === undefined) return
-  reply.latin1('failures')
-  reply.array(failures.length)
-  for (const { attempt, atMs, message, stack } of failures) writeValue(reply, [attempt, atMs, message, stack])
+  const rows = failures.map(({ attempt, atMs, message, stack }) => [attempt, atMs, message, stack])
+  writeField(reply, 'failures', rows)
 }
 
 export const xjobdetails = defineQueueCommand({

@@ -7,20 +7,20 @@
 //
 // Only the letters that a change may concern are looked up again.
 
-import { compareIds, getId, ID_MAX, ID_MIN, idKey, nextId } from '../../../base/stream-id.js'
+import { compareIds, ID_MAX, ID_MIN, idKey, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { policyOf } from '../../../types/queue/accessors.js'
 import { fieldOf, sliceOfEntry, wordsOf } from '../../../types/queue/delivery/entry-fields.js'
-import { DeletionLog } from '../../../types/queue/jobs/deletion-log.js'
 import { JOB_TREE } from '../../../types/queue/jobs/job-indexes.js'
 import { ATTEMPT_MAX, entryLocation, letterIdOf, newJob, PLACE } from '../../../types/queue/jobs/job-record.js'
 import type { JobRecord } from '../../../types/queue/jobs/job-record.js'
+import { DeletionLog } from '../../../types/queue/jobs/letter-progress.js'
 import type { LetterProgress, LetterRange, SourceMark } from '../../../types/queue/jobs/letter-progress.js'
 import { timeOf } from '../../../types/queue/policy/aging.js'
 import type { ItemTree } from '../../../types/queue/policy/item-tree.js'
 import { TIME_MS_MAX } from '../../../types/queue/policy/timer-index.js'
 import { RENAMED_QUEUES } from '../../../types/queue/prefix/letter-origins.js'
-import { keyOf } from '../../../types/queue/scheduler/keys.js'
+import { idIn, keyOf } from '../../../types/queue/scheduler/keys.js'
 import { Stream } from '../../../types/stream/stream-api.js'
 import type { StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
@@ -77,7 +77,9 @@ class LetterSync {
     private readonly target: JobStream,
   ) {
     const { key, jobs } = target
-    const letters = (this.#letters = new QueueLetters(ctx, target, name => this.#noteRival(name)))
+    const noteRival = (name: string): string =>
+      this.#progress.rivals.getOrInsertComputed(name, () => letters.rivalAt(name))
+    const letters: QueueLetters = (this.#letters = new QueueLetters(ctx, target, noteRival))
     this.#sources = letters.keys.map(one => letters.streamAt(one))
     this.#index = jobs.policy.tree(JOB_TREE.LETTERS)
     this.#missing = jobs.policy.tree(JOB_TREE.MISSING)
@@ -98,10 +100,6 @@ class LetterSync {
     this.#progress = jobs.letters
   }
 
-  #noteRival(name: string): void {
-    if (!this.#progress.rivals.has(name)) this.#progress.rivals.set(name, this.#letters.rivalAt(name))
-  }
-
   step(): boolean {
     const progress = this.#progress
     if (this.#index.count > 0) keepInheritedLetterStream(this.ctx, this.target)
@@ -116,15 +114,11 @@ class LetterSync {
     return !forgetMissing(this.ctx, this.target, job => this.#isOverdue(job))
   }
 
-  get #presentCount(): number {
-    return this.#index.count - this.#missing.count
-  }
-
   /** A stream that has just the queue's letters need not be read after a restart. */
   #agreesByCount(): boolean {
     const { jobs } = this.target
     const [source, other] = this.#sources.filter(one => one?.length)
-    if (other !== undefined || (source?.length ?? 0) !== this.#presentCount) return false
+    if (other !== undefined || (source?.length ?? 0) !== this.#index.count - this.#missing.count) return false
     const isFound = ({ firstId }: WireSlice): boolean => {
       const job = jobs.ofLetter(firstId)
       return job !== undefined && this.#letters.of(job) !== undefined
@@ -178,14 +172,14 @@ class LetterSync {
   #lookUpNext(): void {
     const { ctx, target } = this
     const all = this.#nextKeys(STEP_LETTERS)
-    const ids = Array.from(all.keys.keys(), key => getId(keyOf(key), 0))
+    const ids = Array.from(all.keys.keys(), key => idIn(key, 0))
     const fitting = this.#letters.countFitting(ids, STEP_BYTES)
     const { keys, rest } = fitting < ids.length ? this.#nextKeys(fitting) : all
     const list = [...keys]
     const changes: JobChange[] = []
     target.stream.rows.misses.readFirst(list.length, i => {
       const [key, provesDeletion] = list[i]
-      const before = target.jobs.ofLetter(getId(keyOf(key), 0))
+      const before = target.jobs.ofLetter(idIn(key, 0))
       if (before?.letter !== key) return
       const isFound = this.#letters.find(before) !== undefined
       if (isFound === (before.missingMs === 0)) return

@@ -32,8 +32,7 @@ export function renamedQueuesOf(source: StreamValue): string[] {
 
 /** Keeps the order of the letters. */
 export function bySource(letters: readonly FoundLetter[]): Map<string, FoundLetter[]> {
-  const keys = new Set(letters.map(({ sourceKey }) => sourceKey))
-  return new Map(Array.from(keys, key => [key, letters.filter(({ sourceKey }) => sourceKey === key)]))
+  return Map.groupBy(letters, ({ sourceKey }) => sourceKey)
 }
 
 export class QueueLetters {

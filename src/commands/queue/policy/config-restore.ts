@@ -5,6 +5,7 @@ import { compareIds, formatId, ID_MIN } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { deliveryOf, policyOf } from '../../../types/queue/accessors.js'
 import { JOB_STATE } from '../../../types/queue/jobs/job-records.js'
+import { ownSettings } from '../../../types/queue/prefix/resolve.js'
 import { Queue } from '../../../types/queue/scheduler/hold.js'
 import { encodeWords } from '../../../types/queue/delivery/entry-fields.js'
 import { reachOf } from '../../../types/stream/groups/unread.js'
@@ -18,7 +19,6 @@ import { TIME_MS_MAX } from '../../../types/queue/policy/timer-index.js'
 import { INDEXED_TO, UNROUTED_FROM } from '../../../types/queue/scheduler/backlog.js'
 import { CANCELLED, unansweredMark } from '../../../types/queue/scheduler/marks.js'
 import { isValueKey } from '../../../types/queue/scheduler/route.js'
-import { hasOwnSettings } from '../../../types/queue/prefix/resolve.js'
 import type { Mark } from '../../../types/queue/scheduler/marks.js'
 import type { Pending, StreamGroup } from '../../../types/stream/stream-api.js'
 import { pagedGroup } from '../../stream/forms.js'
@@ -72,7 +72,7 @@ function parseStreamState(a: Args): Restore {
     }
   }
   if (a.take('IDLE')) {
-    const sinceMs = takeInRange(a, 'the time', 0, TIME_MS_MAX)
+    const sinceMs = takeMs(a, 'the time')
     return (ctx, key) => {
       const stream = streamToWrite(ctx, key)
       if (policyOf(stream) === undefined) throw new ReplyError('ERR the key is no stream with a policy')
@@ -80,11 +80,7 @@ function parseStreamState(a: Args): Restore {
     }
   }
   if (a.take('RECEIPT')) {
-    const receipt = {
-      digest: takeDigest(a),
-      token: takeToken(a),
-      expiryMs: takeInRange(a, 'the expiry', 0, TIME_MS_MAX),
-    }
+    const receipt = { digest: takeDigest(a), token: takeToken(a), expiryMs: takeMs(a, 'the expiry') }
     return (ctx, key) => receiptsOf(ctx, key).set(receipt)
   }
   if (a.take('FORGET')) {
@@ -94,28 +90,26 @@ function parseStreamState(a: Args): Restore {
   if (a.take('AGES')) return parseAgeMarks(a)
   if (a.take('REPEAT')) return parseMove(a, false)
   if (a.take('RETIME')) return parseMove(a, true)
-  const wait = a.take('WAIT')
-    ? { ms: takeWaitMs(a), firstDueMs: takeInRange(a, 'the time', 0, TIME_MS_MAX) }
-    : undefined
+  const wait = a.take('WAIT') ? { ms: takeMs(a, 'the wait'), firstDueMs: takeMs(a, 'the time') } : undefined
   const lastRun = a.take('NOOVERLAP') ? takeLastRun(a) : undefined
   const isNamed = a.take('NAMED')
   if (!isNamed && (lastRun !== undefined || !a.take('SCHEDULED'))) throw new ReplyError(replyErrors.syntax)
   return parseScheduled(a, isNamed, wait, lastRun)
 }
 
-function takeWaitMs(a: Args): number {
-  return takeInRange(a, 'the wait', 0, TIME_MS_MAX)
+function takeMs(a: Args, what: string): number {
+  return takeInRange(a, what, 0, TIME_MS_MAX)
 }
 
 /** The wait is an optional last argument, because the journals of earlier releases lack it. */
 function takeOptionalWaitMs(a: Args): number | undefined {
-  return a.remaining > 0 ? takeWaitMs(a) : undefined
+  return a.remaining > 0 ? takeMs(a, 'the wait') : undefined
 }
 
 function parseAgeMarks(a: Args): Restore {
   const marks = Array.from({ length: takeInRange(a, 'AGES', 0, AGE_MARKS_MAX) }, () => ({
     id: takeId(a),
-    atMs: takeInRange(a, 'the time', 0, TIME_MS_MAX),
+    atMs: takeMs(a, 'the time'),
   }))
   return (ctx, key) => {
     const policy = policyOf(streamToWrite(ctx, key)) ?? ensureStreamPolicy(ctx, key, streamNeeded(ctx, key))
@@ -145,8 +139,8 @@ function parseScheduled(a: Args, isNamed: boolean, wait: ScheduledWait | undefin
 /** @param isRetimed whether the move corrects a clock step, instead of advancing a repeating entry */
 function parseMove(a: Args, isRetimed: boolean): Restore {
   const token = takeToken(a)
-  const next = scheduleKey(takeInRange(a, 'the next time', 0, TIME_MS_MAX), sequenceOf(token))
-  const waitMs = isRetimed ? takeWaitMs(a) : undefined
+  const next = scheduleKey(takeMs(a, 'the next time'), sequenceOf(token))
+  const waitMs = isRetimed ? takeMs(a, 'the wait') : undefined
   const lastRun = !isRetimed && a.take('RUN') ? takeLastRun(a) : undefined
   return (ctx, key) => {
     const policy = policyOf(streamToWrite(ctx, key))
@@ -174,7 +168,7 @@ function parseGroupChunk(a: Args): GroupRestore {
   if (a.take('UNANSWERED')) return restoreMark(takeId(a), unansweredMark(a.int64()))
   if (a.take('CANCELLED')) return restoreMark(takeId(a), CANCELLED)
   if (a.take('STARTED')) {
-    const [id, startedMs] = [takeId(a), takeInRange(a, 'the time', 0, TIME_MS_MAX)]
+    const [id, startedMs] = [takeId(a), takeMs(a, 'the time')]
     return outcome => outcome.keepStart(pendingToRestore(outcome, id).id, startedMs)
   }
   if (a.take('SKIPPED')) return restoreSkip(takeId(a))
@@ -182,7 +176,7 @@ function parseGroupChunk(a: Args): GroupRestore {
   if (a.take('LIMITS')) return parseLimits(a)
   if (a.take('PURGED')) return parsePurged(a)
   if (a.take('PAUSED-UNTIL')) {
-    const untilMs = takeInRange(a, 'the end of the pause', 0, TIME_MS_MAX)
+    const untilMs = takeMs(a, 'the end of the pause')
     const waitMs = takeOptionalWaitMs(a) ?? 0
     return outcome => outcome.pauseUntil(untilMs, waitMs)
   }
@@ -227,7 +221,7 @@ function restoreSkip(id: StreamId): GroupRestore {
 function parseLimits(a: Args): GroupRestore {
   if (a.remaining === 0) throw new ReplyError(replyErrors.syntax)
   const value = takeTenant(a, 'LIMITS')
-  const pausedUntil = takeInRange(a, 'the end of the pause', 0, TIME_MS_MAX) || undefined
+  const pausedUntil = takeMs(a, 'the end of the pause') || undefined
   const next = (): number | undefined => takePolicyNumber(a, 'a limit', 0) || undefined
   const [count, periodMs, maxPending, maxBacklog] = [next(), next(), next(), next()]
   const rate = count === undefined || periodMs === undefined ? undefined : { count, periodMs }
@@ -263,7 +257,7 @@ function parseIndexed(a: Args): GroupRestore {
 }
 
 function requireNoPolicy(group: StreamGroup): void {
-  if (hasOwnSettings(deliveryOf(group)?.policy ?? {}))
+  if (Object.keys(ownSettings(deliveryOf(group)?.policy)).length > 0)
     throw new ReplyError("ERR restore entries before setting the group's policy")
 }
 

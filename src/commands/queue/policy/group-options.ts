@@ -82,12 +82,7 @@ function takeValue(a: Args, { keyword, kind, choices }: PolicyOption, keywords =
   if (kind === 'filter') return takeClear(a, keywords) ? null : takeFilter(a)
   if (a.take('NONE')) return null
   if (kind === 'name') return takeName(a, keyword)
-  if (choices !== undefined) {
-    const words = Object.keys(choices).map(value => value.toUpperCase())
-    const chosen = words.find(word => a.take(word))
-    if (chosen === undefined) throw new ReplyError(`ERR ${keyword} must be ${words.join(', ')} or NONE`)
-    return chosen.toLowerCase()
-  }
+  if (choices !== undefined) return takeChoice(a, keyword, Object.keys(choices))
   if (kind === 'range') {
     if (a.remaining < 2) throw new ReplyError(`ERR ${keyword} needs a minimum and a maximum, or NONE`)
     const minMs = takePolicyNumber(a, `the ${keyword} minimum`, 0)
@@ -101,6 +96,13 @@ function takeValue(a: Args, { keyword, kind, choices }: PolicyOption, keywords =
     count: takePolicyNumber(a, `the ${keyword} count`, 1),
     periodMs: takePolicyNumber(a, `the ${keyword} period`, 1),
   }
+}
+
+/** @param choices in lower case @throws ReplyError */
+export function takeChoice(a: Args, keyword: string, choices: readonly string[]): string {
+  const chosen = choices.find(choice => a.take(choice.toUpperCase()))
+  if (chosen === undefined) throw new ReplyError(`ERR ${keyword} must be ${choices.join(', ').toUpperCase()} or NONE`)
+  return chosen
 }
 
 /** NONE is a name if what follows is no option. */

@@ -15,7 +15,6 @@ import {
 import type { RetentionStep } from '../../../types/queue/policy/retention.js'
 import { RETENTION_DELAY_MS } from '../../../types/queue/policy/stream-policy.js'
 import type { StreamPolicy, StreamSettings } from '../../../types/queue/policy/stream-policy.js'
-import { delaysSweep } from '../../../types/queue/policy/sweep-delay.js'
 import { mayBeCold, preloadDeletion } from '../../../types/stream/preload.js'
 import type { Stream, StreamGroup, StreamValue, Trim } from '../../../types/stream/stream-api.js'
 import { noteRemoval } from '../../stream/forms.js'
@@ -28,6 +27,10 @@ import { addToCounter, EFFECT_FRAMING_BYTES, ID_ARGUMENT_BYTES } from './policie
 /** A pass is followed by a pause in proportion to the work that the next one repeats. */
 const SPARED_PER_PAUSE_MS = 50
 const GROUPS_PER_PAUSE_MS = 10
+const UNREAD_MIN = 4096
+/** A delayed sweep starts once the backlog has stood still for this long, and at the latest after DELAY_MS_MAX. */
+const STILL_MS = 500
+const DELAY_MS_MAX = 60_000
 
 /** Runs one step. Returns when to run again, in Unix ms. */
 export function runRetention(ctx: CommandContext, key: string, stream: StreamValue, policy: StreamPolicy): number {
@@ -55,6 +58,30 @@ function trimSome(ctx: CommandContext, key: string, stream: StreamValue, policy:
   // An entry behind the cursor may have been acknowledged during the pass.
   const isStale = pass.cursor !== undefined && pass.writes !== policy.writes
   return Math.max(isStale ? 0 : step.nextExpiryMs, nowMs + RETENTION_DELAY_MS)
+}
+
+/**
+ * Whether retention trims only the front for now. A group with an index, lanes or retries finishes entries out of
+ * order. Sweeping them out one by one rewrites each page many times, although most pages would soon leave at the front,
+ * unread. A sweep that has ended resets `policy.sweepDelay`.
+ */
+function delaysSweep(stream: StreamValue, policy: StreamPolicy, nowMs: number): boolean {
+  if (policy.limits.drop === 'any') return false
+  const isDiskShort = stream.rows.takesDeltas !== true
+  if (isDiskShort || stream.length < UNREAD_MIN) return false
+  const unread = stream.groups().reduce((max, group) => Math.max(max, scatteredBacklog(group)), 0)
+  if (unread < UNREAD_MIN) return false
+  const delay = (policy.sweepDelay ??= { sinceMs: nowMs, unread, changedMs: -Infinity })
+  if (unread !== delay.unread) [delay.unread, delay.changedMs] = [unread, nowMs]
+  // The clock may have stepped back.
+  return Math.abs(nowMs - delay.changedMs) < STILL_MS && Math.abs(nowMs - delay.sinceMs) < DELAY_MS_MAX
+}
+
+/** The unread entries of a group whose policy now delivers out of order. */
+function scatteredBacklog(group: StreamGroup): number {
+  const scheduler = deliveryOf(group)?.scheduler
+  if (scheduler === undefined) return 0
+  return scheduler.backlog.count > 0 || scheduler.heldCount === 0 ? scheduler.backlog.count : group.lag()
 }
 
 /**

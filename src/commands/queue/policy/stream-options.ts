@@ -13,6 +13,7 @@ import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { profileOf } from '../prefix/adoption.js'
 import { takeIdempotenceLimit } from '../../stream/write/idempotence.js'
+import { takeChoice } from './group-options.js'
 import { ensureStreamPolicy } from './policies.js'
 
 const OPTIONS = Object.values(STREAM_OPTIONS).map(({ keyword }) => keyword)
@@ -57,15 +58,8 @@ function unknownOption(a: Args, { changes }: StreamConfig): string {
 function takeValue(a: Args, option: string): Value {
   if (a.remaining === 0) throw new ReplyError(`ERR ${option} needs a value, or NONE`)
   if (a.take('NONE')) return undefined
-  if (option === 'DROP') {
-    if (a.take('ACKED')) return 'acked'
-    if (a.take('ANY')) return 'any'
-    throw new ReplyError('ERR DROP must be ACKED, ANY or NONE')
-  }
-  if (option === 'FSYNC') {
-    if (a.take('ALWAYS')) return 'always'
-    throw new ReplyError('ERR FSYNC must be ALWAYS or NONE')
-  }
+  if (option === 'DROP') return takeChoice(a, option, ['acked', 'any'])
+  if (option === 'FSYNC') return takeChoice(a, option, ['always'])
   if (option === 'MAXBYTES') return takeSize(a)
   return takeInRange(a, option, option === 'MAXBACKLOG' || option === 'IDLETTL' ? 1 : 0, Number.MAX_SAFE_INTEGER)
 }

@@ -8,6 +8,7 @@ import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
 import { putStream } from '../../stream/forms.js'
 import { streamToWrite } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
+import { requireGrowthRoom } from '../delivery/disk-limits.js'
 import { queuesOf } from '../queues-of.js'
 import { adoptStream } from './adoption.js'
 
@@ -32,9 +33,7 @@ export function createMember(ctx: CommandContext, key: string, group: string): v
 
 /** As createMember(), but checks for room itself, since a pause is admitted on a full server. @throws ReplyError */
 export function createForPause(ctx: CommandContext, key: string, group: string): void {
-  // Transactions and scripts are checked for disk space before they begin.
-  const refusal = ctx.isTopLevel ? ctx.server.durability.disk.refusal('growth', STREAM_BYTES + key.length) : undefined
-  if (refusal !== undefined) throw new ReplyError(refusal)
+  requireGrowthRoom(ctx, STREAM_BYTES + key.length)
   if (!ctx.keyspace.directoryMemory.hasRoomFor(KEY_BYTES_MAX + key.length)) {
     throw new ReplyError('OOM no memory is left for the stream')
   }

@@ -11,15 +11,18 @@ import {
   membershipOf,
   policiesOf,
   policyOf,
+  policyRecordOf,
 } from '../../../types/queue/accessors.js'
+import { needsIndex } from '../../../types/queue/delivery/group-policy.js'
 import { SECTION } from '../../../types/queue/packed/section.js'
+import { createGroupPolicy, openPolicies } from '../../../types/queue/policy/creation.js'
+import { differ } from '../../../types/queue/prefix/catalog.js'
 import { GROUP } from '../../../types/stream/packed/layout.js'
 import { PACKED_LIMITS } from '../../../types/stream/packed/packed-stream.js'
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
-import { bindPacked, bindPaged } from '../../../types/queue/prefix/binding.js'
 import { enter, enterAlone, leave, recount } from '../../../types/queue/prefix/counting.js'
 import type { LetterOrigins } from '../../../types/queue/prefix/letter-origins.js'
-import { membershipBytes, NO_PROFILE } from '../../../types/queue/prefix/membership.js'
+import { membershipBytes, NO_PROFILE, uncounted } from '../../../types/queue/prefix/membership.js'
 import type { Profile } from '../../../types/queue/prefix/membership.js'
 import type { CountedProfile } from '../../../types/queue/prefix/profiles.js'
 import { inherit, INHERITED, ownSettings } from '../../../types/queue/prefix/resolve.js'
@@ -146,7 +149,7 @@ export function applyProfile(ctx: CommandContext, db: Database, entry: KeyEntry,
     ctx.notify('t', 'xgroup-create', key, db)
   }
   if (stream instanceof PackedStream) bindPacked(stream, profile, ctx.nowMs)
-  else bindInPages(db, key, stream as Stream, profile, ctx.nowMs)
+  else bindPaged(db, key, stream as Stream, profile, ctx.nowMs)
   if (profile === undefined && stream instanceof PackedStream && policiesOf(stream)?.hasOwn === false) {
     // What is left of the prefix's policies needs a timer.
     policiesOf(stream)!.makeOwn()
@@ -168,12 +171,37 @@ function fits(stream: PackedStream, profile: Profile | undefined, groups: readon
   return stream.makeRoom(groups.reduce((sum, name) => sum + GROUP.NAME + name.length, sectionBytes))
 }
 
-function bindInPages(db: Database, key: string, stream: Stream, profile: Profile | undefined, nowMs: number): void {
+/** The result depends only on the stream, the profile and the time. @param profile undefined outside all prefixes */
+function bindPaged(db: Database, key: string, stream: Stream, profile: Profile | undefined, nowMs: number): void {
   if (profile === undefined && policyOf(stream) === undefined) return
   const policy = queuesOf(db).ensurePolicy(key, stream)
-  bindPaged(stream, profile, nowMs)
+  const settings = inherit(ownSettings(policy.settings), profile?.settings)
+  if (differ(settings, policy.settings)) policy.configure(settings)
+  policy.share(profile)
+  for (const group of stream.groups()) {
+    const defaults = profile?.groups.get(group.name)
+    if (defaults === undefined && policyRecordOf(group) === undefined) continue
+    if (policyRecordOf(group) === undefined) createGroupPolicy(group)
+    const delivery = deliveryOf(group)!
+    delivery.bind(inherit(ownSettings(delivery.policy), defaults), policy, nowMs)
+    delivery.record.share(defaults && profile)
+  }
   policy.setMembership(undefined)
   policy.noteWrite()
+}
+
+/** As bindPaged(). Leaves the stream uncounted. Call `save()` on its policies afterwards. */
+function bindPacked(stream: PackedStream, profile: Profile | undefined, nowMs: number): void {
+  const policies = openPolicies(stream)
+  for (const group of stream.groups()) {
+    const settings = profile?.groups.get(group.name)
+    if (settings === undefined && !policies.has(group.name)) continue
+    const isIndexed = policies.isIndexed(group) || needsIndex(settings ?? {})
+    if (isIndexed || group.pendingCount > 0 || policies.hasOwn) policies.delivery(group)
+  }
+  policies.bind(profile, nowMs)
+  policies.setMembership(uncounted(profile?.number ?? NO_PROFILE))
+  if (profile === undefined && !policies.hasOwn && policies.save() && policies.isEmpty) policies.removeSection()
 }
 
 /** Writes back what has changed of a packed stream's policies, or promotes it. Returns the stream as it is then. */

@@ -16,8 +16,8 @@ import { deleteIfIdle, noteIfIdle } from '../policy/idle.js'
 import { backlogRoom } from '../policy/policies.js'
 import { runRetention } from '../policy/retention.js'
 import { queuesOf } from '../queues-of.js'
-import { dateDigestOf } from '../schedule/dates.js'
 import { addDueEntries } from '../schedule/due.js'
+import { dateDigestOf } from '../schedule/receipts.js'
 import { settleMember } from './settling.js'
 
 /** An upper bound for what an entry takes in a record beside its fields. */

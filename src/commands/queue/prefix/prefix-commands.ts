@@ -1,13 +1,12 @@
 // XPREFIXSET, XPREFIXGET, XPREFIXDEL and XPREFIXLIST.
 
-import { writeFields } from '../../shared/reply-fields.js'
+import { writeFields, writeMap } from '../../shared/reply-fields.js'
 import { fieldsOfOption, GROUP_OPTIONS, optionsIn, STREAM_OPTIONS } from 'millrace-client/shared/policy-options'
 import type { GroupOptions } from 'millrace-client/shared/policy-options'
 import { familyOf } from '../../../base/dead-letter-key.js'
 import { quoting, ReplyError, replyErrors } from '../../../base/errors.js'
 import type { Reply } from '../../../resp/reply.js'
 import { optionsOf, weightsOf } from '../../../types/queue/delivery/group-policy.js'
-import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
 import { definitionOf, EMPTY_CATALOG, encodeCatalog } from '../../../types/queue/prefix/catalog.js'
 import type { Catalog } from '../../../types/queue/prefix/catalog.js'
 import type { ReadyQueue } from '../../../types/queue/prefix/ready-queue.js'
@@ -17,6 +16,7 @@ import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/spec.js'
 import { defineQueueCommand } from '../define.js'
+import { requireGrowthRoom } from '../delivery/disk-limits.js'
 import { parseGroupOptions } from '../policy/group-options.js'
 import type { GroupConfig } from '../policy/group-options.js'
 import { parseStreamConfig } from '../policy/stream-options.js'
@@ -40,12 +40,6 @@ export function queueNeeded(ctx: CommandContext, prefix: string, group: string):
   const queue = queuesOf(ctx.db).prefixes?.queue(prefix, group)
   if (queue === undefined) throw new ReplyError(quoting`NOGROUP No group '${group}' is defined for prefix '${prefix}'`)
   return queue
-}
-
-/** The settings that a definition gives its group. */
-function settingsOf(ctx: CommandContext, { prefix, group }: ReadyQueue): GroupPolicy {
-  const { groups } = queuesOf(ctx.db).prefixes!.definition(prefix)!
-  return groups.find(({ name }) => name === group)!.settings
 }
 
 function parseTarget(a: Args): { prefix: string; group: string | undefined } {
@@ -106,17 +100,6 @@ function changeCatalog(
   ctx.keyspace.rows.attempt.changes.exempt('prefix-state', () => adoptSome(ctx, Infinity))
 }
 
-/**
- * A full disk takes no new prefix or group. Other changes may be what lets a backlog drain.
- * Transactions and scripts are judged before they begin. @throws ReplyError
- */
-function requireDefinitionRoom(ctx: CommandContext, prefix: string, group: string | undefined): void {
-  const space = queuesOf(ctx.db).prefixes
-  const exists = (group === undefined ? space?.definition(prefix) : space?.queue(prefix, group)) !== undefined
-  const refusal = exists || !ctx.isTopLevel ? undefined : ctx.server.durability.disk.refusal('growth', 0)
-  if (refusal !== undefined) throw new ReplyError(refusal)
-}
-
 /** @throws ReplyError */
 function checkDeadLetter(ctx: CommandContext, prefix: string, target: string): void {
   checkPrefixDeadLetter(ctx, prefix, target)
@@ -142,7 +125,10 @@ export const xprefixset = defineQueueCommand({
     const deadLetter = config instanceof Map ? undefined : config.changes.deadLetter
     if (typeof deadLetter === 'string') checkDeadLetter(ctx, prefix, deadLetter)
     const group = config instanceof Map ? undefined : config.group
-    requireDefinitionRoom(ctx, prefix, group)
+    const space = queuesOf(ctx.db).prefixes
+    // A full disk takes no new prefix or group. Other changes may be what lets a backlog drain.
+    if ((group === undefined ? space?.definition(prefix) : space?.queue(prefix, group)) === undefined)
+      requireGrowthRoom(ctx, 0)
     const { nowMs } = ctx
     changeCatalog(
       ctx,
@@ -192,7 +178,8 @@ function replyPrefix(ctx: CommandContext, prefix: string): void {
 
 function replyGroup(ctx: CommandContext, queue: ReadyQueue): void {
   const { nowMs } = ctx
-  const settings = settingsOf(ctx, queue)
+  const space = queuesOf(ctx.db).prefixes!
+  const { settings } = space.definition(queue.prefix)!.groups.find(({ name }) => name === queue.group)!
   const shown: GroupOptions = {
     ...optionsOf(settings),
     weights: settings.weights === undefined ? null : Object.fromEntries(weightsOf(settings)),
@@ -207,7 +194,7 @@ function replyGroup(ctx: CommandContext, queue: ReadyQueue): void {
     ['lag', queue.lag],
     ['pending', queue.pending],
     ['oldest-ready-ms', queue.oldestReadyMs(nowMs)],
-    ['adopting', Number(queuesOf(ctx.db).prefixes!.adoption.isAdoptingUnder(queue.prefix))],
+    ['adopting', Number(space.adoption.isAdoptingUnder(queue.prefix))],
   ])
 }
 
@@ -238,11 +225,6 @@ export const xprefixlist = defineQueueCommand({
       mayAccessPrefix(session.account, server.table, 'XPREFIXLIST', prefix, 'R'),
     )
     reply.array(definitions.length)
-    for (const { prefix, groups } of definitions) {
-      writeFields(reply, [
-        ['prefix', prefix],
-        ['groups', groups.map(({ name }) => name)],
-      ])
-    }
+    for (const { prefix, groups } of definitions) writeMap(reply, { prefix, groups: groups.map(({ name }) => name) })
   },
 })

@@ -26,21 +26,19 @@ export function loadCatalog(ctx: CommandContext, catalog: Catalog): void {
   prefixRegistry.dropUnused()
 }
 
-const INTERNAL = { flags: Flag.Write | Flag.Internal } as const
-
 const load = defineQueueCommand({
-  ...INTERNAL,
   name: LOAD_COMMAND.toLowerCase(),
   arity: 2,
+  flags: Flag.Write | Flag.Internal,
   summary: 'Replaces all prefix definitions of a database.',
   parse: a => decodeCatalog(a.bytes().toString()),
   run: loadCatalog,
 })
 
 const apply = defineQueueCommand({
-  ...INTERNAL,
   name: APPLY_COMMAND.toLowerCase(),
   arity: -2,
+  flags: Flag.Write | Flag.Internal,
   keys: UPDATES_KEY,
   summary: 'Creates groups on a stream, and gives it the settings of its prefixes.',
   parse: a => ({ key: a.text(), groups: Array.from({ length: a.remaining }, () => a.text()) }),
@@ -52,9 +50,9 @@ const apply = defineQueueCommand({
 })
 
 const adopted = defineQueueCommand({
-  ...INTERNAL,
   name: ADOPTED_COMMAND.toLowerCase(),
   arity: -1,
+  flags: Flag.Write | Flag.Internal,
   summary: 'Notes that all streams of a database have the settings of their prefixes.',
   parse(a) {
     const updates = a.take(UPDATE_ARGUMENT)

@@ -14,18 +14,14 @@ import { defineQueueCommand } from '../define.js'
 import { queueNeeded, takeName } from './prefix-commands.js'
 import { PrefixTurns } from './prefix-turns.js'
 
-interface PrefixRead {
-  readonly prefix: string
-  readonly options: ReadOptions
-  /** QUANTUM: the entries that a stream may deliver in its turn, however many other streams are ready. */
-  readonly quantum: number
-}
-
 const QUANTUM_MAX = 1000
 
-function parseRead(a: Args): PrefixRead {
+type PrefixRead = ReturnType<typeof parseRead>
+
+function parseRead(a: Args) {
   const prefix = takeName(a, 'prefix')
   const options = defaultReadOptions(takeName(a, 'group'), takeName(a, 'consumer'))
+  // The entries that a stream may deliver in its turn, however many other streams are ready.
   let quantum = 1
   while (a.remaining > 0) {
     if (a.remaining > 1 && a.take('COUNT')) options.count = takeCount(a) || COUNT_ALL
@@ -90,7 +86,7 @@ class PrefixWait implements Wait {
   }
 }
 
-export const xreadprefix = defineQueueCommand<PrefixRead>({
+export const xreadprefix = defineQueueCommand({
   name: 'xreadprefix',
   arity: -4,
   flags: Flag.Write | Flag.Blocking | Flag.Delivers,

@@ -7,7 +7,9 @@ import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
 import { formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { deliveryOf } from '../../../types/queue/accessors.js'
+import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
 import type { Catalog } from '../../../types/queue/prefix/catalog.js'
+import { overlap } from '../../../types/queue/prefix/letter-origins.js'
 import type { ReadyQueue } from '../../../types/queue/prefix/ready-queue.js'
 import type { StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
 import { requireKeyAccess, requirePrefixAccess } from '../../acl/implied-access.js'
@@ -68,7 +70,8 @@ class Walk {
 /** Where the last call stopped, if starting over would repeat much. Repeated calls then take linear time. */
 const walks = new WeakMap<ReadyQueue, Walk>()
 
-export function targetsOf({ definitions, stamp }: Catalog, { prefix, group }: ReadyQueue): Targets {
+export function targetsOf(catalog: Catalog, queue: ReadyQueue): Targets {
+  const [{ definitions, stamp }, { prefix, group }] = [catalog, queue]
   const named = definitions.flatMap(one => {
     const deadLetter = one.groups.find(({ name }) => name === group)?.settings.deadLetter
     return deadLetter === undefined ? [] : [{ prefix: one.prefix, deadLetter }]
@@ -76,10 +79,7 @@ export function targetsOf({ definitions, stamp }: Catalog, { prefix, group }: Re
   const inEffect = named.filter(one => prefix.startsWith(one.prefix)).slice(-1)
   const all = new Set([...inEffect, ...named.filter(one => one.prefix.startsWith(prefix))].map(one => one.deadLetter))
   const families = [...all].filter(name => stamp > 0 && familyOf(name) !== undefined)
-  const overlapping = definitions.filter(one => prefix.startsWith(one.prefix) || one.prefix.startsWith(prefix))
-  const hasLimit = overlapping.some(({ groups }) =>
-    groups.some(({ name, settings }) => name === group && settings.maxDeliver !== undefined && !settings.deadLetter),
-  )
+  const hasLimit = settingsOf(catalog, queue).some(one => one.maxDeliver !== undefined && !one.deadLetter)
   const defaultsUnder = hasLimit && inEffect.length === 0 ? prefix : undefined
   return { keys: [...all].filter(name => !families.includes(name)), families, defaultsUnder }
 }
@@ -89,11 +89,10 @@ export function needsScan({ families, defaultsUnder }: Targets): boolean {
   return families.length > 0 || defaultsUnder !== undefined
 }
 
-/** Whether a definition that applies to some stream of the prefix group has FAIRBY. */
-function hasTenants({ definitions }: Catalog, { prefix, group }: ReadyQueue): boolean {
-  return definitions
-    .filter(one => prefix.startsWith(one.prefix) || one.prefix.startsWith(prefix))
-    .some(({ groups }) => groups.some(({ name, settings }) => name === group && settings.fairBy !== undefined))
+/** The group's settings in each definition that applies to some of its streams. */
+function settingsOf({ definitions }: Catalog, { prefix, group }: ReadyQueue): GroupPolicy[] {
+  const groups = definitions.flatMap(one => (overlap(one.prefix, prefix) ? one.groups : []))
+  return groups.filter(({ name }) => name === group).map(({ settings }) => settings)
 }
 
 /** Undefined unless it is a stream that this server may change. */
@@ -239,10 +238,6 @@ function findLetters(
   }
 }
 
-function byStream(letters: readonly PrefixLetter[]): Iterable<PrefixLetter[]> {
-  return Map.groupBy(letters, ({ key, sourceKey }) => `${key.length} ${key}${sourceKey}`).values()
-}
-
 export const xredriveprefix = defineQueueCommand({
   name: 'xredriveprefix',
   arity: -3,
@@ -260,7 +255,8 @@ export const xredriveprefix = defineQueueCommand({
     if (targets.keys.length === 0 && !needsScan(targets)) throw new ReplyError('ERR the group has no DEADLETTER stream')
     for (const key of targets.keys) requireKeyAccess(ctx, 'XREDRIVEPREFIX', key, 'RW')
     for (const target of targets.families) requirePrefixAccess(ctx, 'XREDRIVEPREFIX', familyOf(target)!, 'RW')
-    if (selection.tenant !== undefined && !hasTenants(catalog, queue)) throw new ReplyError(TENANT_NEEDS_FAIRBY)
+    if (selection.tenant !== undefined && settingsOf(catalog, queue).every(({ fairBy }) => fairBy === undefined))
+      throw new ReplyError(TENANT_NEEDS_FAIRBY)
     const found = findLetters(ctx, queue, targets, selection)
     if (found.length === 0) return ctx.reply.integer(0)
     const firsts = new Map(found.toReversed().map(letter => [letter.key, letter]))
@@ -270,7 +266,8 @@ export const xredriveprefix = defineQueueCommand({
     const letters = lettersThatFit(ctx, found, bytesOf)
     ctx.reserveEffects(letters.reduce((sum, letter) => sum + 2 * bytesOf(letter), 0))
     let moved = 0
-    for (const batch of byStream(letters)) moved += returnLetters(ctx, { ...batch[0], group }, batch)
+    const byStream = Map.groupBy(letters, ({ key, sourceKey }) => `${key.length} ${key}${sourceKey}`)
+    for (const batch of byStream.values()) moved += returnLetters(ctx, { ...batch[0], group }, batch)
     ctx.reply.integer(moved)
   },
 })

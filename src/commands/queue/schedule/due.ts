@@ -32,8 +32,8 @@ import { movesThatFit, SPACE_POLL_MS } from '../delivery/disk-limits.js'
 import { admitDue, dueJobOf, fieldsOfRun, isKnownRun } from '../jobs/job-arrival.js'
 import { inJobBatch, jobsToChange } from '../jobs/job-store.js'
 import { addToCounter, backlogRoom, EFFECT_FRAMING_BYTES } from '../policy/policies.js'
-import { dateDigestOf, noteRun } from './dates.js'
 import { isRunOpen, jobIdIn } from './overlap.js'
+import { dateDigestOf, noteRun } from './receipts.js'
 import { repeatMs } from './rules.js'
 
 const BATCH_ENTRIES = 256

@@ -10,6 +10,7 @@ import { requestFields } from '../../../types/queue/policy/schedule-preload.js'
 import type { StreamPolicy } from '../../../types/queue/policy/stream-policy.js'
 import { writeValue } from '../../shared/reply-fields.js'
 import { streamAt } from '../../stream/lookup.js'
+import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/spec.js'
 import { takeInRange } from '../../stream/arguments.js'
@@ -26,15 +27,23 @@ const PAGE_BYTES = 4 << 20
 /** Longer fields fill most of their page. */
 const COPIED_BYTES_MAX = 4096
 
-interface ListOptions {
-  readonly key: string
-  readonly name: Buffer | undefined
-  readonly byName: boolean
-  from: Buffer | undefined
-  count: number
+type ListOptions = ReturnType<typeof parseList>
+
+function parseList(a: Args) {
+  const key = a.key()
+  const name = a.take('NAME') ? takeName(a) : undefined
+  if (name !== undefined) a.end()
+  const byName = name !== undefined || a.take('NAMES')
+  const options = { key, name, byName, from: undefined as Buffer | undefined, count: COUNT_DEFAULT }
+  while (a.remaining > 0) {
+    if (a.take('AFTER')) options.from = keyAfter(byName ? takeName(a) : takeToken(a))
+    else if (a.take('COUNT')) options.count = takeInRange(a, 'COUNT', 1, byName ? NAMES_MAX : COUNT_MAX)
+    else a.end()
+  }
+  return options
 }
 
-export const xscheduled = defineQueueCommand<ListOptions>({
+export const xscheduled = defineQueueCommand({
   name: 'xscheduled',
   arity: -2,
   flags: Flag.ReadOnly,
@@ -42,19 +51,7 @@ export const xscheduled = defineQueueCommand<ListOptions>({
   summary: 'Lists a page of the scheduled entries of a stream, earliest first, or the named ones by name.',
   complexity: 'O(log N + M) for M entries returned; O(M log N) with NAMES',
   syntax: 'key [NAME name | NAMES] [AFTER token-or-name] [COUNT count]',
-  parse(a) {
-    const key = a.key()
-    const name = a.take('NAME') ? takeName(a) : undefined
-    if (name !== undefined) a.end()
-    const byName = name !== undefined || a.take('NAMES')
-    const options: ListOptions = { key, name, byName, from: undefined, count: COUNT_DEFAULT }
-    while (a.remaining > 0) {
-      if (a.take('AFTER')) options.from = keyAfter(byName ? takeName(a) : takeToken(a))
-      else if (a.take('COUNT')) options.count = takeInRange(a, 'COUNT', 1, byName ? NAMES_MAX : COUNT_MAX)
-      else a.end()
-    }
-    return options
-  },
+  parse: parseList,
   run(ctx, options) {
     const policy = policyOf(streamAt(ctx, options.key))
     if (policy === undefined) return ctx.reply.array(0)

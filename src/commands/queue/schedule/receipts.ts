@@ -1,9 +1,11 @@
-// XSCHEDULE … IDMP: finds, stores and forgets the token of an idempotent ID. Each change is journaled as XCFGRESTORE.
+// Finds, stores and forgets the receipts of XSCHEDULE: the token of an idempotent ID, and the run of a named schedule
+// for one date, which thus runs once however often it is set. Each change is journaled as XCFGRESTORE.
 
 import { ReplyError } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
 import { policyOf } from '../../../types/queue/accessors.js'
-import { dueMsOf, tokenOf } from '../../../types/queue/policy/schedule.js'
+import type { Item } from '../../../types/queue/policy/item-tree.js'
+import { decodeScheduled, dueMsOf, tokenOf } from '../../../types/queue/policy/schedule.js'
 import { RECEIPT_DIGEST_BYTES, receiptDigest, ScheduleReceipts } from '../../../types/queue/policy/schedule-receipts.js'
 import type { Receipt } from '../../../types/queue/policy/schedule-receipts.js'
 import type { StreamPolicy } from '../../../types/queue/policy/stream-policy.js'
@@ -17,6 +19,13 @@ import { changeState } from '../policy/policies.js'
 /** Each may change a page of its own. */
 export const FORGET_BATCH = 256
 const DIGEST_TEXT = new RegExp(`^[0-9a-f]{${2 * RECEIPT_DIGEST_BYTES}}$`)
+/** The dates of an application's own schedules are kept for good. Those of a schedule for each user would pile up. */
+const LASTING_MAX = 1000
+const KEPT_DAYS = 30
+const KEPT_MS = KEPT_DAYS * 86_400_000
+const FORGOTTEN = `ERR the date is over ${KEPT_DAYS} days ago, and the stream no longer knows whether it has run`
+/** IDMP takes no empty producer. */
+const NO_PRODUCER = Buffer.alloc(0)
 
 /** Takes `IDMP producer id` if it comes next, and returns its digest. @throws ReplyError */
 export function takeIdempotentId(a: Args): Buffer | undefined {
@@ -55,6 +64,33 @@ export function newReceipt(ctx: CommandContext, stream: Stream, digest: Buffer, 
 export function storeReceipt(ctx: CommandContext, key: string, policy: StreamPolicy, receipt: Receipt): void {
   new ScheduleReceipts(policy).set(receipt)
   ctx.effect('XCFGRESTORE', key, receiptArguments(receipt))
+}
+
+function digestOf(name: Buffer, dueMs: number): Buffer {
+  return receiptDigest(NO_PRODUCER, Buffer.concat([Buffer.from(`${dueMs} `), name]))
+}
+
+/** Whether every run has left a lasting receipt, and the next one will. Such a receipt would defeat IDLETTL. */
+function remembersAll(policy: StreamPolicy): boolean {
+  return policy.limits.idlettl === undefined && new ScheduleReceipts(policy).lastingCount < LASTING_MAX
+}
+
+/** The digest of an entry that was scheduled with NAME and AT; undefined for any other. */
+export function dateDigestOf({ key, value }: Item): Buffer | undefined {
+  const { name, rule, wait } = decodeScheduled(value)
+  return name === undefined || (rule ?? wait) !== undefined ? undefined : digestOf(name, dueMsOf(key))
+}
+
+/** @throws PageMiss, and ReplyError if the receipt may have expired */
+export function hasRunAt(policy: StreamPolicy, name: Buffer, dueMs: number, nowMs: number): boolean {
+  if (new ScheduleReceipts(policy).get(digestOf(name, dueMs)) !== undefined) return true
+  if (dueMs + KEPT_MS <= nowMs && !remembersAll(policy)) throw new ReplyError(FORGOTTEN)
+  return false
+}
+
+/** The stream must be in pages, and the caller has reserved room for the effect. */
+export function noteRun(ctx: CommandContext, key: string, policy: StreamPolicy, digest: Buffer, token: Buffer): void {
+  storeReceipt(ctx, key, policy, { digest, token, expiryMs: remembersAll(policy) ? TIME_MS_MAX : ctx.nowMs + KEPT_MS })
 }
 
 /** Removes a batch of expired receipts. Returns when to run again, in Unix ms. */

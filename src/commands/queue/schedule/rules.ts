@@ -44,24 +44,20 @@ export function takeStoredRule(a: Args): Rule | undefined {
 
 /** Of a rule that is set at `nowMs`. @throws ReplyError for a bad expression or zone */
 export function firstDueMs(rule: Rule, nowMs: number): number {
-  try {
-    return rule.cron === undefined ? nowMs + rule.everyMs : nextCronMs(rule.cron, rule.zone, nowMs)
-  } catch (error) {
-    throw asReplyError(error)
-  }
+  return rule.cron === undefined ? nowMs + rule.everyMs : withReplyError(() => nextCronMs(rule.cron, rule.zone, nowMs))
 }
 
 /** Checks a rule that a client sets anew. A stored rule that is restored or set again is exempt. @throws ReplyError */
 export function checkNewRule({ cron }: Rule): void {
-  try {
-    if (cron !== undefined) checkUnambiguous(cron)
-  } catch (error) {
-    throw asReplyError(error)
-  }
+  if (cron !== undefined) withReplyError(() => checkUnambiguous(cron))
 }
 
-function asReplyError(error: unknown): unknown {
-  return error instanceof CronError ? new ReplyError(`ERR ${error.message}`) : error
+function withReplyError<T>(work: () => T): T {
+  try {
+    return work()
+  } catch (error) {
+    throw error instanceof CronError ? new ReplyError(`ERR ${error.message}`) : error
+  }
 }
 
 /**

@@ -39,20 +39,20 @@ import { takeOnceToken } from '../jobs/job-arguments.js'
 import {
   admitJob,
   arrivalOf,
-  cancelScheduled,
   countDuplicates,
   isKnownRun,
   requireOwnSchedule,
+  scheduledJob,
 } from '../jobs/job-arrival.js'
 import type { JobArrival } from '../jobs/job-arrival.js'
+import { cancelJobs } from '../jobs/job-events.js'
 import { FOREIGN_TOKEN, onceAt } from '../jobs/job-once.js'
 import { jobsToChange } from '../jobs/job-store.js'
 import { takeInRange } from '../../stream/arguments.js'
 import { EFFECT_FRAMING_BYTES, ensureStreamPolicy, policyStream } from '../policy/policies.js'
-import { hasRunAt } from './dates.js'
 import { FULL_BATCH_BYTES } from './due.js'
 import { lastRunToKeep } from './overlap.js'
-import { findReceipt, newReceipt, storeReceipt, takeIdempotentId } from './receipts.js'
+import { findReceipt, hasRunAt, newReceipt, storeReceipt, takeIdempotentId } from './receipts.js'
 import { checkNewRule, firstDueMs, takeName, takeRule, trueCronMs } from './rules.js'
 
 /** A due entry is copied and journaled in one step, which blocks all clients. */
@@ -293,8 +293,9 @@ export const xschedule = defineQueueCommand({
 export function unscheduleEntry(ctx: CommandContext, key: string, stream: StreamValue, item: Item): void {
   const target = jobsToChange(ctx, key, stream)
   const remove = (): void => removeScheduled(policyOf(stream)!, item)
-  if (target === undefined) remove()
-  else cancelScheduled(ctx, target, item, remove)
+  const job = target && scheduledJob(target.jobs, item)
+  if (job === undefined) remove()
+  else cancelJobs(ctx, target!, [job], remove)
   ctx.signalModified(key)
   ctx.notify('t', 'xunschedule', key)
 }

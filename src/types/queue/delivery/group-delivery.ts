@@ -14,7 +14,9 @@ import type { JobRecord } from '../jobs/job-record.js'
 import type { JobRecords } from '../jobs/job-records.js'
 import type { Pending } from '../../stream/pel/pending.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
+import { HAS_INDEXED_GROUPS } from '../policy/stream-policy.js'
 import type { StreamPolicy } from '../policy/stream-policy.js'
+import { differ } from '../prefix/catalog.js'
 import { INDEXED_TO, UNROUTED_FROM } from '../scheduler/backlog.js'
 import type { Reader } from '../scheduler/backlog.js'
 import { Queue } from '../scheduler/hold.js'
@@ -169,6 +171,14 @@ export class GroupDelivery implements GroupExtension {
       this.refreshTenants()
     }
     this.record.wakeAt(nowMs)
+  }
+
+  /** As configure(), with what the group's prefixes and its own policy come to. */
+  bind(policy: GroupPolicy, stream: { readonly policy: StreamPolicy }, nowMs: number): void {
+    if (!differ(this.policy, policy)) return
+    this.configure(policy, nowMs)
+    this.scheduler.tenants.flush()
+    if (this.isIndexed && !stream.policy.hasIndexedGroups) stream.policy.setValue(HAS_INDEXED_GROUPS, '1')
   }
 
   /** Whether configure() would change more than the settings, if only their values differ from the present ones. */

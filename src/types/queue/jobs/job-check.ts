@@ -2,46 +2,33 @@
 // references are compared by a checksum that does not depend on their order.
 
 import { unlessCorrupt } from '../../../base/errors.js'
-import { crc32c } from '../../../native/crc32c.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import type { Item } from '../policy/item-tree.js'
+import { KeySum } from '../policy/key-sum.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
-import { keyOf, numberIn } from '../scheduler/keys.js'
+import { joinedKey, keyOf, numberIn } from '../scheduler/keys.js'
 import { JOB_INDEXES, JOB_TREE } from './job-indexes.js'
 import { decodeJob } from './job-record.js'
 import { JOB_STATE } from './job-records.js'
 import { ENDS } from './job-times.js'
 import { isStale } from './stale-ids.js'
 
-/** A set of references from a key to a location. */
-class References {
-  count = 0
-  sum = 0
-
-  add(key: string, location: string): void {
-    const bytes = Buffer.from(key + location, 'latin1')
-    const crc = crc32c(bytes, 0, bytes.length)
-    // A CRC is linear, so without this step two references that have swapped their locations could keep the sum.
-    this.sum = (this.sum + Math.imul(crc ^ (crc >>> 15), crc | 1)) >>> 0
-    this.count++
-  }
-}
-
 export function checkPolicyWithJobs(policy: PolicyRecord, inspection: Inspection): void {
-  const indexes = JOB_INDEXES.map(index => ({ ...index, expected: new References(), stored: new References() }))
+  const indexes = JOB_INDEXES.map(index => ({ ...index, expected: new KeySum(), stored: new KeySum() }))
   const isCompared = (tree: number, key: string): boolean =>
     (tree !== JOB_TREE.CANCELLATIONS && tree !== JOB_TREE.DEATHS) || numberIn(key) <= policy.counter(ENDS.last)
   const faults = new Set<string>()
   const visit = (tree: number, item: Item): void => {
     const key = item.key.latin1Slice()
     if (tree === JOB_TREE.IDS && unlessCorrupt(() => isStale(policy, key, item.value.latin1Slice()), false)) return
-    if (isCompared(tree, key)) indexes.find(index => index.tree === tree)?.stored.add(key, item.value.latin1Slice())
+    if (isCompared(tree, key))
+      indexes.find(index => index.tree === tree)?.stored.add(Buffer.concat([item.key, item.value]))
     if (tree !== JOB_TREE.OPEN && tree !== JOB_TREE.ENDED) return
     const job = decodeJob(key, item.value)
     const { location, outcome, ending } = job
     for (const index of indexes) {
       const expected = index.keyOf(job)
-      if (expected !== undefined && isCompared(index.tree, expected)) index.expected.add(expected, location)
+      if (expected !== undefined && isCompared(index.tree, expected)) index.expected.add(joinedKey(expected, location))
     }
     if ((outcome === 'open') !== (tree === JOB_TREE.OPEN)) faults.add('a job record lies in the tree of another state')
     if (ending > policy.counter(JOB_STATE.ENDINGS)) faults.add("a job's completion number is above the stream's last")
@@ -53,7 +40,7 @@ export function checkPolicyWithJobs(policy: PolicyRecord, inspection: Inspection
   for (const fault of faults) inspection.found(fault)
   if (!isAllRead) return
   for (const { name, expected, stored } of indexes) {
-    if (expected.count === stored.count && expected.sum === stored.sum) continue
+    if (expected.equals(stored)) continue
     // A repair by release 1.3.0 leaves such references, and the backups of that store must still restore.
     inspection.foundRecoverable(
       `the ${name} of the jobs does not match their records (${stored.count} items for ${expected.count} records)`,

@@ -8,19 +8,6 @@ import { JOB_TREE } from './job-indexes.js'
 import { entryLocation } from './job-record.js'
 import type { JobRecords } from './job-records.js'
 
-export interface JobCounts {
-  readonly scheduled: number
-  readonly waiting: number
-  readonly running: number
-  readonly done: number
-  readonly dead: number
-  readonly cancelled: number
-  readonly isPaused: boolean
-  /** Totals of successes and of failed attempts. */
-  readonly succeeded: number
-  readonly failed: number
-}
-
 /**
  * The open jobs less the entries that their group has yet to finish. The result is above 0 after a trim of open jobs,
  * and below 0 while entries have no open record. @throws PageMiss
@@ -42,7 +29,7 @@ function runningCount(jobs: JobRecords, group: StreamGroup): number {
 }
 
 /** @throws PageMiss */
-export function countsOf(stream: StreamValue, jobs: JobRecords, nowMs: number): JobCounts {
+export function countsOf(stream: StreamValue, jobs: JobRecords, nowMs: number) {
   const { policy, enteredCount } = jobs
   const group = stream.group(jobs.group)
   const running = group === undefined ? 0 : runningCount(jobs, group)
@@ -55,6 +42,7 @@ export function countsOf(stream: StreamValue, jobs: JobRecords, nowMs: number): 
     dead: policy.tree(JOB_TREE.DEAD).count,
     cancelled,
     isPaused: (deliveryOf(group)?.pausedForMs(nowMs) ?? 0) > 0,
+    /** Totals of successes and of failed attempts. */
     succeeded: policy.counter(TOTAL.SUCCEEDED),
     failed: policy.counter(TOTAL.FAILED),
   }

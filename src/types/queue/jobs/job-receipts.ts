@@ -10,20 +10,8 @@ const HOUR_MS = 3_600_000
 /** An hour goes once two later hours have receipts, so downtime does not count. An idle queue keeps it this long. */
 const IDLE_HOURS = 25
 
-function receiptKey(token: string, nowMs: number): string {
-  return numberKey(Math.floor(nowMs / HOUR_MS)) + token
-}
-
 export function isReceiptOfChange({ value }: Item): boolean {
   return !value.latin1Slice().startsWith('0 ')
-}
-
-/** For a digest, which a command that has found nothing to do must not change. Undefined if there are none. */
-export function receiptsOfChanges(tree: ItemTree): Iterable<Item> | undefined {
-  function* items(): Generator<Item, undefined> {
-    for (const item of tree.from()) if (isReceiptOfChange(item)) yield item
-  }
-  return items().next().done ? undefined : items()
 }
 
 export class JobReceipts {
@@ -51,7 +39,7 @@ export class JobReceipts {
       const reply = this.tree.text(joinedKey(numberKey(hour), token))
       if (reply !== undefined) return { key: numberKey(hour) + token, reply }
     }
-    return { key: receiptKey(token, nowMs), reply: undefined }
+    return { key: numberKey(Math.floor(nowMs / HOUR_MS)) + token, reply: undefined }
   }
 
   set(key: string, reply: Buffer | string): void {

@@ -5,6 +5,7 @@ import { compareIds } from '../../../base/stream-id.js'
 import { deliveryOf, jobsOf } from '../accessors.js'
 import type { ItemTree } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
+import { itemsIn } from '../policy/schedule.js'
 import { Queue } from '../scheduler/hold.js'
 import { keyOf, numberKey } from '../scheduler/keys.js'
 import { CANCELLED } from '../scheduler/marks.js'
@@ -15,19 +16,11 @@ import type { JobRecord } from './job-record.js'
 import { hasOwnLimit, JOB_STATE } from './job-records.js'
 import { scheduledItemOf } from './job-status.js'
 
-const BATCH_RECORDS = 256
-
 /** Undefined stands for a malformed record. The tree may change during the iteration. */
 function* recordsIn(tree: ItemTree, step: () => void): Generator<[location: string, JobRecord | undefined]> {
-  for (let from = ''; ; step()) {
-    const batch: [string, JobRecord | undefined][] = []
-    for (const { key, value } of tree.from(Buffer.from(from, 'latin1'))) {
-      const location = key.latin1Slice()
-      if (batch.push([location, unlessCorrupt(() => decodeJob(location, value), undefined)]) === BATCH_RECORDS) break
-    }
-    if (batch.length === 0) return
-    yield* batch
-    from = `${batch.at(-1)![0]}\0`
+  for (const { key, value } of itemsIn(tree, step)) {
+    const location = key.latin1Slice()
+    yield [location, unlessCorrupt(() => decodeJob(location, value), undefined)]
   }
 }
 

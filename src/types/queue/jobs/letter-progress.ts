@@ -2,7 +2,26 @@
 // comparison begins anew.
 
 import type { StreamId } from '../../../base/stream-id.js'
-import type { DeletionLog } from './deletion-log.js'
+
+const KEPT_IDS = 2048
+
+/** The latest entries that were deleted from a stream by ID. Trims are not logged, since the first ID shows them. */
+export class DeletionLog {
+  /** How many IDs it has ever taken. */
+  position = 0
+  readonly #ids: StreamId[] = []
+
+  add(id: StreamId): void {
+    if (this.#ids.push(id) === 2 * KEPT_IDS) this.#ids.splice(0, KEPT_IDS)
+    this.position++
+  }
+
+  /** Undefined if the log no longer reaches back to that position. */
+  since(position: number): StreamId[] | undefined {
+    const start = this.#ids.length - (this.position - position)
+    return start < 0 ? undefined : this.#ids.slice(start)
+  }
+}
 
 /** A paged dead-letter stream as the queue has last seen it. */
 export interface SourceMark {

@@ -7,7 +7,6 @@
 import type { Attempt } from '../../../storage/cache/attempt.js'
 import { attempted } from '../../../storage/cache/retry.js'
 import type { Steps } from '../../../storage/cache/retry.js'
-import type { Item } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
 import { keyOf } from '../scheduler/keys.js'
 import { JOB_TREE } from './job-indexes.js'
@@ -47,16 +46,6 @@ export function isStale(policy: PolicyRecord, id: string, location: string): boo
   const bytes = policy.tree(JOB_TREE.ENDED).get(keyOf(location)) ?? policy.tree(JOB_TREE.OPEN).get(keyOf(location))
   const job = bytes && decodeJob(location, bytes)
   return job?.id !== id || job.isDetached
-}
-
-/** For a digest, since VACUUM sweeps on one server alone. Undefined if there are none. */
-export function currentIds(policy: PolicyRecord): Iterable<Item> | undefined {
-  function* items(): Generator<Item, undefined> {
-    for (const item of policy.tree(JOB_TREE.IDS).from()) {
-      if (!isStale(policy, item.key.latin1Slice(), item.value.latin1Slice())) yield item
-    }
-  }
-  return items().next().done ? undefined : items()
 }
 
 export function needsSweep(policy: PolicyRecord, records: number): boolean {

@@ -20,7 +20,6 @@ import type { SmallTree } from '../policy/small-tree.js'
 import { StreamPolicy } from '../policy/stream-policy.js'
 import type { StreamSettings } from '../policy/stream-policy.js'
 import { differ } from '../prefix/catalog.js'
-import { bindGroup } from '../prefix/group-binding.js'
 import { HOLDS_LETTERS } from '../prefix/letter-origins.js'
 import { MEMBERSHIP, membershipBytes, readMembership, writeMembership } from '../prefix/membership.js'
 import type { Membership, Profile } from '../prefix/membership.js'
@@ -29,8 +28,15 @@ import { ownSettings } from '../prefix/resolve.js'
 import { INDEXED_TO } from '../scheduler/backlog.js'
 import { hasSection, HEADER, sectionOffset } from '../../stream/packed/layout.js'
 import { OWN, ownOffset, SECTION, SECTION_FLAG, sectionBytes, stateOffset } from './section.js'
-import { findCounter, fitsCounter, NOT_FOUND, readCounter, writeCounter } from './stored-counters.js'
-import { decodeStates, encodeStates } from './stored-states.js'
+import {
+  decodeStates,
+  encodeStates,
+  findCounter,
+  fitsCounter,
+  NOT_FOUND,
+  readCounter,
+  writeCounter,
+} from './stored-states.js'
 import type { StoredState } from './stored-states.js'
 
 const NO_OBJECT = new StoreObject(0)
@@ -147,7 +153,7 @@ export class PackedPolicies implements PackedExtension<StreamGroup> {
     this.base = base
     const profile = (this.profile = this.#own?.over(base) ?? base)
     this.#stream?.configure(profile?.settings ?? NO_SETTINGS)
-    for (const [name, delivery] of this.#groups ?? []) bindGroup(delivery, profile?.groups.get(name) ?? {}, this, nowMs)
+    for (const [name, delivery] of this.#groups ?? []) delivery.bind(profile?.groups.get(name) ?? {}, this, nowMs)
   }
 
   get policy(): StreamPolicy {

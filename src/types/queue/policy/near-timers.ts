@@ -29,16 +29,12 @@ interface Bucket {
 }
 
 export class NearTimers {
+  count = 0
   readonly #buckets: Bucket[] = []
-  #count = 0
   #nameBytes = 0
 
-  get count(): number {
-    return this.#count
-  }
-
   get isOverfull(): boolean {
-    return this.#count > NEAR_TIMERS_MAX || this.#nameBytes > NEAR_NAME_BYTES_MAX
+    return this.count > NEAR_TIMERS_MAX || this.#nameBytes > NEAR_NAME_BYTES_MAX
   }
 
   /** False if the bucket has a timer of this target already. */
@@ -50,7 +46,7 @@ export class NearTimers {
     const timer = { dueMs, streamId, groupId, groupName }
     if (timers.has(idOf(timer))) return false
     timers.set(idOf(timer), timer)
-    this.#count++
+    this.count++
     this.#nameBytes += groupName.length
     return true
   }
@@ -66,7 +62,7 @@ export class NearTimers {
     if (timer?.dueMs !== dueMs) return false
     if (timers!.size === 1) this.#buckets.splice(at, 1)
     else timers!.delete(idOf(target))
-    this.#count--
+    this.count--
     this.#nameBytes -= timer.groupName.length
     return true
   }
@@ -85,14 +81,14 @@ export class NearTimers {
   /** Removes up to `max` timers from the latest buckets, and returns the timers in ascending order. */
   takeLatest(max: number): Timer[] {
     const taken: Timer[] = []
-    while (taken.length < max && this.#count > 0) {
+    while (taken.length < max && this.count > 0) {
       for (const timer of this.#buckets.at(-1)!.timers.values()) {
         const wasThere = this.delete(timer, timer.dueMs)
         assert(wasThere, 'a timer is in the bucket of its time')
         if (taken.push(timer) === max) break
       }
     }
-    assert(this.#count > 0 || this.#buckets.length + this.#nameBytes === 0, 'the counts are those of the buckets')
+    assert(this.count > 0 || this.#buckets.length + this.#nameBytes === 0, 'the counts are those of the buckets')
     return taken.sort(compareTimers)
   }
 

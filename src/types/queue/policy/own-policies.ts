@@ -60,17 +60,17 @@ export class OwnPolicy {
 }
 
 export class OwnPolicies {
+  sharedBytes = 0
   readonly #markDirty: () => void
   readonly #shared: OwnPolicy[] = []
   readonly #numbers = new Map<string, number>()
-  #sharedBytes = 0
   /** By text, the policies that were lately read from a stream or written to one. */
   readonly #remembered = new Map<string, OwnPolicy>()
   #rememberedBytes = 0
   /** By generation of the key directory, the packed streams that have a policy of their own. */
   readonly #streams = new Map<number, number>()
 
-  /** @param touch called before what stored() gives changes */
+  /** @param markDirty called before what stored() gives changes */
   constructor(markDirty: () => void) {
     this.#markDirty = markDirty
   }
@@ -83,10 +83,6 @@ export class OwnPolicies {
 
   stored(): StoredOwnPolicies {
     return [this.#shared.map(({ text }) => text), [...this.#streams]]
-  }
-
-  get sharedBytes(): number {
-    return this.#sharedBytes
   }
 
   /** @throws CorruptionError */
@@ -109,7 +105,7 @@ export class OwnPolicies {
     const number = this.#numbers.get(text)
     if (number !== undefined) return number
     if (!this.#remembered.has(text)) return void this.#remember(policy)
-    if (text.length > SHARED_TEXT_BYTES_MAX || this.#sharedBytes + text.length > SHARED_BYTES_MAX) return undefined
+    if (text.length > SHARED_TEXT_BYTES_MAX || this.sharedBytes + text.length > SHARED_BYTES_MAX) return undefined
     this.#markDirty()
     return this.#share(policy)
   }
@@ -133,7 +129,7 @@ export class OwnPolicies {
   }
 
   #share(policy: OwnPolicy): number {
-    this.#sharedBytes += policy.text.length
+    this.sharedBytes += policy.text.length
     this.#numbers.set(policy.text, this.#shared.length)
     return this.#shared.push(policy) - 1
   }

@@ -7,8 +7,10 @@ import type { StreamId } from '../../../base/stream-id.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import type { Steps } from '../../../storage/cache/retry.js'
 import type { Row } from '../../../storage/row.js'
+import { differ } from '../prefix/catalog.js'
 import type { Profile } from '../prefix/membership.js'
-import { loadSettings, storedSettings } from '../prefix/shared-settings.js'
+import { PrefixRegistry } from '../prefix/prefix-registry.js'
+import { inherit, INHERITED, ownSettings } from '../prefix/resolve.js'
 import { ItemTree } from './item-tree.js'
 import type { Item, TreeOwner } from './item-tree.js'
 import { decodePolicy, encodePolicy, TREES_MAX } from './policy-codec.js'
@@ -20,6 +22,8 @@ import type { TimerTarget } from './timer-index.js'
 
 /** An estimate of its heap memory, without open trees. */
 const RECORD_BYTES = 600
+/** A policy in pages stores its own settings, and under this name the number of the profile that has the others. */
+const PROFILE = 'profile'
 
 export type PolicyOwner = Row & TreeOwner
 
@@ -32,12 +36,12 @@ export interface PackedPolicy {
 }
 
 export class PolicyRecord {
+  readonly isPacked: boolean
   protected readonly index: TimerIndex | undefined
   protected released = false
   /** What a stream under a prefix stores with its policy, encoded. */
   protected storedMembership: Buffer | undefined
   readonly #owner: TreeOwner
-  readonly #isPacked: boolean
   readonly #target: TimerTarget
   #settings: Scalars = {}
   #profile: Profile | undefined
@@ -55,7 +59,7 @@ export class PolicyRecord {
   constructor(owner: TreeOwner, target: TimerTarget, stored?: Buffer | PackedPolicy) {
     this.#owner = owner
     this.#target = target
-    this.#isPacked = stored !== undefined && 'trees' in stored
+    this.isPacked = stored !== undefined && 'trees' in stored
     if (stored !== undefined && 'trees' in stored) {
       this.#settings = stored.settings
       this.#state = stored.state
@@ -66,10 +70,7 @@ export class PolicyRecord {
     if (stored === undefined) owner.markDirty()
     else {
       const { settings, state, roots, dueMs, membership } = decodePolicy(stored, `object ${owner.object.id}`)
-      const loaded = loadSettings(owner.rows, settings, this.#groupName)
-      this.#settings = loaded.settings
-      this.#profile = loaded.profile
-      this.#storedSettings = settings
+      this.#loadSettings((this.#storedSettings = settings))
       this.#state = state
       this.#trees = roots.map((root, number) => this.#newTree(number, root))
       this.#dueMs = dueMs
@@ -98,11 +99,36 @@ export class PolicyRecord {
   /** After a prefix's options have changed in place, it gets the settings that loading it again would give. */
   #followProfile(): void {
     if (this.#profile?.isReplaced !== true) return
-    this.#storedSettings ??= storedSettings(this.#settings, this.#profile, this.#groupName)
-    const { settings, profile } = loadSettings(this.#owner.rows, this.#storedSettings, this.#groupName)
-    this.#settings = settings
-    this.#profile = profile
+    this.#loadSettings((this.#storedSettings ??= this.#settingsToStore()))
     this.settingsChanged()
+  }
+
+  /** The settings are stored in full unless the profile gives exactly those in effect. */
+  #settingsToStore(): Scalars {
+    const [settings, defaults] = [this.#settings, this.#defaultsIn(this.#profile)]
+    if (defaults === undefined) return settings
+    const own = ownSettings(settings)
+    return differ(inherit(own, defaults), settings) ? settings : { ...own, [PROFILE]: this.#profile!.number }
+  }
+
+  /**
+   * The reverse. The profile is gone only if the stream was corrupt while the others left it; adoption then follows.
+   * @throws CorruptionError
+   */
+  #loadSettings(stored: Scalars): void {
+    this.#settings = stored
+    this.#profile = undefined
+    if (stored[PROFILE] === undefined) return
+    const { [PROFILE]: number, ...own } = stored
+    const profile = PrefixRegistry.of(this.#owner.rows).profiles.get(number as number)
+    const defaults = this.#defaultsIn(profile)
+    this.#profile = defaults && profile
+    if (defaults === undefined) this.#settings = { ...own, [INHERITED]: '' }
+    else this.#settings = Object.keys(own).length === 0 ? defaults : inherit(own, defaults)
+  }
+
+  #defaultsIn(profile: Profile | undefined): Scalars | undefined {
+    return this.#target.groupId === 0 ? profile?.settings : profile?.groups.get(this.#target.groupName)
   }
 
   /** Names the profile that has its inherited settings, so that it need not store them. Only in pages. */
@@ -112,10 +138,6 @@ export class PolicyRecord {
     this.#owner.markDirty()
     this.#profile = profile
     this.#storedSettings = undefined
-  }
-
-  get #groupName(): string | undefined {
-    return this.#target.groupId === 0 ? undefined : this.#target.groupName
   }
 
   /** Counters and values, which share one namespace. */
@@ -166,7 +188,7 @@ export class PolicyRecord {
   }
 
   #newTree(number: number, root?: Buffer): ItemTree {
-    return this.#isPacked ? new SmallTree(this.#owner) : new ItemTree(this.#owner, root, this.hasRandomKeys(number))
+    return this.isPacked ? new SmallTree(this.#owner) : new ItemTree(this.#owner, root, this.hasRandomKeys(number))
   }
 
   /** The constructor calls it. */
@@ -180,17 +202,13 @@ export class PolicyRecord {
     return this.#trees
   }
 
-  get isPacked(): boolean {
-    return this.#isPacked
-  }
-
   get hasTimer(): boolean {
     return this.#dueMs !== Infinity
   }
 
   /** Has the handler run at `unixMs` or earlier. Call it wherever a change is applied, so that replay does too. */
   wakeAt(unixMs: number): void {
-    if (this.#isPacked) return
+    if (this.isPacked) return
     if (unixMs < this.#requestedMs) this.#requestedMs = unixMs
     if (unixMs < this.#dueMs) this.#setTimer(unixMs)
   }
@@ -205,7 +223,7 @@ export class PolicyRecord {
    * timer with more work queues behind the others that are due. Returns the timer's new time.
    */
   fire(indexedMs: number, nowMs: number, handler: () => number): number {
-    assert(!this.#isPacked, 'only a policy in pages has a timer of its own')
+    assert(!this.isPacked, 'only a policy in pages has a timer of its own')
     this.#requestedMs = Infinity
     const nextMs = handler()
     if (indexedMs !== this.#dueMs) this.index?.move(this.#target, indexedMs, Infinity)
@@ -230,9 +248,9 @@ export class PolicyRecord {
     const roots = this.#trees.map(tree => tree.encodeRoot())
     // Reading may add unused trees, and must not change the encoding.
     while (roots.at(-1)?.length === 0) roots.pop()
-    const dueMs = this.#isPacked ? 0 : this.#dueMs
+    const dueMs = this.isPacked ? 0 : this.#dueMs
     return encodePolicy({
-      settings: (this.#storedSettings ??= storedSettings(this.#settings, this.#profile, this.#groupName)),
+      settings: (this.#storedSettings ??= this.#settingsToStore()),
       state: this.#state,
       roots,
       dueMs,
@@ -242,7 +260,7 @@ export class PolicyRecord {
 
   /** As encode(), for another server: with the settings in effect, and without trees or membership. */
   encodePortable(): Buffer {
-    const dueMs = this.#isPacked ? 0 : this.#dueMs
+    const dueMs = this.isPacked ? 0 : this.#dueMs
     return encodePolicy({ settings: this.settings, state: this.#state, roots: [], dueMs })
   }
 
@@ -269,8 +287,7 @@ export class PolicyRecord {
     this.configure(source.settings)
     this.#state = { ...source.#state }
     for (const [number, tree] of source.trees.entries()) {
-      if (source.#isPacked || this.#isPacked)
-        for (const { key, value } of tree.from()) this.tree(number).set(key, value)
+      if (source.isPacked || this.isPacked) for (const { key, value } of tree.from()) this.tree(number).set(key, value)
       else if (salvageStep === undefined) this.tree(number).copyFrom(tree)
       else this.tree(number).salvageFrom(tree, salvageStep)
     }
@@ -293,9 +310,9 @@ export class PolicyRecord {
     const scalars = Object.entries(this.settings).concat(state)
     for (const text of scalars.map(pair => pair.join('=')).sort()) feed(Buffer.from(text, 'latin1'))
     for (const [number, tree] of this.trees.entries()) {
-      const items = tree.count > 0 ? this.itemsToDigest(number) : undefined
-      if (items !== undefined) feed(Buffer.of(number))
-      for (const { key, value } of items ?? []) {
+      let fed = 0
+      for (const { key, value } of tree.count > 0 ? this.itemsToDigest(number) : []) {
+        if (fed++ === 0) feed(Buffer.of(number))
         feed(key)
         feed(value)
       }
@@ -307,8 +324,8 @@ export class PolicyRecord {
     return true
   }
 
-  /** The items of a tree in a form that all servers share. Undefined for a tree that only some of them use. */
-  protected itemsToDigest(number: number): Iterable<Item> | undefined {
+  /** The items of a tree in a form that all servers share. None for a tree that only some of them use. */
+  protected itemsToDigest(number: number): Iterable<Item> {
     return this.tree(number).from()
   }
 

@@ -3,7 +3,8 @@
 
 import { createHash } from 'node:crypto'
 import { CorruptionError } from '../../../base/errors.js'
-import { getU48, putU48 } from '../../../storage/row.js'
+import { getU48 } from '../../../storage/row.js'
+import { keyOf, numberKey } from '../scheduler/keys.js'
 import type { Item, ItemTree } from './item-tree.js'
 import type { PolicyRecord } from './policy-record.js'
 import { TIME_MS_MAX } from './timer-index.js'
@@ -29,10 +30,7 @@ export function receiptDigest(producer: Buffer, id: Buffer): Buffer {
 }
 
 function withTime(unixMs: number, rest: Buffer): Buffer {
-  const bytes = Buffer.allocUnsafe(TIME_BYTES + rest.length)
-  putU48(bytes, 0, unixMs)
-  bytes.set(rest, TIME_BYTES)
-  return bytes
+  return Buffer.concat([keyOf(numberKey(unixMs)), rest])
 }
 
 function receiptOf({ key, value }: Item): Receipt {

@@ -1,24 +1,10 @@
 // Makes a schedule agree with the fields that have survived, for `millrace check --repair`.
 
-import type { Item, ItemTree } from './item-tree.js'
 import { findByToken, putScheduled, removeScheduled, setFirstToken } from './named-schedules.js'
-import { decodeScheduled, dueMsOf, encodeScheduled, firstItems, keyAfter } from './schedule.js'
+import { decodeScheduled, dueMsOf, encodeScheduled, itemsIn } from './schedule.js'
 import { dataKeyOf, tokenOfData } from './schedule-data.js'
 import type { StreamPolicy } from './stream-policy.js'
 import { TIME_MS_MAX } from './timer-index.js'
-
-const BATCH_ITEMS = 256
-const BATCH_BYTES = 1 << 20
-
-/** The tree may change during the iteration. */
-function* itemsIn(tree: ItemTree, step: () => void): Generator<Item> {
-  for (let from: Buffer | undefined; ; step()) {
-    const batch = firstItems(tree.from(from), BATCH_ITEMS, BATCH_BYTES)
-    if (batch.length === 0) return
-    from = keyAfter(batch.at(-1)!.key)
-    yield* batch
-  }
-}
 
 /**
  * Removes the entries that have lost their fields, and schedules again the fields that have lost their entry.

@@ -2,7 +2,7 @@
 
 import { CorruptionError } from '../../../base/errors.js'
 import { getU48, putU48 } from '../../../storage/row.js'
-import type { Item } from './item-tree.js'
+import type { Item, ItemTree } from './item-tree.js'
 import { TIME_MS_MAX } from './timer-index.js'
 
 export const DUE_BYTES = 6
@@ -19,6 +19,8 @@ const LAST_RUN = { MARK: 0x4f, ID_BYTES: 1, ID: 3 } as const
 
 export const SEQUENCE_MAX = 2 ** 48 - 1
 export const EVERY_MS_MAX = 10 ** 13
+const BATCH_ITEMS = 256
+const BATCH_BYTES = 1 << 20
 
 /** When a named entry repeats. */
 export type Rule =
@@ -184,4 +186,14 @@ export function firstItems(items: Iterable<Item>, countMax: number, bytesMax: nu
     if (first.push(item) === countMax || bytes >= bytesMax) break
   }
   return first
+}
+
+/** The tree may change during the iteration. @param step called between batches */
+export function* itemsIn(tree: ItemTree, step: () => void): Generator<Item> {
+  for (let from: Buffer | undefined; ; step()) {
+    const batch = firstItems(tree.from(from), BATCH_ITEMS, BATCH_BYTES)
+    if (batch.length === 0) return
+    from = keyAfter(batch.at(-1)!.key)
+    yield* batch
+  }
 }

@@ -5,17 +5,17 @@ import type { StreamId } from '../../../base/stream-id.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import type { PagedExtension } from '../../stream/extension.js'
 import { JOB_TREE } from '../jobs/job-indexes.js'
-import { receiptsOfChanges } from '../jobs/job-receipts.js'
+import { isReceiptOfChange } from '../jobs/job-receipts.js'
 import { JOB_CLAIM_BYTES, JOB_STATE, JobRecords } from '../jobs/job-records.js'
-import { currentIds, STALE_IDS } from '../jobs/stale-ids.js'
+import { isStale, STALE_IDS } from '../jobs/stale-ids.js'
 import { decodeMembership, encodeMembership } from '../prefix/membership.js'
 import type { Membership } from '../prefix/membership.js'
 import type { Item, ItemTree, TreeOwner } from './item-tree.js'
+import { KeySum } from './key-sum.js'
 import type { Scalars } from './policy-codec.js'
 import { PolicyRecord } from './policy-record.js'
 import type { PackedPolicy, PolicyOwner } from './policy-record.js'
-import { ScheduleCheck } from './schedule-check.js'
-import { inlined, SCHEDULE_TREE } from './schedule-data.js'
+import { dataKeyOf, inlined, SCHEDULE_TREE } from './schedule-data.js'
 import type { WriteObserver } from './timer-index.js'
 
 /** Retention waits this long after a write, so that it trims in batches. */
@@ -60,23 +60,24 @@ export class StreamPolicy extends PolicyRecord implements PagedExtension, WriteO
   writes = 0
   retentionPass: RetentionPass | undefined
   retentionPausedUntilMs = 0
-  /** See sweep-delay.ts. */
+  /** See delaysSweep(). */
   sweepDelay: { readonly sinceMs: number; unread: number; changedMs: number } | undefined
   /** The groups that may hold or index entries, so that a write need not ask all; undefined when unknown. */
   holdingGroups: Set<string> | undefined
   /** Likewise, in pages, the groups that may limit the backlog of a tenant. */
   limitingGroups: Set<string> | undefined
+  /** Of a stream in pages. Only setMembership() changes it. */
+  membership: Membership | undefined
   readonly #stream: TreeOwner
   readonly #dueAfterWrite: DueAfterWrite | undefined
   #written = false
   #jobs: JobRecords | undefined
-  #membership: Membership | undefined
 
   constructor(stream: TreeOwner, stored?: Buffer | PackedPolicy, dueAfterWrite?: DueAfterWrite) {
     super(stream, { streamId: stream.object.id, groupId: 0, groupName: '' }, stored)
     this.#stream = stream
     this.#dueAfterWrite = dueAfterWrite
-    this.#membership = this.storedMembership && decodeMembership(this.storedMembership)
+    this.membership = this.storedMembership && decodeMembership(this.storedMembership)
   }
 
   /** A paged stream's extension is its policy, where that of a packed stream holds one. */
@@ -84,15 +85,10 @@ export class StreamPolicy extends PolicyRecord implements PagedExtension, WriteO
     return this
   }
 
-  /** Of a stream in pages. */
-  get membership(): Membership | undefined {
-    return this.#membership
-  }
-
   setMembership(membership: Membership | undefined): void {
     // Not the stream's markDirty(): this is no write to it.
     this.#stream.rows.markDirty(this.#stream as PolicyOwner)
-    this.#membership = membership
+    this.membership = membership
     this.storedMembership = membership && encodeMembership(membership)
   }
 
@@ -177,12 +173,18 @@ export class StreamPolicy extends PolicyRecord implements PagedExtension, WriteO
   }
 
   override check(inspection: Inspection, items: string, visit?: (tree: number, item: Item) => void): boolean {
-    const schedule = new ScheduleCheck()
+    const [references, data] = [new KeySum(), new KeySum()]
     const isAllRead = super.check(inspection, items, (tree, item) => {
-      schedule.visit(tree, item)
+      const dataKey = tree === SCHEDULE_TREE.ENTRIES ? dataKeyOf(item) : undefined
+      if (dataKey !== undefined) references.add(dataKey)
+      if (tree === SCHEDULE_TREE.DATA) data.add(item.key)
       visit?.(tree, item)
     })
-    if (isAllRead) schedule.report(inspection)
+    if (isAllRead && !references.equals(data)) {
+      inspection.found(
+        `the scheduled entries do not match their fields (${references.count} references for ${data.count} items)`,
+      )
+    }
     return isAllRead
   }
 
@@ -190,15 +192,14 @@ export class StreamPolicy extends PolicyRecord implements PagedExtension, WriteO
     return !Object.values<string>(STALE_IDS).includes(name)
   }
 
-  protected override itemsToDigest(number: number): Iterable<Item> | undefined {
-    if (number === SCHEDULE_TREE.DATA) return undefined
-    if (number === JOB_TREE.IDS) return currentIds(this)
-    if (number === JOB_TREE.RECEIPTS) return receiptsOfChanges(this.tree(number))
-    return number === SCHEDULE_TREE.ENTRIES ? this.#inlinedSchedule() : super.itemsToDigest(number)
-  }
-
-  *#inlinedSchedule(): Generator<Item> {
-    for (const item of this.schedule.from()) yield inlined(this, item)
+  protected override itemsToDigest(number: number): Iterable<Item> {
+    const items = this.tree(number).from()
+    // VACUUM sweeps stale IDs on one server alone.
+    if (number === JOB_TREE.IDS) return items.filter(id => !isStale(this, id.key.latin1Slice(), id.value.latin1Slice()))
+    // A command that has found nothing to do must not change the digest.
+    if (number === JOB_TREE.RECEIPTS) return items.filter(isReceiptOfChange)
+    if (number === SCHEDULE_TREE.ENTRIES) return items.map(item => inlined(this, item))
+    return number === SCHEDULE_TREE.DATA ? [] : items
   }
 
   override drop(): void {

@@ -8,7 +8,7 @@
 // rebuilt.
 
 import { assert } from '../../../base/assert.js'
-import { CorruptionError } from '../../../base/errors.js'
+import { CorruptionError, unlessCorrupt } from '../../../base/errors.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import { attempted } from '../../../storage/cache/retry.js'
 import type { Steps } from '../../../storage/cache/retry.js'
@@ -67,6 +67,8 @@ const indexes = new WeakMap<Rows, TimerIndex>()
 const scratch = Buffer.alloc(TIMER.BYTES)
 
 export class TimerIndex extends Row {
+  readonly table = Table.Server
+  readonly owner = undefined
   /** Owns the pages in memory. It is never dropped, so it needs no id. */
   readonly object = new StoreObject(0)
   /** The policies of the streams that the running command has changed. */
@@ -77,8 +79,10 @@ export class TimerIndex extends Row {
   onSooner: (() => void) | undefined
   /** How often it was emptied. */
   resets = 0
-  #incomplete = false
-  #latestMs = 0
+  /** Timers are missing until every stream has registered again. */
+  incomplete = false
+  /** The latest Unix ms at which a deadline may have been set. A clock that shows less has stepped back. */
+  latestMs = 0
   #timers = new ItemTree(this)
   #locations = new ItemTree(this)
   #near = new NearTimers()
@@ -106,13 +110,9 @@ export class TimerIndex extends Row {
 
   /** False when none is stored. */
   load(): boolean {
-    try {
-      return this.#read()
-    } catch (error) {
-      if (!(error instanceof CorruptionError)) throw error
-      this.#incomplete = true
-      return true
-    }
+    const isStored = unlessCorrupt(() => this.#read(), undefined)
+    if (isStored === undefined) this.incomplete = true
+    return isStored ?? true
   }
 
   #read(): boolean {
@@ -121,8 +121,8 @@ export class TimerIndex extends Row {
     const [version, fixedBytes] = bytes[0] === 1 ? [1, LATEST_MS_AT] : [VERSION, FIXED_BYTES]
     checkVersion(bytes, fixedBytes, version, WHAT)
     const [timers, locations] = splitSections(bytes, fixedBytes, 2, WHAT)
-    this.#latestMs = version === 1 ? 0 : getU48(bytes, LATEST_MS_AT)
-    this.#incomplete = bytes[1] === 1
+    this.latestMs = version === 1 ? 0 : getU48(bytes, LATEST_MS_AT)
+    this.incomplete = bytes[1] === 1
     this.#timers = new ItemTree(this, timers)
     this.#locations = new ItemTree(this, locations)
     this.soonestMs = 0
@@ -142,34 +142,24 @@ export class TimerIndex extends Row {
     return this.#locations.count
   }
 
-  /** The latest Unix ms at which a deadline may have been set. A clock that shows less has stepped back. */
-  get latestMs(): number {
-    return this.#latestMs
-  }
-
   /** Notes that a deadline may have been set at `nowMs`. */
   noteTime(nowMs: number): void {
-    if (nowMs > this.#latestMs) this.#setLatest(nowMs)
+    if (nowMs > this.latestMs) this.#setLatest(nowMs)
   }
 
   /** Lowers `latestMs`. Call once no deadline's wait begins after `nowMs`. */
   resetTime(nowMs: number): void {
-    if (nowMs < this.#latestMs) this.#setLatest(nowMs)
+    if (nowMs < this.latestMs) this.#setLatest(nowMs)
   }
 
   #setLatest(unixMs: number): void {
     this.markDirty()
-    this.#latestMs = Math.min(unixMs, TIME_MS_MAX)
-  }
-
-  /** Timers are missing until every stream has registered again. */
-  get incomplete(): boolean {
-    return this.#incomplete
+    this.latestMs = Math.min(unixMs, TIME_MS_MAX)
   }
 
   markComplete(): void {
     this.markDirty()
-    this.#incomplete = false
+    this.incomplete = false
   }
 
   /** Empties it and asks for a rebuild. */
@@ -178,7 +168,7 @@ export class TimerIndex extends Row {
     this.#timers.clear()
     this.#locations.clear()
     this.#near = new NearTimers()
-    this.#incomplete = true
+    this.incomplete = true
     this.resets++
   }
 
@@ -198,7 +188,7 @@ export class TimerIndex extends Row {
   reschedule(target: TimerTarget, fromMs: number, toMs: number): void {
     const wasSet = this.move(target, fromMs, toMs)
     // A run that fails or has to wait moves a due timer without updating the timer's owner.
-    if (IS_VERIFYING) assert(wasSet || fromMs <= this.#latestMs || this.#incomplete, 'the index loses no timer')
+    if (IS_VERIFYING) assert(wasSet || fromMs <= this.latestMs || this.incomplete, 'the index loses no timer')
   }
 
   /** Sets a timer that may be set already. */
@@ -266,10 +256,7 @@ export class TimerIndex extends Row {
   /** The paged stream with a policy that has the next higher object id. It may have lost its key. */
   streamAfter(after: number): (StreamLocation & { readonly streamId: number }) | undefined {
     const [next] = this.#locations.from(idKey(after + 1))
-    if (next === undefined) return undefined
-    const streamId = getU48(next.key, 0)
-    const location = this.locationOf({ streamId, groupId: 0, groupName: '' })
-    return location && { ...location, streamId }
+    return next && { ...decodeLocation(next.value), streamId: getU48(next.key, 0) }
   }
 
   setLocation(streamId: number, { generation, key }: StreamLocation): void {
@@ -322,10 +309,7 @@ export class TimerIndex extends Row {
 
   /** Loads and verifies the stored index. */
   check(inspection: Inspection): void {
-    try {
-      this.#read()
-    } catch (error) {
-      if (!(error instanceof CorruptionError)) throw error
+    if (unlessCorrupt(() => this.#read(), undefined) === undefined) {
       inspection.foundRecoverable(`${WHAT} is corrupt; the server rebuilds it`)
     }
     for (const tree of [this.#timers, this.#locations]) tree.check(inspection, 'rebuildable items of the timer index')
@@ -335,22 +319,14 @@ export class TimerIndex extends Row {
     this.rows.markDirty(this)
   }
 
-  get table(): Table {
-    return Table.Server
-  }
-
-  get owner(): undefined {
-    return undefined
-  }
-
   rowKey(): Buffer {
     return RECORD_KEY
   }
 
   encodeRow(): Buffer {
     const fixed = Buffer.alloc(FIXED_BYTES)
-    fixed.set([VERSION, this.#incomplete ? 1 : 0])
-    putU48(fixed, LATEST_MS_AT, this.#latestMs)
+    fixed.set([VERSION, this.incomplete ? 1 : 0])
+    putU48(fixed, LATEST_MS_AT, this.latestMs)
     assert(this.#near.count === 0, 'a checkpoint stores every timer')
     return joinSections(fixed, [this.#timers.encodeRoot(), this.#locations.encodeRoot()])
   }

@@ -52,6 +52,8 @@ export class AdoptionState {
   isStalled = false
   /** All that is left to adopt would take disk space. */
   needsRoom = false
+  /** Prefixes under which this server's tickets and timers may be late, since options have changed in place. */
+  unchecked: readonly string[] = []
   readonly #owner: AdoptionOwner
   readonly #isUnderPrefix: (key: string) => boolean
   /** Prefixes whose streams may have an outdated profile. Replicas have the same, so they are forgotten all at once. */
@@ -60,7 +62,6 @@ export class AdoptionState {
   #unvisited: string[] = []
   /** Any stream may be uncounted here, whatever the primary has adopted. */
   #hasLostTrack = false
-  #unchecked: readonly string[] = []
 
   constructor(owner: AdoptionOwner, isUnderPrefix: (key: string) => boolean) {
     this.#owner = owner
@@ -71,20 +72,15 @@ export class AdoptionState {
     for (const key of unadopted) this.unadopted.add(key)
     this.#changed = this.#unvisited = changed
     this.#hasLostTrack = hasLostTrack
-    this.#unchecked = unchecked
+    this.unchecked = unchecked
   }
 
   stored(): StoredAdoption {
-    return [this.#changed, [...this.unadopted], this.#hasLostTrack, this.#unchecked]
+    return [this.#changed, [...this.unadopted], this.#hasLostTrack, this.unchecked]
   }
 
   get needsPass(): boolean {
     return this.#changed.length > 0 || this.#hasLostTrack
-  }
-
-  /** Prefixes under which this server's tickets and timers may be late, since options have changed in place. */
-  get unchecked(): readonly string[] {
-    return this.#unchecked
   }
 
   get hasUncounted(): boolean {
@@ -119,8 +115,8 @@ export class AdoptionState {
   endRecheck({ prefixes, unreadable }: Recheck, nowMs: number): void {
     this.#owner.markDirty()
     this.recheck = undefined
-    if (prefixes !== this.#unchecked) return
-    this.#unchecked = unreadable
+    if (prefixes !== this.unchecked) return
+    this.unchecked = unreadable
     if (unreadable.length > 0) this.recheckPause.begin(nowMs)
   }
 
@@ -163,7 +159,7 @@ export class AdoptionState {
 
   /** Options under the prefix have changed in place. */
   noteUpdate(prefix: string): void {
-    this.#unchecked = withPrefix(this.#unchecked, prefix)
+    this.unchecked = withPrefix(this.unchecked, prefix)
     this.recheckPause.reset()
   }
 

@@ -192,7 +192,8 @@ function moveMark(
   const hasCounts = lag === before.lag && pending === before.pending
   if (!hasCounts) queue.count(0, lag - before.lag, pending - before.pending)
   // A ticket that has fallen due keeps its place.
-  const stays = before.ticket === 0 ? dueMs === Infinity : dueMs === before.dueMs || (dueMs === 0 && isDue(before, at))
+  const stays =
+    before.ticket === 0 ? dueMs === Infinity : dueMs === before.dueMs || (dueMs === 0 && before.dueMs <= at.nowMs)
   if (stays) return hasCounts ? before : { ticket: before.ticket, dueMs: before.dueMs, lag, pending }
   let ticket = 0
   rebuildIfCorrupt(db, () => {
@@ -201,10 +202,6 @@ function moveMark(
   })
   if (ticket !== 0 && dueMs !== PARKED) at.wake(queue.waitKey)
   return { ticket, dueMs: ticket === 0 ? 0 : dueMs, lag, pending }
-}
-
-function isDue({ dueMs }: Mark, { nowMs }: Recount): boolean {
-  return dueMs <= nowMs
 }
 
 function moveTimer(db: StreamDatabase, key: string, stream: StreamValue, timer: number, timerMs: number): void {

@@ -30,6 +30,8 @@ const packr = new Packr({ useRecords: false, copyBuffers: true })
 const registries = new WeakMap<Rows, PrefixRegistry>()
 
 export class PrefixRegistry extends Row implements SpaceOwner {
+  readonly table = Table.Server
+  readonly owner = undefined
   /** Owns the pages in memory. It is never dropped, so it needs no id. */
   readonly object = new StoreObject(0)
   /** By database. */
@@ -82,12 +84,10 @@ export class PrefixRegistry extends Row implements SpaceOwner {
 
   /** Creates it if necessary. */
   spaceOf(database: number): PrefixSpace {
-    let space = this.spaces.get(database)
-    if (space === undefined) {
+    return this.spaces.getOrInsertComputed(database, () => {
       this.markDirty()
-      this.spaces.set(database, (space = new PrefixSpace(this)))
-    }
-    return space
+      return new PrefixSpace(this)
+    })
   }
 
   get hasUncounted(): boolean {
@@ -136,14 +136,6 @@ export class PrefixRegistry extends Row implements SpaceOwner {
 
   markDirty(): void {
     this.rows.markDirty(this)
-  }
-
-  get table(): Table {
-    return Table.Server
-  }
-
-  get owner(): undefined {
-    return undefined
   }
 
   rowKey(): Buffer {

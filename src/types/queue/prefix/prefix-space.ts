@@ -30,8 +30,9 @@ interface OwnTarget extends GroupDefinition {
 export class PrefixSpace {
   readonly adoption: AdoptionState
   readonly profiles: Profiles
+  /** Only setCatalog() changes it. */
+  catalog = EMPTY_CATALOG
   readonly #owner: SpaceOwner
-  #catalog = EMPTY_CATALOG
   #definitions = new Map<string, Definition>()
   /** Of the prefixes, descending. */
   #lengths: number[] = []
@@ -51,10 +52,6 @@ export class PrefixSpace {
     this.adoption.load(adoption)
   }
 
-  get catalog(): Catalog {
-    return this.#catalog
-  }
-
   get queues(): Iterable<ReadyQueue> {
     return this.#queues.values()
   }
@@ -66,7 +63,7 @@ export class PrefixSpace {
   }
 
   get isUnused(): boolean {
-    return this.#catalog.stamp === 0 && this.#definitions.size === 0 && !this.adoption.isAdopting
+    return this.catalog.stamp === 0 && this.#definitions.size === 0 && !this.adoption.isAdopting
   }
 
   definition(prefix: string): Definition | undefined {
@@ -95,7 +92,7 @@ export class PrefixSpace {
   expectedOrigin(key: string): string | undefined {
     let origin: string | undefined
     for (const { prefix, name, settings } of this.#ownTargets) {
-      if (!isLetterTarget(this.#catalog, settings, key) || !this.sharesPrefix(key, prefix)) continue
+      if (!isLetterTarget(this.catalog, settings, key) || !this.sharesPrefix(key, prefix)) continue
       // A nested prefix with this group has work queues too, unless it was made for the letters.
       const nested = this.profiles
         .chainOf(key)
@@ -113,7 +110,7 @@ export class PrefixSpace {
   /** Returns the queues that have gone. */
   setCatalog(catalog: Catalog): ReadyQueue[] {
     this.#owner.markDirty()
-    const [previous, before, queues] = [this.#catalog, this.#definitions, [...this.queues]]
+    const [previous, before, queues] = [this.catalog, this.#definitions, [...this.queues]]
     this.#index(catalog)
     this.adoption.passPause.reset()
     if (haveSameShape(previous, catalog)) {
@@ -123,13 +120,10 @@ export class PrefixSpace {
       this.profiles.update(({ prefix }) => changed.some(old => prefix.startsWith(old.prefix)), true)
       return []
     }
-    const hasTarget = (definition?: Definition): boolean =>
-      definition?.groups.some(({ settings }) => settings.deadLetter !== undefined) === true
     for (const prefix of new Set([...before.keys(), ...this.#definitions.keys()])) {
       const [old, now] = [before.get(prefix), this.#definitions.get(prefix)]
       if (old !== undefined && now !== undefined && encodeDefinition(old) === encodeDefinition(now)) continue
       this.adoption.noteChange(prefix)
-      if (!hasTarget(old) && !hasTarget(now)) continue
       // A target may lie outside the prefix, under a shorter one.
       for (const { settings } of [...(old?.groups ?? []), ...(now?.groups ?? [])]) {
         const { deadLetter } = settings
@@ -165,7 +159,7 @@ export class PrefixSpace {
 
   stored(): StoredSpace {
     return [
-      encodeCatalog(this.#catalog),
+      encodeCatalog(this.catalog),
       Array.from(this.queues, queue => queue.stored()),
       this.profiles.stored(),
       ...this.adoption.stored(),
@@ -176,7 +170,7 @@ export class PrefixSpace {
     this.#owner.markDirty()
     for (const queue of this.queues) this.#dropQueue(queue)
     this.#queues.clear()
-    this.#index(this.#catalog)
+    this.#index(this.catalog)
   }
 
   #dropQueue(queue: ReadyQueue): void {
@@ -186,7 +180,7 @@ export class PrefixSpace {
 
   #index(catalog: Catalog, stored?: Iterator<StoredQueue, undefined>): void {
     const owner = this.#owner
-    const { definitions } = (this.#catalog = catalog)
+    const { definitions } = (this.catalog = catalog)
     this.#definitions = new Map(definitions.map(definition => [definition.prefix, definition]))
     this.#lengths = [...new Set(definitions.map(({ prefix }) => prefix.length))].sort((a, b) => b - a)
     this.profiles.clearCaches()

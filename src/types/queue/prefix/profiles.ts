@@ -1,13 +1,14 @@
 // The profiles of one database: what its prefixes give a key, and how many streams have each.
 
+import type { GroupPolicy } from '../delivery/group-policy.js'
+import type { Scalars } from '../policy/policy-codec.js'
 import type { AdoptionState } from './adoption-state.js'
+import { shapeOf, sorted } from './catalog.js'
 import type { Catalog, Definition, GroupDefinition } from './catalog.js'
 import { hasOriginUnder, NO_ORIGINS, overlap } from './letter-origins.js'
 import type { Profile } from './membership.js'
-import { contentOf, updatedContent } from './profile-content.js'
-import type { ProfileContent } from './profile-content.js'
 import type { ReadyQueue } from './ready-queue.js'
-import { isLetterTarget } from './resolve.js'
+import { inherit, isLetterTarget, overlay } from './resolve.js'
 
 /**
  * Each change that needs a pass can add a profile to a prefix. The streams of the smallest ones are adopted instead.
@@ -38,6 +39,9 @@ export interface CountedProfile extends Profile {
   streams: number
 }
 
+/** What a profile gives its streams. Unlike its number, the JSON of this is the same on a primary and its replicas. */
+type ProfileContent = [settings: Scalars, groups: [string, GroupPolicy][], queues: number[], prefix: string]
+
 export type StoredProfile = [number: number, streams: number, content: string]
 
 /** The keys whose longest prefix is one definition. */
@@ -57,7 +61,6 @@ export class Profiles {
   readonly #branches = new Map<Definition, Branch>()
   /** What contentAfterPass() has found under the present catalog. */
   readonly #contentsAfterPass = new Map<CountedProfile, string | undefined>()
-  readonly #queueIdOf = (prefix: string, group: string): number => this.#source.queue(prefix, group)!.id
 
   constructor(owner: ProfileOwner, source: ProfileSource) {
     this.#owner = owner
@@ -117,13 +120,10 @@ export class Profiles {
 
   /** The content that updateAfterPass() will give a profile; undefined if its streams have to be adopted. */
   contentAfterPass(profile: CountedProfile): string | undefined {
-    if (this.#contentsAfterPass.has(profile)) return this.#contentsAfterPass.get(profile)
-    const larger = [...this.#byNumber.values()].filter(
-      ({ prefix, streams }) => prefix === profile.prefix && streams >= profile.streams,
-    )
-    const content = larger.length > UPDATED_PROFILES_MAX ? undefined : this.#updatedContent(profile, false)
-    this.#contentsAfterPass.set(profile, content)
-    return content
+    return this.#contentsAfterPass.getOrInsertComputed(profile, ({ prefix, streams }) => {
+      const larger = [...this.#byNumber.values()].filter(other => other.prefix === prefix && other.streams >= streams)
+      return larger.length > UPDATED_PROFILES_MAX ? undefined : this.#updatedContent(profile, false)
+    })
   }
 
   /**
@@ -148,8 +148,50 @@ export class Profiles {
     return hasUpdated
   }
 
+  /**
+   * @param chain the definitions that apply, shortest first
+   * @param excluded the groups that the streams go without
+   */
+  #contentOf(chain: readonly Definition[], excluded: readonly string[]): string {
+    const groups = new Map<string, GroupPolicy>()
+    const queues: number[] = []
+    for (const definition of chain) {
+      for (const { name, settings } of definition.groups.filter(group => !excluded.includes(group.name))) {
+        groups.set(name, overlay(groups.get(name), settings))
+        queues.push(this.#source.queue(definition.prefix, name)!.id)
+      }
+    }
+    const inEffect = (defaults: Scalars): Scalars => sorted(inherit({}, defaults))
+    const content: ProfileContent = [
+      inEffect(chain.reduce((all, { settings }) => ({ ...all, ...settings }), {})),
+      Array.from(groups, ([name, own]) => [name, inEffect(own)]),
+      queues,
+      chain.at(-1)!.prefix,
+    ]
+    return JSON.stringify(content)
+  }
+
+  /**
+   * The content with the values that the definitions have now. Undefined if more than values and pauses has changed.
+   * @param keepsCheckedValues undefined also if one of the CHECKED_SETTINGS has changed
+   */
   #updatedContent({ content }: CountedProfile, keepsCheckedValues: boolean): string | undefined {
-    return updatedContent(content, this.#source.catalog.definitions, this.#queueIdOf, keepsCheckedValues)
+    const shapeOfContent = (text: string): string => {
+      const [settings, groups, ...rest] = JSON.parse(text) as ProfileContent
+      const shapes = groups.map(([name, policy]) => [name, shapeOf(policy, keepsCheckedValues)])
+      return JSON.stringify([shapeOf(settings, keepsCheckedValues), shapes, rest])
+    }
+    const [, groups, , longest] = JSON.parse(content) as ProfileContent
+    const chain = this.#source.catalog.definitions.filter(({ prefix }) => longest.startsWith(prefix))
+    const names = new Set(groups.map(([name]) => name))
+    const excluded = chain.flatMap(one => one.groups.map(({ name }) => name)).filter(name => !names.has(name))
+    const shape = shapeOfContent(content)
+    // A dead-letter stream goes without the first definitions.
+    for (let skipped = 0; skipped < chain.length; skipped++) {
+      const updated = this.#contentOf(chain.slice(skipped), excluded)
+      if (shapeOfContent(updated) === shape) return updated
+    }
+    return undefined
   }
 
   #branchOf(key: string): Branch | undefined {
@@ -171,7 +213,7 @@ export class Profiles {
   }
 
   #resolve(chain: readonly Definition[], excluded: readonly string[]): CountedProfile {
-    const content = contentOf(chain, excluded, this.#queueIdOf)
+    const content = this.#contentOf(chain, excluded)
     for (const profile of this.#byNumber.values()) if (profile.content === content) return profile
     return this.#add(this.#owner.newNumber(), content)
   }

@@ -21,10 +21,6 @@ export function ownSettings(settings: Scalars = {}): Scalars {
   return DORMANT in settings ? { ...own, ...(JSON.parse(String(settings[DORMANT])) as Scalars) } : own
 }
 
-export function hasOwnSettings(settings: Scalars): boolean {
-  return Object.keys(ownSettings(settings)).length > 0
-}
-
 /** The settings in effect. @param defaults undefined outside all prefixes */
 export function inherit(own: Scalars, defaults: Scalars | undefined): Scalars {
   const settings: Record<string, number | string> = { ...defaults, ...own }

@@ -9,7 +9,6 @@ import type { StreamId } from '../../../base/stream-id.js'
 import type { Requests } from '../../../storage/cache/requests.js'
 import { verifiesCheckpoints } from '../../../storage/checkpoint/snapshot-verifier.js'
 import type { ReadStream } from '../../stream/stream-value.js'
-import type { ItemTree } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
 import { keyOf, TREE } from './keys.js'
 import type { Route, RoutedEntry } from './route.js'
@@ -27,22 +26,15 @@ export interface Reader {
   readonly lastDeliveredId: StreamId
 }
 
-export class Backlog {
+/** Its count includes stale entries. */
+export class Backlog extends UnreadRows {
   readonly #record: PolicyRecord
   readonly #reader: Reader
-  readonly #tree: ItemTree
-  readonly #rows: UnreadRows
 
   constructor(record: PolicyRecord, reader: Reader) {
+    super(record.tree(TREE.UNREAD))
     this.#record = record
     this.#reader = reader
-    this.#tree = record.tree(TREE.UNREAD)
-    this.#rows = new UnreadRows(this.#tree)
-  }
-
-  /** Including stale ones. */
-  get count(): number {
-    return this.#rows.count
   }
 
   /** Undefined while it is empty. */
@@ -118,37 +110,29 @@ export class Backlog {
     return this.#reader.stream.countAfter(this.reach)
   }
 
-  rank(id: StreamId): number {
-    return this.#rows.rank(id)
-  }
-
-  has(id: StreamId): boolean {
-    return this.#rows.has(id)
-  }
-
   /** Whether has() reads nothing. */
   isResident(id: StreamId): boolean {
-    return this.#tree.isResident(keyOf('', id))
+    return this.tree.isResident(keyOf('', id))
   }
 
   request(id: StreamId, requests: Requests): void {
-    this.#tree.request(keyOf('', id), requests)
+    this.tree.request(keyOf('', id), requests)
   }
 
   /** Undefined unless the entry is here; empty while it is unrouted. */
   routeOf(id: StreamId): Route | undefined {
-    return this.#unlessOutdated(id, this.#rows.get(id))
+    return this.#unlessOutdated(id, this.get(id))
   }
 
   /** As routeOf(), and removes the entry. */
-  take(id: StreamId): Route | undefined {
-    return this.#unlessOutdated(id, this.#rows.take(id))
+  override take(id: StreamId): Route | undefined {
+    return this.#unlessOutdated(id, super.take(id))
   }
 
   /** Removes an entry that is here with this route, without looking it up. */
-  remove(id: StreamId, route: Route): void {
+  removeRouted(id: StreamId, route: Route): void {
     assert(!IS_VERIFYING || this.routeOf(id) === route, 'an unread entry has the route that its turn names')
-    this.#rows.remove(id)
+    this.remove(id)
   }
 
   #unlessOutdated(id: StreamId, route: Route | undefined): Route | undefined {
@@ -159,31 +143,18 @@ export class Backlog {
   /** The first `max` from `start` on. */
   idsFrom(start: StreamId, max: number): StreamId[] {
     const ids: StreamId[] = []
-    for (const { id } of this.#rows.from(start)) if (ids.push(id) >= max) break
+    for (const { id } of this.from(start)) if (ids.push(id) >= max) break
     return ids
   }
 
   /** As routeOf(), from `start` on. Nothing may change during the iteration. */
   *routesFrom(start: StreamId): Generator<RoutedEntry, undefined> {
-    for (const { id, route } of this.#rows.from(start)) yield { id, route: this.#unlessOutdated(id, route)! }
-  }
-
-  /** `rank` must be below `count`. */
-  idAt(rank: number): StreamId {
-    return this.#rows.idAt(rank)
-  }
-
-  set(id: StreamId, route: Route): void {
-    this.#rows.set(id, route)
-  }
-
-  dropFirst(count: number): void {
-    this.#rows.dropFirst(count)
+    for (const { id, route } of this.from(start)) yield { id, route: this.#unlessOutdated(id, route)! }
   }
 
   /** Every entry after the last delivered ID is then unread. */
-  clear(): void {
-    this.#rows.clear()
+  override clear(): void {
+    super.clear()
     for (const name of [INDEXED_TO, UNROUTED_FROM, GAP_AFTER, GAP_TO]) this.#record.setValue(name, undefined)
   }
 }

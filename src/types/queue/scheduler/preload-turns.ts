@@ -2,16 +2,16 @@
 // so each turn may need another page. A cold page therefore also gives up the entries of the coming rounds, which then
 // wait in the stream's entry cache. A read that has to wait for the device has the pages of later reads fetched too.
 
-import { compareIds } from '../../../base/stream-id.js'
+import { compareIds, ID_MAX } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { PageMiss } from '../../../storage/cache/page-misses.js'
 import type { RowRef } from '../../../storage/cache/page-misses.js'
 import { Requests } from '../../../storage/cache/requests.js'
 import type { WirePage } from '../../../storage/pages/wire-page.js'
+import type { Rows } from '../../../storage/rows.js'
 import { CACHED_ENTRY_BYTES } from '../../stream/entries/entry-cache.js'
 import { hasChunks, mayBeCold, preloadBytes, preloadEntries, preloadLimit } from '../../stream/preload.js'
 import { deliveryOf } from '../accessors.js'
-import { Horizon } from './horizon.js'
 import { subQueueOf, tenantOf } from './route.js'
 import { Section } from './scheduler.js'
 import type { Scheduler } from './scheduler.js'
@@ -24,6 +24,8 @@ const READS_AHEAD = 16
 const TURNS_AHEAD_MAX = 512
 /** Until the entry cache is this full, it takes entries without asking when they are due. */
 const UNSELECTED_SHARE = 1 / 4
+/** A horizon's limits are found anew after this share of the turns that they cover. */
+const RENEWED_SHARE = 1 / 3
 
 /** Returns the turns that a read of `count` entries would take, without changing anything. */
 type NextTurns = (count: number) => Turns
@@ -62,6 +64,41 @@ export function preloadTurns(
 
 function sortedIds(turns: readonly Turn[]): StreamId[] {
   return turns.map(({ id }) => id).sort(compareIds)
+}
+
+/** Estimates which entries the coming rounds deliver. It only decides what is cached, so it may be wrong or stale. */
+class Horizon {
+  /** For each sub-queue, its first member beyond the horizon. */
+  readonly #limits = new Map<string, StreamId>()
+  #turnsTaken = 0
+
+  constructor(
+    private readonly scheduler: Scheduler,
+    private readonly rows: Rows,
+  ) {}
+
+  advance(turns: number): void {
+    this.#turnsTaken += turns
+  }
+
+  /** Whether a member of the sub-queue is likely to be among the next `turns`. Reads nothing from the store. */
+  includes(subQueue: string, id: StreamId, turns: number): boolean {
+    if (Math.max(this.#turnsTaken, this.#limits.size) > turns * RENEWED_SHARE) {
+      this.#limits.clear()
+      this.#turnsTaken = 0
+    }
+    let limit = this.#limits.get(subQueue)
+    if (limit === undefined) this.#limits.set(subQueue, (limit = this.#limitOf(subQueue, turns)))
+    return compareIds(id, limit) < 0
+  }
+
+  #limitOf(subQueue: string, turns: number): StreamId {
+    const { tenants, weights, subQueues } = this.scheduler
+    const rounds = Math.ceil(turns / Math.max(tenants.readyCount, 1))
+    return (
+      this.rows.misses.ifResident(() => subQueues.idAt(subQueue, rounds * weights.of(tenantOf(subQueue)))) ?? ID_MAX
+    )
+  }
 }
 
 class TurnLoader {

@@ -2,7 +2,7 @@
 // in ID order removes those of all purged tenants. If FAIRBY changes before its end, routes no longer tell those
 // tenants, and the entries are left out as they get their new routes. Layout: docs/format/delivery.md.
 
-import { compareIds, formatId, getId } from '../../../base/stream-id.js'
+import { compareIds, formatId, getId, idKey } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { FieldFinder } from '../delivery/entry-fields.js'
 import type { ItemTree } from '../policy/item-tree.js'
@@ -82,8 +82,7 @@ export class Purges {
   /** @param firstId none of its entries precedes it */
   add({ key, lastId }: Purge, firstId: StreamId): void {
     const { from, to } = this
-    const value = keyOf('', lastId).latin1Slice()
-    this.#tree.set(keyOf(key), value)
+    this.#tree.set(keyOf(key), idKey(lastId))
     if (from === undefined || compareIds(firstId, from) < 0) this.#record.setValue(PURGE_FROM, formatId(firstId))
     if (to === undefined || compareIds(lastId, to) > 0) this.#record.setValue(PURGE_TO, formatId(lastId))
   }

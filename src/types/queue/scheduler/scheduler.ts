@@ -230,7 +230,8 @@ export class Scheduler {
 
   /** The entry is pending from now on, with this hold and route. */
   set(id: StreamId, hold: Hold | undefined, route: Route): void {
-    this.#change(id, this.#takeState(id), { hold, isUnread: false, route })
+    // #change() expects an entry that stops being unread to have left the backlog.
+    this.#change(id, this.#stateWith(id, this.backlog.take(id)), { hold, isUnread: false, route })
   }
 
   /** The entry is neither pending nor unread any more. */
@@ -253,7 +254,7 @@ export class Scheduler {
    */
   serve(id: StreamId, inFlight: (route: Route) => Route, nowMs: number, known: Route = ''): void {
     const before = known === '' ? this.#stateOf(id) : this.#stateWith(id, known)
-    if (before.isUnread) this.backlog.remove(id, before.route)
+    if (before.isUnread) this.backlog.removeRouted(id, before.route)
     this.#change(id, before, { hold: undefined, isUnread: false, route: inFlight(before.route) })
     const subQueue = subQueueOf(before.route)
     if (subQueue === '') return
@@ -279,11 +280,6 @@ export class Scheduler {
     this.backlog.clear()
     this.#holds.clear()
     for (const queue of Object.values(Queue)) this.#queue(queue).clear()
-  }
-
-  /** For #change(), which expects an entry that stops being unread to have left the backlog. */
-  #takeState(id: StreamId): EntryState {
-    return this.#stateWith(id, this.backlog.take(id))
   }
 
   #stateOf(id: StreamId): EntryState {

@@ -5,7 +5,6 @@
 // with what it had left. Everything here follows from journaled changes and their time alone.
 
 import { assert } from '../../../base/assert.js'
-import type { GroupPolicy } from '../delivery/group-policy.js'
 import type { ItemTree } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
 import { BufferedMap } from './buffered-map.js'
@@ -54,10 +53,6 @@ export class Tenants {
     this.#refills = record.tree(TREE.REFILLS)
     this.#weights = weights
     this.#limits = limits
-  }
-
-  get #policy(): GroupPolicy {
-    return this.#record.settings
   }
 
   get keepsTurns(): boolean {
@@ -155,7 +150,7 @@ export class Tenants {
 
   /** Whether a sub-queue of the tenant may be empty only for the moment. */
   #isHeldBack({ waiting }: Tenant): boolean {
-    return waiting > 0 && this.#policy.orderBy !== undefined && this.keepsTurns
+    return waiting > 0 && this.#record.settings.orderBy !== undefined && this.keepsTurns
   }
 
   /** Takes tokens from its bucket. @param tenant from change() */
