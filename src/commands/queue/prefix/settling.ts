@@ -1,25 +1,17 @@
 // The end of a command for streams under prefixes, and for packed ones with a policy: those that it has changed are
 // saved and counted again, and those that it has created or moved are adopted.
 
-import { assert } from '../../../base/assert.js'
 import type { KeyEntry } from '../../../keyspace/keyspace.js'
-import { verifiesCheckpoints } from '../../../storage/checkpoint/snapshot-verifier.js'
-import { isQuiet, limitsOf, membershipOf } from '../../../types/queue/accessors.js'
+import { limitsOf } from '../../../types/queue/accessors.js'
 import { recount } from '../../../types/queue/prefix/counting.js'
 import type { Findings } from '../../../types/queue/prefix/counting.js'
-import type { PrefixRegistry } from '../../../types/queue/prefix/prefix-registry.js'
-import { verifyScheduler } from '../../../types/queue/scheduler/scheduler-check.js'
-import { mayBeCold } from '../../../types/stream/preload.js'
-import type { StreamValue } from '../../../types/stream/stream-api.js'
+import { verifyMember } from '../../../types/queue/prefix/member-check.js'
 import type { CommandContext } from '../../table/context.js'
 import { queuesOf } from '../queues-of.js'
 import { adoptStream, orRevisit, savePolicies } from './adoption.js'
 
 /** More are left over from a replicated or imported write, and to the background. */
 const ADOPTED_AT_ONCE = 16
-const IS_VERIFYING = verifiesCheckpoints()
-/** Checking a larger group after each command would take too long. */
-const VERIFIED_ENTRIES_MAX = 64
 
 /** @param members keys of the selected database @param hasChanged false after a command that has only read */
 export function settlePrefixes(ctx: CommandContext, members: readonly string[], hasChanged: boolean): void {
@@ -51,18 +43,5 @@ export function settleMember(ctx: CommandContext, entry: KeyEntry, findings?: Fi
   if (limitsOf(stream)?.fsync !== undefined) queues.prefixRegistry.needsSync = true
   // XGROUP DESTROY has removed a prefix group, which adoption creates again.
   if (!recount(queues, entry.name, stream, ctx, findings)) queues.prefixes?.adoption.addUnadopted(entry.name)
-  if (IS_VERIFYING) verifyMember(queues.prefixRegistry, entry.name, stream, ctx.replaying)
-}
-
-/** Reads no page. @param isReplay replay also passes through the states between the effects of one command */
-function verifyMember(registry: PrefixRegistry, key: string, stream: StreamValue, isReplay: boolean): void {
-  const membership = membershipOf(stream)
-  const profile = membership?.isCounted === true ? registry.profiles.get(membership.profile) : undefined
-  if (profile !== undefined) {
-    assert(key.startsWith(profile.prefix), 'a counted stream lies under the prefix of its profile')
-    assert(membership!.marks.length === profile.queues.length, 'a counted stream has a mark for each of its queues')
-    assert(stream.record !== undefined || membership!.timer === 0, 'a membership in pages has no timer')
-  }
-  if (!isReplay && !isQuiet(stream) && !mayBeCold(stream))
-    for (const group of stream.groups()) verifyScheduler(group, VERIFIED_ENTRIES_MAX)
+  verifyMember(queues.prefixRegistry, entry.name, stream, ctx.replaying)
 }
