@@ -6,8 +6,8 @@ import { checkedEvents } from './event-group.js'
 import type { EventGroup } from './event-group.js'
 import { ForeignEpoch } from './mailbox-error.js'
 import type { MailboxKeys } from './mailbox-keys.js'
-import { epochOf, formatSeq, logOffsetOf } from './mailbox-seq.js'
-import { placeName } from './mailbox-store.js'
+import { epochOf, logOffsetOf } from './mailbox-seq.js'
+import { checkNotAfter, placeName } from './mailbox-store.js'
 import type { FreshRecord } from './mailbox-store.js'
 
 /** These bound how long one script blocks other clients. Lua passes fewer than 8,000 arguments to a command. */
@@ -70,10 +70,8 @@ export function appendBatches(groups: readonly EventGroup[], ownerEpoch: number,
   const { keys, retentionS, ahead } = settings
   const batcher = new Batcher(keys)
   for (const [i, group] of groups.entries()) {
+    checkNotAfter(group, ownerEpoch)
     const epoch = epochOf(group.seq)
-    if (epoch > ownerEpoch) {
-      throw new ForeignEpoch(`${placeName(group)}: ${formatSeq(group.seq)} is of an epoch after ${ownerEpoch}`)
-    }
     const follows = i > 0 && groups[i - 1].shard === group.shard && epochOf(groups[i - 1].seq) === epoch
     batcher.add(group, follows, () => ({
       keys: [keys.watermarks(group.shard)],

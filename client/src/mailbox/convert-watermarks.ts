@@ -1,10 +1,11 @@
 // Offline conversion of a shard's watermarks: 192 fields to packed-v1, v1 to v2, and v2 back to v1 for a downgrade.
 
 import type { RedisClient } from '../common/redis-client.js'
+import { isSameLane } from './lane.js'
 import type { LaneWatermark } from './lane.js'
 import { CorruptWatermark } from './mailbox-error.js'
 import { MailboxKeys } from './mailbox-keys.js'
-import { MailboxScripts, textOf } from './mailbox-scripts.js'
+import { runScript, textOf } from './mailbox-scripts.js'
 import { checkOptions } from './options.js'
 import { placeOf, RedisWatermarks } from './redis-watermarks.js'
 import { decodeBlob } from './watermark-blob.js'
@@ -35,24 +36,16 @@ export async function convertWatermarks(
     keys: [keys.registry(shard), keys.watermarks(shard)],
     args: [to, options.dryRun ? 1 : 0],
   } as const
-  const reply = (await new MailboxScripts(client).run(call, placeOf(shard), CorruptWatermark)) as Buffer[]
+  const reply = (await runScript(client, call, placeOf(shard), CorruptWatermark)) as Buffer[]
   const from = textOf(reply[0]) as Conversion['from']
   const lanes = decodeBlob(reply[3], to, placeOf(shard))
   const hasWritten = !options.dryRun && from !== to
-  if (hasWritten) await verify(new RedisWatermarks(client, keys), shard, to, lanes)
-  return { shard, from, to, epoch: Number(textOf(reply[2])), lanes, blobBytes: reply[3].length, hasWritten }
-}
-
-/** Reads it once more, as an owner will. */
-async function verify(
-  watermarks: RedisWatermarks,
-  shard: number,
-  to: WatermarkLayout,
-  lanes: readonly (LaneWatermark | undefined)[],
-): Promise<void> {
-  const after = await watermarks.read(shard)
-  const isSame = lanes.every((lane, i) => lane?.w === after.lanes[i]?.w && lane?.floor === after.lanes[i]?.floor)
-  if (after.layout !== to || !isSame) {
-    throw new CorruptWatermark(`${placeOf(shard)}: the converted watermarks read differently`)
+  if (hasWritten) {
+    // Read it once more, as an owner will.
+    const after = await new RedisWatermarks(client, keys).read(shard)
+    if (after.layout !== to || !lanes.every((lane, i) => isSameLane(lane, after.lanes[i]))) {
+      throw new CorruptWatermark(`${placeOf(shard)}: the converted watermarks read differently`)
+    }
   }
+  return { shard, from, to, epoch: Number(textOf(reply[2])), lanes, blobBytes: reply[3].length, hasWritten }
 }

@@ -1,7 +1,8 @@
 // Combines consecutive calls of materialize_fresh_single_recipient into calls of materialize_fresh_batch.
 
-import { errorFromReply } from './mailbox-error.js'
-import type { MailboxCall, MailboxScripts } from './mailbox-scripts.js'
+import type { RedisClient } from '../common/redis-client.js'
+import { repliesOfBatch, runScripts } from './mailbox-scripts.js'
+import type { MailboxCall } from './mailbox-scripts.js'
 
 /** These bound how long one script blocks other clients. */
 const RECORDS_MAX = 32
@@ -25,17 +26,11 @@ const AT = {
 /** Its keys. The recipient's own keys lie from RECIPIENT up to EARLIER_DISPATCHES. */
 const KEY = { WATERMARKS: 0, DISPATCHES: 1, RECIPIENT: 2, EARLIER_DISPATCHES: 6 } as const
 
-/** The calls must come from one store. Returns what `scripts.runAll(calls, place)` would. */
-export async function runInBatches(
-  scripts: MailboxScripts,
-  calls: readonly MailboxCall[],
-  place: string,
-): Promise<unknown[]> {
+/** The calls must come from one store. Returns what runScripts() would. */
+export async function runInBatches(client: RedisClient, calls: readonly MailboxCall[], place: string) {
   const batches = batchesOf(calls)
-  const replies = await scripts.runAll(batches.map(combine), place)
-  return replies.flatMap((reply, i) =>
-    Array.isArray(reply) ? reply.map(outcome => errorFromReply(outcome, place)) : batches[i].map(() => reply),
-  )
+  const replies = await runScripts(client, batches.map(combine), place)
+  return replies.flatMap((reply, i) => repliesOfBatch(reply, batches[i].length, place))
 }
 
 function batchesOf(calls: readonly MailboxCall[]): MailboxCall[][] {

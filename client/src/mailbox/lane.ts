@@ -21,6 +21,10 @@ export interface LaneWatermark {
   readonly floor: number
 }
 
+export function isSameLane(a: LaneWatermark | undefined, b: LaneWatermark | undefined): boolean {
+  return a?.w === b?.w && a?.floor === b?.floor
+}
+
 /** The lane of a user, 0 to 63; FNV-1a over the UTF-8 bytes, folded. Frozen: stored watermarks rest on it. */
 export function laneOf(user: string): number {
   let hash = 0x811c9dc5

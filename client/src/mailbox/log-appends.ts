@@ -7,7 +7,7 @@ import { Connection } from '../common/connection.js'
 import type { ScriptArgument } from '../common/lua-scripts.js'
 import type { RedisClient } from '../common/redis-client.js'
 import { errorFromReply } from './mailbox-error.js'
-import { MailboxScripts } from './mailbox-scripts.js'
+import { runScript } from './mailbox-scripts.js'
 
 /** These bound how long one script blocks other clients. */
 const BATCH_MAX = { records: 256, bytes: 256 * 1024 }
@@ -39,7 +39,6 @@ function watch(client: RedisClient): void {
 }
 
 export class LogAppends {
-  readonly #scripts: MailboxScripts
   readonly #keyOf: (partition: number) => string
   readonly #gathers: boolean
   readonly #batches = new Map<number, Batch>()
@@ -50,7 +49,6 @@ export class LogAppends {
     gathers: boolean,
   ) {
     this.#gathers = gathers
-    this.#scripts = new MailboxScripts(client)
     this.#keyOf = keyOf
   }
 
@@ -91,7 +89,7 @@ export class LogAppends {
     try {
       const key = this.#keyOf(partition)
       const call = { script: 'append_dispatches', keys: [key, `${key}:end`], args } as const
-      for (const [i, outcome] of ((await this.#scripts.run(call, place)) as unknown[]).entries()) {
+      for (const [i, outcome] of ((await runScript(this.client, call, place)) as unknown[]).entries()) {
         if (typeof outcome === 'number') callers[i].resolve(outcome)
         else callers[i].reject(errorFromReply(outcome, place))
       }

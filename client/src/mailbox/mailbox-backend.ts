@@ -2,6 +2,7 @@
 
 import type { Clock } from '../shared/clock.js'
 import type { RedisClient } from '../common/redis-client.js'
+import { checkedRetention } from './event-group.js'
 import { MailboxKeys } from './mailbox-keys.js'
 import type { BetweenReads, MailboxStore } from './mailbox-store.js'
 import { MemoryRegistry } from './memory-registry.js'
@@ -14,7 +15,6 @@ import { RedisRegistry } from './redis-registry.js'
 import type { RegistryOptions } from './redis-registry.js'
 import { RedisMailboxStore } from './redis-store.js'
 import { RedisWatermarks } from './redis-watermarks.js'
-import { checkedRetention } from './script-store.js'
 import type { ShardRegistry } from './shard-registry.js'
 import { StreamsMailboxStore } from './streams-store.js'
 import type { Watermarks } from './watermarks.js'
@@ -29,6 +29,7 @@ export interface MemoryMailboxOptions {
   readonly clock: Clock
   /** Seconds from the beginning of an event's UTC day until it expires; 1 to 31 days. */
   readonly retentionS: number
+  /** For tests: called between the two Promotes of a scan, before the read. */
   readonly betweenReads?: BetweenReads
 }
 
@@ -63,24 +64,22 @@ export function memoryMailbox(options: MemoryMailboxOptions): Mailbox<MemoryMail
 
 /** One stream per user and epoch, kept by the server's mailbox commands; on Millrace only. */
 export function millraceMailbox(client: RedisClient, options: ServerMailboxOptions): Mailbox {
-  const keys = new MailboxKeys(options.keyPrefix)
-  const store = new MillraceMailboxStore(client, { ...options, keys })
-  return { ...serverParts(client, keys, options, true), store }
+  const store = new MillraceMailboxStore(client, options)
+  return { ...serverParts(client, options, true), store }
 }
 
 /** Day buckets in sorted sets; on redis-server 7 and on Millrace. */
 export function redisMailbox(client: RedisClient, options: ServerMailboxOptions): Mailbox<RedisMailboxStore> {
-  const keys = new MailboxKeys(options.keyPrefix)
-  return { ...serverParts(client, keys, options), store: new RedisMailboxStore(client, { ...options, keys }) }
+  return { ...serverParts(client, options), store: new RedisMailboxStore(client, options) }
 }
 
 /** One stream per user and epoch; on Millrace and on redis-server 7. */
 export function streamsMailbox(client: RedisClient, options: ServerMailboxOptions): Mailbox<StreamsMailboxStore> {
-  const keys = new MailboxKeys(options.keyPrefix)
-  return { ...serverParts(client, keys, options), store: new StreamsMailboxStore(client, { ...options, keys }) }
+  return { ...serverParts(client, options), store: new StreamsMailboxStore(client, options) }
 }
 
-function serverParts(client: RedisClient, keys: MailboxKeys, options: ServerMailboxOptions, usesCommands = false) {
+function serverParts(client: RedisClient, options: ServerMailboxOptions, usesCommands = false) {
+  const keys = new MailboxKeys(options.keyPrefix)
   checkOptions(options, OPTIONS)
   const { clock, durability, earlierDispatchesS } = options
   // The log judges by the server's own clock.

@@ -13,7 +13,7 @@ import type { Cursor, CursorSigner } from './cursor.js'
 import { isLasting } from './failures.js'
 import { laneOf } from './lane.js'
 import { Malformed, Rebuilding } from './mailbox-error.js'
-import { beforeEpoch, seqAt } from './mailbox-seq.js'
+import { positionIn } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
 import type { Feed, FeedMember, MailboxStore, ScannedEvent } from './mailbox-store.js'
 import { checkOptions } from './options.js'
@@ -41,12 +41,7 @@ export interface GatewayOptions {
   readonly onRetry?: (error: unknown) => void
 }
 
-export interface MailboxGateway {
-  /** Any number of listeners may follow one user. @throws BadToken; Malformed for other arguments, and after close() */
-  follow(user: string, token: string, listener: MailboxListener): Following
-  /** Ends all followings, and closes the gateway's connections. */
-  close(): void
-}
+export type MailboxGateway = Pick<Gateway, 'follow' | 'close'>
 
 /** The events behind a cursor, and the cursor behind them. */
 export interface Page {
@@ -73,7 +68,7 @@ interface Follower extends AnyFollower, FeedMember {
   readonly listener: MailboxListener
 }
 
-export class Gateway implements MailboxGateway {
+export class Gateway {
   readonly #source: Source
   readonly #onRetry: (error: unknown) => void
   readonly #feed: Feed<Follower> | undefined
@@ -114,6 +109,7 @@ export class Gateway implements MailboxGateway {
     })
   }
 
+  /** Any number of listeners may follow one user. @throws BadToken; Malformed for other arguments, and after close() */
   follow(user: string, token: string, listener: MailboxListener): Following {
     if (this.#followers.isClosed) throw new Malformed('the gateway is closed')
     if (typeof user !== 'string') throw new Malformed('a user is named by a string')
@@ -125,6 +121,7 @@ export class Gateway implements MailboxGateway {
     return { close: this.#followers.closerOf(follower) }
   }
 
+  /** Ends all followings, and closes the gateway's connections. */
   close(): void {
     this.#followers.close()
     this.#feed?.close()
@@ -185,6 +182,6 @@ export class Gateway implements MailboxGateway {
 }
 
 function isCurrent({ user, cursor }: Follower, { epoch, epochId, isUniform, lanes }: ShardPosition): boolean {
-  const watermark = seqAt(epoch, lanes[isUniform ? 0 : laneOf(user)]?.w ?? -1) ?? beforeEpoch(epoch)
+  const watermark = positionIn(epoch, lanes[isUniform ? 0 : laneOf(user)]?.w)
   return cursor.shardEpoch === epoch && cursor.epochId === epochId && cursor.lastApplied >= watermark
 }

@@ -13,7 +13,7 @@ import { CursorExpired, CursorRebased, Malformed, Rebuilding, ShardNotOpen } fro
 import type { Mailbox } from './mailbox-backend.js'
 import { Gateway } from './mailbox-gateway.js'
 import type { GatewayOptions, MailboxGateway, Page, ShardPosition } from './mailbox-gateway.js'
-import { beforeEpoch, mailboxSeq, minSeq, seqAt } from './mailbox-seq.js'
+import { beforeEpoch, minSeq, positionIn } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
 import { SCAN_LIMIT_MAX } from './mailbox-store.js'
 import type { PullWait, ScannedEvent } from './mailbox-store.js'
@@ -21,6 +21,7 @@ import { checkOptions } from './options.js'
 import { RegressionCount } from './regression-count.js'
 import { historyOf, idOf, placeOf, positionEpoch, resolveCursor, segmentsOf, withEpochId } from './resolve-cursor.js'
 import type { Resolution, ShardHistory } from './resolve-cursor.js'
+import { highestOf } from './watermarks.js'
 import type { ShardWatermarks } from './watermarks.js'
 
 /** How often a waiting pull looks again when the server cannot wait for it. */
@@ -126,8 +127,7 @@ export class MailboxReader {
   async #watermarks(shard: number): Promise<ShardPosition> {
     const observe = this.#beforeRead(shard, ANY_LANE)
     const marks = await this.#mailbox.watermarks.read(shard)
-    const highest = Math.max(...marks.lanes.map(lane => lane?.w ?? -1))
-    observe(seqAt(marks.epoch, highest) ?? beforeEpoch(marks.epoch))
+    observe(positionIn(marks.epoch, highestOf(marks.lanes)))
     return { ...marks, epochId: await this.#mailbox.registry.epochId(shard, marks.epoch) }
   }
 
@@ -239,9 +239,7 @@ export class MailboxReader {
   async #visible(shard: number, lane: number): Promise<{ marks: ShardWatermarks; upTo: MailboxSeq }> {
     const observe = this.#beforeRead(shard, lane)
     const marks = await this.#mailbox.watermarks.read(shard)
-    const { epoch, lanes } = marks
-    const w = lanes[lane]?.w
-    const upTo = w === undefined ? beforeEpoch(epoch) : mailboxSeq(epoch, w)
+    const upTo = positionIn(marks.epoch, marks.lanes[lane]?.w)
     observe(upTo)
     return { marks, upTo }
   }

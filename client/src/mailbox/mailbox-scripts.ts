@@ -45,24 +45,20 @@ type Damage = new (message: string) => MailboxError
 
 export const MAILBOX_SCRIPTS = LuaScripts.from<MailboxScript>(new URL('../../lua/mailbox/', import.meta.url))
 
-export class MailboxScripts {
-  constructor(readonly client: RedisClient) {}
-
-  /** @throws MailboxError, or the connection's error */
-  async run(call: MailboxCall, place: string, damage: Damage = CorruptEntry): Promise<unknown> {
-    try {
-      return await MAILBOX_SCRIPTS.run(this.client, call.script, call.keys, call.args, isOnce(call))
-    } catch (error) {
-      throw errorFromReply(withRights(error), place, damage)
-    }
+/** @throws MailboxError, or the connection's error */
+export async function runScript(client: RedisClient, call: MailboxCall, place: string, damage?: Damage) {
+  try {
+    return await MAILBOX_SCRIPTS.run(client, call.script, call.keys, call.args, isOnce(call))
+  } catch (error) {
+    throw errorFromReply(withRights(error), place, damage)
   }
+}
 
-  /** Outcomes in the order of the calls; an Error stands where a call was refused. @throws the connection's error */
-  async runAll(calls: readonly MailboxCall[], place: string): Promise<unknown[]> {
-    const marked = calls.map(call => ({ ...call, atMostOnce: isOnce(call) }))
-    const outcomes = await MAILBOX_SCRIPTS.runAll(this.client, marked)
-    return outcomes.map(({ reply, error }) => (error ? errorFromReply(withRights(error), place) : reply))
-  }
+/** Outcomes in the order of the calls; an Error stands where a call was refused. @throws the connection's error */
+export async function runScripts(client: RedisClient, calls: readonly MailboxCall[], place: string) {
+  const marked = calls.map(call => ({ ...call, atMostOnce: isOnce(call) }))
+  const outcomes = await MAILBOX_SCRIPTS.runAll(client, marked)
+  return outcomes.map(({ reply, error }) => (error ? errorFromReply(withRights(error), place) : reply))
 }
 
 function isOnce({ script, atMostOnce }: MailboxCall): boolean {
@@ -86,6 +82,11 @@ export function ignoreUnreadable(error: unknown): undefined {
 /** A bulk string or status of a script as text. */
 export function textOf(reply: unknown): string {
   return Buffer.isBuffer(reply) ? reply.toString('latin1') : String(reply)
+}
+
+/** The replies of a batch's groups. If the whole batch has failed, each of its `groups` gets the batch's error. */
+export function repliesOfBatch(reply: unknown, groups: number, place: string): unknown[] {
+  return Array.isArray(reply) ? reply.map(one => errorFromReply(one, place)) : Array<unknown>(groups).fill(reply)
 }
 
 /** Replies of appends as outcomes and refusals. Throws the first error that is no MailboxError. */

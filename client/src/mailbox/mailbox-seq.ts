@@ -49,6 +49,11 @@ export function offsetIn(epoch: number, position: MailboxSeq): number {
   return position === beforeEpoch(epoch) ? -1 : logOffsetOf(position)
 }
 
+/** The inverse of offsetIn(). */
+export function positionIn(epoch: number, offset = -1): MailboxSeq {
+  return seqAt(epoch, offset) ?? beforeEpoch(epoch)
+}
+
 /** The greatest number of an epoch. */
 export function endOfEpoch(epoch: number): MailboxSeq {
   return mailboxSeq(epoch, LOG_OFFSET_MAX)

@@ -6,7 +6,7 @@ import type { DispatchLog } from './dispatch-log.js'
 import type { EventGroup, MailboxEvent } from './event-group.js'
 import { CursorExpired, ForeignEpoch, Malformed } from './mailbox-error.js'
 import type { MailboxError } from './mailbox-error.js'
-import { beforeEpoch, endOfEpoch, epochOf, maxSeq } from './mailbox-seq.js'
+import { beforeEpoch, endOfEpoch, epochOf, formatSeq, maxSeq } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
 import type { MaterializerCounts, MaterializerOptions } from './materializer.js'
 import type { OwnerProgress } from './owner-progress.js'
@@ -47,6 +47,8 @@ export interface Retention {
   /** Days with events, ascending. */
   readonly activeDays: readonly number[]
 }
+
+export type Boundaries = Omit<Retention, 'activeDays'>
 
 export interface RangeRequest extends MailboxPlace {
   /** Exclusive; beforeEpoch(epoch) for everything. */
@@ -208,6 +210,12 @@ export function placeName(place: { readonly shard: number; readonly user: string
   return `shard ${place.shard}, user ${place.user}`
 }
 
+/** @throws ForeignEpoch if an owner of `epoch` cannot write the group, because that is of a later epoch */
+export function checkNotAfter(group: EventGroup, epoch: number): void {
+  if (epochOf(group.seq) > epoch)
+    throw new ForeignEpoch(`${placeName(group)}: ${formatSeq(group.seq)} is of an epoch after ${epoch}`)
+}
+
 /** What a scan can be refused for before anything is read; true when there is nothing to read. */
 export function isEmptyRange(request: RangeRequest): boolean {
   const { afterSeq, upTo, epoch, limit } = request
@@ -242,14 +250,13 @@ export async function truncateEpochs(
 }
 
 /** The greatest sequence that may be gone; undefined when nothing is. */
-export function lostUpTo(retention: Retention): MailboxSeq | undefined {
-  const { gapBoundary, trimWatermark } = retention
+export function lostUpTo({ gapBoundary, trimWatermark }: Boundaries): MailboxSeq | undefined {
   if (gapBoundary === undefined || trimWatermark === undefined) return gapBoundary ?? trimWatermark
   return maxSeq(gapBoundary, trimWatermark)
 }
 
 /** @throws CursorExpired when something behind `afterSeq` and `knownGap` may be gone */
-export function checkCursor({ afterSeq, knownGap = afterSeq }: RangeRequest, retention: Retention): void {
+export function checkCursor({ afterSeq, knownGap = afterSeq }: RangeRequest, retention: Boundaries): void {
   const lost = lostUpTo(retention)
   if (lost !== undefined && maxSeq(afterSeq, knownGap) < lost) throw new CursorExpired(lost)
 }

@@ -19,7 +19,6 @@ import { DedupWindow } from './dedup-window.js'
 import { checkOptions } from './options.js'
 import { OwnerProgress } from './owner-progress.js'
 import { RecordCopier } from './record-copier.js'
-import { RetryCounts } from './retry-counts.js'
 import type { Ownership, RaiseOptions } from './shard-registry.js'
 import { ShardUpkeep } from './shard-upkeep.js'
 import { lowestOf } from './watermarks.js'
@@ -73,6 +72,13 @@ const DAY_MS = 86_400_000
 const IDLE_LOOK_US = 500_000
 /** step() removes expired data when it finds no record, and after this many. */
 const UPKEEP_RECORDS = 10_000
+/**
+ * Each kind of failure has its own count and limit, so that waiting for a shard does not use up the retries for the
+ * broken connection that ends a failover. A cluster's refusals come at once, whereas ioredis waits for a broken
+ * connection before it fails a command.
+ */
+const RETRIES = { shardDown: 600, other: 20 }
+const SHARD_DOWN = /NOREPLICAS|CLUSTERDOWN|UNCONFIRMED|Too many Cluster redirections/
 
 export class Materializer {
   readonly #mailbox: Mailbox
@@ -214,18 +220,21 @@ export class Materializer {
 
   async #run(signal: AbortSignal, idleMs: number): Promise<void> {
     const { retriesMax, retryMs = 100, clock } = this.#options
-    const retries = new RetryCounts(retriesMax)
+    let failures: ({ position: number } & typeof RETRIES) | undefined
     let lookedUs = clock.monotonicUs()
     while (!signal.aborted) {
       try {
         const isLookDue = clock.monotonicUs() - lookedUs > IDLE_LOOK_US
         const done = await this.#step(isLookDue)
         if (done === 0 && isLookDue) lookedUs = clock.monotonicUs()
-        retries.reset()
+        failures = undefined
         const hasWaited = this.#progress.isAtEnd && !signal.aborted && (await this.#copier!.wait?.())
         if (done === 0 && !hasWaited && !signal.aborted) await sleep(idleMs)
       } catch (error) {
-        if (isLasting(error) || !retries.allows(error, this.position)) throw error
+        const { position } = this
+        const kind = SHARD_DOWN.test(String(error)) ? 'shardDown' : 'other'
+        if (failures === undefined || position > failures.position) failures = { position, shardDown: 0, other: 0 }
+        if (isLasting(error) || !(++failures[kind] <= (retriesMax ?? RETRIES[kind]))) throw error
         await sleep(retryMs)
       }
     }

@@ -1,11 +1,20 @@
 // Mailboxes in memory. The rules of retention and replay identity in their plainest form: the other
 // two stores answer the same (client/test/mailbox/contract).
 
-import type { Clock } from '../shared/clock.js'
 import { eraseUser } from './erase-user.js'
 import type { TrimMark } from './erase-user.js'
-import { checkedEvents, copyOfEvent, DAY_S, expiredBeforeMs, FUTURE_DAYS_MAX, SPAN_DAYS_MAX } from './event-group.js'
+import {
+  checkedEvents,
+  checkedRetention,
+  copyOfEvent,
+  DAY_S,
+  expiredBeforeMs,
+  FUTURE_DAYS_MAX,
+  SPAN_DAYS_MAX,
+} from './event-group.js'
 import type { EventGroup, MailboxEvent } from './event-group.js'
+import { isSameLane } from './lane.js'
+import type { MemoryMailboxOptions } from './mailbox-backend.js'
 import {
   Conflict,
   CorruptEntry,
@@ -15,12 +24,11 @@ import {
   MailboxError,
   UnknownFormat,
 } from './mailbox-error.js'
-import { epochOf, formatSeq, logOffsetOf, maxSeq, seqAt } from './mailbox-seq.js'
+import { epochOf, formatSeq, logOffsetOf, maxSeq, minSeq, seqAt } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
-import { checkCursor, isEmptyRange, pageOf, placeName, truncateEpochs } from './mailbox-store.js'
+import { checkCursor, checkNotAfter, isEmptyRange, pageOf, placeName, truncateEpochs } from './mailbox-store.js'
 import type {
   AppendOutcome,
-  BetweenReads,
   EraseRequest,
   Erasure,
   FreshOutcome,
@@ -34,9 +42,8 @@ import type {
   StoreUpkeep,
 } from './mailbox-store.js'
 import { MemoryRegistry } from './memory-registry.js'
-import type { MemoryShard, MemoryShards } from './memory-shards.js'
+import type { MemoryShards } from './memory-shards.js'
 import { MemoryWatermarks } from './memory-watermarks.js'
-import { checkedRetention } from './script-store.js'
 
 const FORMAT = 4
 
@@ -58,32 +65,22 @@ interface Box {
   rebuild?: Rebuild | undefined
 }
 
-export interface MemoryStoreOptions {
-  readonly clock: Clock
-  /** As StoreOptions.retentionS. */
-  readonly retentionS: number
-  /** For tests: called between the two Promotes of a scan. */
-  readonly betweenReads?: BetweenReads
-}
-
 export class MemoryMailboxStore implements MailboxStore, StoreUpkeep {
   readonly upkeep: StoreUpkeep = this
   readonly #shards: MemoryShards
-  readonly #options: MemoryStoreOptions
+  readonly #options: MemoryMailboxOptions
   readonly #boxes = new Map<string, Box>()
 
-  constructor(shards: MemoryShards, options: MemoryStoreOptions) {
+  constructor(shards: MemoryShards, options: MemoryMailboxOptions) {
     this.#shards = shards
     this.#options = { ...options, retentionS: checkedRetention(options.retentionS) }
   }
 
   async append(group: EventGroup, epoch: number): Promise<AppendOutcome> {
     const checked = checkedEvents(group)
-    if (epochOf(group.seq) > epoch) {
-      throw new ForeignEpoch(`${placeName(group)}: ${formatSeq(group.seq)} is of an epoch after ${epoch}`)
-    }
+    checkNotAfter(group, epoch)
     this.#shards.fenced(group.shard, epoch)
-    return this.#append(group, checked.day, checked.events)
+    return this.#append(group, checked)
   }
 
   async appendAll(groups: readonly EventGroup[], epoch: number): Promise<(AppendOutcome | MailboxError)[]> {
@@ -139,8 +136,7 @@ export class MemoryMailboxStore implements MailboxStore, StoreUpkeep {
     await this.promote(place)
     const box = this.#boxOf(place, false)
     if (box.highest === undefined || logOffsetOf(before) === 0) return box.trim
-    const below = (before - 1n) as MailboxSeq
-    const trim = below < box.highest ? below : box.highest
+    const trim = minSeq((before - 1n) as MailboxSeq, box.highest)
     if (box.trim !== undefined && trim <= box.trim) return box.trim
     box.trim = trim
     for (const [number, day] of box.days) {
@@ -190,7 +186,9 @@ export class MemoryMailboxStore implements MailboxStore, StoreUpkeep {
     }
     box.rebuild = { highest: box.highest, finish }
     if (lost !== undefined) box.gap = maxSeq(box.gap ?? lost, lost)
-    clear(box)
+    box.format = FORMAT
+    box.days.clear()
+    box.highest = box.trim
     return box.rebuild
   }
 
@@ -205,23 +203,17 @@ export class MemoryMailboxStore implements MailboxStore, StoreUpkeep {
     const offset = logOffsetOf(group.seq)
     if (shard.lanes.every(lane => lane !== undefined && lane.w >= offset)) return 'past'
     const [first] = shard.lanes
-    if (shard.lanes.some(lane => lane?.w !== first?.w || lane?.floor !== first?.floor)) return 'diverged'
+    if (shard.lanes.some(lane => !isSameLane(lane, first))) return 'diverged'
     if (first?.w !== expectedPrevious) return 'gap'
-    const outcome = this.#unlessDuplicate(shard, dispatchId, offset, group)
+    const seen = shard.dispatches.get(dispatchId)
+    const isDuplicate = seen === undefined ? shard.earlierDispatches.has(dispatchId) : seen !== offset
+    const outcome = isDuplicate ? 'duplicate' : this.#append(group, checkedEvents(group))
+    if (!isDuplicate) shard.dispatches.set(dispatchId, offset)
     shard.lanes.fill({ w: offset, floor: first?.floor ?? offset })
     return outcome
   }
 
-  #unlessDuplicate(shard: MemoryShard, dispatchId: string, offset: number, group: EventGroup): FreshOutcome {
-    const seen = shard.dispatches.get(dispatchId)
-    if (seen === undefined ? shard.earlierDispatches.has(dispatchId) : seen !== offset) return 'duplicate'
-    const { day, events } = checkedEvents(group)
-    const outcome = this.#append(group, day, events)
-    shard.dispatches.set(dispatchId, offset)
-    return outcome
-  }
-
-  #append(group: EventGroup, dayNumber: number, events: readonly MailboxEvent[]): AppendOutcome {
+  #append(group: EventGroup, { day: dayNumber, events }: ReturnType<typeof checkedEvents>): AppendOutcome {
     const { seq } = group
     const place = `${placeName(group)}: ${formatSeq(seq)}`
     const nowS = this.#nowS()
@@ -230,8 +222,7 @@ export class MemoryMailboxStore implements MailboxStore, StoreUpkeep {
     }
     const box = this.#boxOf({ shard: group.shard, user: group.user, epoch: epochOf(seq) })
     checkFormat(group, box)
-    const day = box.days.get(dayNumber)
-    const expiresAtS = day?.expiresAtS ?? dayNumber * DAY_S + this.#options.retentionS
+    const expiresAtS = box.days.get(dayNumber)?.expiresAtS ?? dayNumber * DAY_S + this.#options.retentionS
     const home = [...box.days].find(([, { expiresAtS: end, groups }]) => end > nowS && groups.has(seq))
     if (home && home[0] !== dayNumber) throw new Conflict(`${place} lives in another day than ${dayNumber}`)
     if (expiresAtS <= nowS) {
@@ -245,7 +236,8 @@ export class MemoryMailboxStore implements MailboxStore, StoreUpkeep {
       const stored = home[1].groups.get(seq)!
       this.#fold(box)
       home[1].groups.set(seq, events.map(copyOfEvent))
-      return isSame(stored, events) ? 'replayed' : 'replaced'
+      const isSame = stored.length === events.length && stored.every((event, i) => isSameEvent(event, events[i]))
+      return isSame ? 'replayed' : 'replaced'
     }
     if (box.trim !== undefined && seq <= box.trim) return 'trimmed'
     if (box.highest !== undefined && seq <= box.highest) {
@@ -253,15 +245,10 @@ export class MemoryMailboxStore implements MailboxStore, StoreUpkeep {
     }
     checkSpan(place, box, dayNumber, nowS)
     this.#fold(box)
-    this.#add(box, dayNumber, expiresAtS, seq, events)
+    const target = box.days.getOrInsertComputed(dayNumber, () => ({ expiresAtS, max: seq, groups: new Map() }))
+    target.groups.set(seq, events.map(copyOfEvent))
+    box.highest = target.max = seq
     return 'appended'
-  }
-
-  #add(box: Box, dayNumber: number, expiresAtS: number, seq: MailboxSeq, events: readonly MailboxEvent[]): void {
-    const day = box.days.getOrInsertComputed(dayNumber, () => ({ expiresAtS, max: seq, groups: new Map() }))
-    day.groups.set(seq, events.map(copyOfEvent))
-    day.max = seq
-    box.highest = seq
   }
 
   #fold(box: Box): void {
@@ -291,12 +278,6 @@ function keyOf({ shard, epoch, user }: MailboxPlace): string {
   return `${shard}:${epoch}:${user}`
 }
 
-function clear(box: Box): void {
-  box.format = FORMAT
-  box.days.clear()
-  box.highest = box.trim
-}
-
 function checkFormat(place: { readonly shard: number; readonly user: string }, box: Box): void {
   if (box.format === FORMAT) return
   throw new UnknownFormat(`${placeName(place)}: retention_format_version is not ${FORMAT}`)
@@ -306,10 +287,6 @@ function checkSpan(place: string, box: Box, day: number, nowS: number): void {
   const active = [...box.days].filter(([, { expiresAtS }]) => expiresAtS > nowS).map(([number]) => number)
   const [low, high] = [Math.min(day, ...active), Math.max(day, ...active)]
   if (high - low > SPAN_DAYS_MAX) throw new DaySpan(`${place}: the active days would be ${low} to ${high}`)
-}
-
-function isSame(a: readonly MailboxEvent[], b: readonly MailboxEvent[]): boolean {
-  return a.length === b.length && a.every((event, i) => isSameEvent(event, b[i]))
 }
 
 function isSameEvent(a: MailboxEvent, b: MailboxEvent): boolean {

@@ -1,5 +1,6 @@
 // Watermarks in memory. The same rules as the scripts, said once more in the plainest way.
 
+import { isSameLane } from './lane.js'
 import { ShardNotOpen, WatermarkGap } from './mailbox-error.js'
 import type { MemoryShards } from './memory-shards.js'
 import { isMoves, laneNumber, offsetNumber } from './redis-watermarks.js'
@@ -12,7 +13,7 @@ export class MemoryWatermarks implements Watermarks {
   async read(shard: number): Promise<ShardWatermarks> {
     const { epoch, lanes } = this.shards.of(shard)
     if (epoch === 0) throw new ShardNotOpen(`shard ${shard}: the shard has no watermarks yet`)
-    const isUniform = lanes.every(lane => lane?.w === lanes[0]?.w && lane?.floor === lanes[0]?.floor)
+    const isUniform = lanes.every(lane => isSameLane(lane, lanes[0]))
     return { layout: 'packed-v2', epoch, isUniform, lanes: [...lanes] }
   }
 

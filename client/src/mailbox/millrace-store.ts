@@ -14,17 +14,15 @@ import type { Batch, BatchSettings } from './append-batches.js'
 import { dayOf } from './event-group.js'
 import type { EventGroup } from './event-group.js'
 import { laneOf } from './lane.js'
+import type { ServerMailboxOptions } from './mailbox-backend.js'
 import { CursorExpired, errorFromReply, MailboxError, UnknownFormat } from './mailbox-error.js'
-import { MailboxKeys } from './mailbox-keys.js'
-import { MailboxScripts, outcomesOf } from './mailbox-scripts.js'
-import { beforeEpoch, endOfEpoch, logOffsetOf, mailboxSeq, minSeq, offsetIn, seqAt } from './mailbox-seq.js'
+import { outcomesOf, repliesOfBatch, runScripts } from './mailbox-scripts.js'
+import { endOfEpoch, logOffsetOf, mailboxSeq, minSeq, offsetIn, positionIn, seqAt } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
-import { checkCursor, isEmptyRange, placeName, truncateEpochs } from './mailbox-store.js'
+import { checkCursor, isEmptyRange, placeName } from './mailbox-store.js'
 import type {
   AppendOutcome,
   CopyTask,
-  EraseRequest,
-  Erasure,
   Feed,
   FeedListener,
   FeedMember,
@@ -37,16 +35,13 @@ import type {
   MailboxStore,
   RangePage,
   RangeRequest,
-  Rebuild,
   Retention,
 } from './mailbox-store.js'
 import { RedisMailboxStore } from './redis-store.js'
-import { startRebuild } from './script-rebuild.js'
-import { checkedRetention } from './script-store.js'
-import type { ScriptStore, StoreOptions } from './script-store.js'
+import type { ScriptStore } from './script-store.js'
 import { ServerDrain } from './server-drain.js'
 import { ServerFeed } from './server-feed.js'
-import { ServerUpkeep } from './server-upkeep.js'
+import { ServerStore } from './server-store.js'
 import { keyOnServer } from './stream-dispatch-log.js'
 import { eventOf, StreamsMailboxStore } from './streams-store.js'
 import type { Entry } from './streams-store.js'
@@ -54,22 +49,13 @@ import type { Entry } from './streams-store.js'
 type ReadReply = [epoch: number, watermark: number, covered: number, entries: Entry[]] | null
 type RetentionReply = [gap: number, trim: number, highest: number, days: number[]]
 
-export class MillraceMailboxStore implements MailboxStore {
-  readonly upkeep: ServerUpkeep
-  readonly #connection: Connection
-  readonly #scripts: MailboxScripts
-  readonly #keys: MailboxKeys
-  readonly #options: StoreOptions
-  readonly #streams: StreamsMailboxStore
+export class MillraceMailboxStore extends ServerStore implements MailboxStore {
+  protected readonly layout = 'commands'
+  readonly #streams: ScriptStore
   readonly #buckets: ScriptStore
 
-  constructor(client: RedisClient, options: StoreOptions) {
-    this.#connection = Connection.borrow(client)
-    this.#scripts = new MailboxScripts(client)
-    this.#keys = options.keys ?? new MailboxKeys()
-    this.#options = { ...options, retentionS: checkedRetention(options.retentionS) }
-    const aheadS = options.clockAheadS ?? (() => 0)
-    this.upkeep = new ServerUpkeep(client, this.#keys, this.#options.retentionS, aheadS, 5)
+  constructor(client: RedisClient, options: ServerMailboxOptions) {
+    super(client, options)
     this.#streams = new StreamsMailboxStore(client, options)
     this.#buckets = new RedisMailboxStore(client, options)
   }
@@ -85,17 +71,17 @@ export class MillraceMailboxStore implements MailboxStore {
   }
 
   async materializeFresh(records: readonly FreshRecord[]): Promise<(FreshOutcome | MailboxError)[]> {
-    const connection = this.#connection
+    const { connection } = this
     const batches = freshBatches(records, this.#settings)
     const send = ({ call: { keys, args } }: Batch): Promise<unknown> =>
       connection.sendWithCountedKeys('MBMATERIALIZE', keys, args).catch(error => errorFromReply(error, 'mailbox'))
     const replies = await Promise.all(connection.atMostOnce(() => connection.pipelined(() => batches.map(send))))
-    return outcomesOfBatches(batches, replies, 'mailbox')
+    return outcomesOf(replies.flatMap((reply, i) => repliesOfBatch(reply, batches[i].groups, 'mailbox')))
   }
 
   openCopier(task: CopyTask, general: LogCopier): LogCopier | undefined {
     const { log, shard, epoch, movedLanes, options } = task
-    const [connection, keys] = [this.#connection, this.#keys]
+    const { connection, keys } = this
     const logKey = keyOnServer(log, shard, connection.client)
     // Only this process can evaluate `isHome`.
     if (logKey === undefined || options.isHome !== undefined) return undefined
@@ -103,14 +89,14 @@ export class MillraceMailboxStore implements MailboxStore {
     const names = [keys.watermarks(shard), ...keys.dispatchIds(shard), logKey, ...prefixes]
     const moved = movedLanes.size === 0 ? [] : ['MOVED', movedLanes.size, ...movedLanes]
     return new ServerDrain(task, general, connection, logKey, (previous, count) => {
-      const args = [epoch, previous, this.#options.retentionS, 'COUNT', count]
+      const args = [epoch, previous, this.options.retentionS, 'COUNT', count]
       return connection.atMostOnce(() => connection.sendWithKeys('MBDRAIN', names, args, moved, this.#ahead))
     })
   }
 
   async rangeScan(request: RangeRequest): Promise<RangePage> {
     if (isEmptyRange(request)) return { events: [], covered: request.afterSeq }
-    await this.#options.betweenReads?.()
+    await this.options.betweenReads?.()
     const { epoch, afterSeq, upTo, limit, knownGap = afterSeq } = request
     const gap = knownGap > afterSeq ? ['GAP', logOffsetOf(minSeq(knownGap, endOfEpoch(epoch)))] : []
     const args = [offsetIn(epoch, afterSeq), logOffsetOf(upTo), 'COUNT', limit, ...gap]
@@ -129,11 +115,11 @@ export class MillraceMailboxStore implements MailboxStore {
 
   async readLane(request: LaneRequest): Promise<LanePage | undefined> {
     const { shard, user, epoch, epochId = '', afterSeq, limit, wait } = request
-    await this.#options.betweenReads?.()
-    const connection = wait === undefined ? this.#connection : Connection.borrow(wait.client)
+    await this.options.betweenReads?.()
+    const connection = wait === undefined ? this.connection : Connection.borrow(wait.client)
     // A client's duplicate() does not keep the database of select().
-    if (wait !== undefined && keyspaceOf(connection) !== keyspaceOf(this.#connection)) return undefined
-    const keys = [...this.#keysOf(request), this.#keys.watermarks(shard), this.#keys.registry(shard)]
+    if (wait !== undefined && keyspaceOf(connection) !== keyspaceOf(this.connection)) return undefined
+    const keys = [...this.#keysOf(request), this.keys.watermarks(shard), this.keys.registry(shard)]
     const args: Argument[] = [epoch, laneOf(user), offsetIn(epoch, afterSeq), 'COUNT', limit, 'ID', epochId]
     if (wait !== undefined) args.push('BLOCK', connection.safeBlockMs(wait.blockMs))
     let reply: ReadReply
@@ -152,7 +138,7 @@ export class MillraceMailboxStore implements MailboxStore {
   }
 
   openFeed<Member extends FeedMember>(listener: FeedListener<Member>): Feed<Member> {
-    return new ServerFeed({ connection: this.#connection, keys: this.#keys, ahead: () => this.#ahead, listener })
+    return new ServerFeed(this.connection, this.keys, () => this.#ahead, listener)
   }
 
   async promote(place: MailboxPlace): Promise<Retention> {
@@ -168,20 +154,7 @@ export class MillraceMailboxStore implements MailboxStore {
     }
   }
 
-  /** Only the mailboxes of earlier back ends need it: here a stream expires by itself. */
-  placesToSweep(): AsyncIterable<MailboxPlace[]> {
-    return this.#streams.placesToSweep()
-  }
-
-  eraseUser(request: EraseRequest): Promise<Erasure> {
-    return this.upkeep.eraseUser(this, request)
-  }
-
-  truncateBefore(place: MailboxPlace, before: MailboxSeq): Promise<MailboxSeq | undefined> {
-    return truncateEpochs(place, before, this.#truncateEpoch.bind(this))
-  }
-
-  async #truncateEpoch(place: MailboxPlace, before: MailboxSeq): Promise<MailboxSeq | undefined> {
+  async truncateEpoch(place: MailboxPlace, before: MailboxSeq): Promise<MailboxSeq | undefined> {
     try {
       const [, trim] = await this.#send<RetentionReply>('MBTRIM', place, ['BEFORE', logOffsetOf(before)])
       return seqAt(place.epoch, trim)
@@ -190,21 +163,16 @@ export class MillraceMailboxStore implements MailboxStore {
     }
   }
 
-  openRebuild(place: MailboxPlace, ownerEpoch: number, lost?: MailboxSeq): Promise<Rebuild> {
-    const aheadS = this.#options.clockAheadS?.() ?? 0
-    return startRebuild(this.#scripts, this.#keys, { place, ownerEpoch, layout: 'commands', aheadS, lost })
-  }
-
   get #settings(): BatchSettings {
-    return { keys: this.#keys, retentionS: this.#options.retentionS, ahead: this.#ahead }
+    return { keys: this.keys, retentionS: this.options.retentionS, ahead: this.#ahead }
   }
 
   get #ahead(): Argument[] {
-    return this.#options.clockAheadS === undefined ? [] : ['AHEAD', this.#options.clockAheadS()]
+    return this.options.clockAheadS === undefined ? [] : ['AHEAD', this.options.clockAheadS()]
   }
 
   #keysOf({ shard, epoch, user }: MailboxPlace): [state: string, stream: string] {
-    return [this.#keys.meta(shard, epoch, user), this.#keys.stream(shard, epoch, user)]
+    return [this.keys.meta(shard, epoch, user), this.keys.stream(shard, epoch, user)]
   }
 
   async #send<Reply>(
@@ -212,9 +180,9 @@ export class MillraceMailboxStore implements MailboxStore {
     place: MailboxPlace,
     args: readonly Argument[],
   ): Promise<Reply> {
-    await requireMillrace(this.#connection, this.#keys.registry(place.shard), 'millraceMailbox', 1)
+    await requireMillrace(this.connection, this.keys.registry(place.shard), 'millraceMailbox', 1)
     try {
-      return await this.#connection.sendWithKeys<Reply>(name, this.#keysOf(place), place.epoch, args, this.#ahead)
+      return await this.connection.sendWithKeys<Reply>(name, this.#keysOf(place), place.epoch, args, this.#ahead)
     } catch (error) {
       throw typedError(error, place)
     }
@@ -223,30 +191,16 @@ export class MillraceMailboxStore implements MailboxStore {
   async #append(groups: readonly EventGroup[], epoch: number, place: string) {
     const batches = appendBatches(groups, epoch, this.#settings)
     const calls = batches.map(({ call }) => ({ ...call, script: 'append_batch' }) as const)
-    return outcomesOfBatches<AppendOutcome>(batches, await this.#scripts.runAll(calls, place), place)
+    const replies = await runScripts(this.connection.client, calls, place)
+    return outcomesOf<AppendOutcome>(replies.flatMap((reply, i) => repliesOfBatch(reply, batches[i].groups, place)))
   }
 
   /** The store of a mailbox in retention format 4. Throws `error` again unless that is about the format. */
   async #earlierStore(error: unknown, place: MailboxPlace): Promise<ScriptStore> {
     if (!(error instanceof UnknownFormat)) throw error
-    const hasStream = (await this.#connection.send<number>('EXISTS', this.#keysOf(place)[1])) === 1
+    const hasStream = (await this.connection.send<number>('EXISTS', this.#keysOf(place)[1])) === 1
     return hasStream ? this.#streams : this.#buckets
   }
-}
-
-/** If a whole batch fails, each of its groups gets the batch's error. */
-function outcomesOfBatches<Outcome extends string>(
-  batches: readonly Batch[],
-  replies: readonly unknown[],
-  place: string,
-): (Outcome | MailboxError)[] {
-  return outcomesOf(
-    replies.flatMap((reply, i) =>
-      Array.isArray(reply)
-        ? reply.map(outcome => errorFromReply(outcome, place))
-        : Array<unknown>(batches[i].groups).fill(reply),
-    ),
-  )
 }
 
 function typedError(error: unknown, place: MailboxPlace): unknown {
@@ -257,8 +211,4 @@ function typedError(error: unknown, place: MailboxPlace): unknown {
 
 function keyspaceOf({ client, keyPrefix }: Connection): string {
   return `${selectedDb(client) ?? (client as Redis).options.db ?? 0} ${keyPrefix}`
-}
-
-function positionIn(epoch: number, offset: number): MailboxSeq {
-  return seqAt(epoch, offset) ?? beforeEpoch(epoch)
 }

@@ -3,7 +3,7 @@
 // A token may stand at any offset that a write of the owner has reached, also one that was never answered. If the
 // server has lost that write, other records can get its offsets, and in the same epoch the token would skip them.
 
-import { LANES } from './lane.js'
+import { isSameLane, LANES } from './lane.js'
 import type { LaneWatermark } from './lane.js'
 import { isRefusal } from './failures.js'
 import { lowestOf } from './watermarks.js'
@@ -22,8 +22,7 @@ export class OwnerProgress {
   #unanswered = -1
 
   get isUniform(): boolean {
-    const [first] = this.lanes
-    return this.lanes.every(lane => lane?.w === first?.w && lane?.floor === first?.floor)
+    return this.lanes.every(lane => isSameLane(lane, this.lanes[0]))
   }
 
   /** Whether a token may stand above these stored watermarks. */

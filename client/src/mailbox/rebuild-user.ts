@@ -58,7 +58,12 @@ export async function rebuildUser(
   const removedUpTo = Math.max(oldest - 1, lastDeleted)
   const missingUpTo = Math.min(removedUpTo, last)
   const isTrimmed = missingUpTo >= Math.max(first, origin)
-  const lost = isTrimmed ? await possibleLoss(store, place, mailboxSeq(epoch, missingUpTo)) : undefined
+  const oldestKept = isTrimmed ? await oldestIfIntact(store, place) : undefined
+  if (oldestKept !== undefined && oldestKept <= mailboxSeq(epoch, missingUpTo)) {
+    throw new LogLost(`shard ${shard}, user ${user}: a rebuild would drop events that the log no longer holds`)
+  }
+  // Only an intact mailbox can show that the missing records had no event for it.
+  const lost = isTrimmed && oldestKept === undefined ? mailboxSeq(epoch, missingUpTo) : undefined
   const replay = new UserReplay(log, place, first, removedUpTo, dedupWindowMs)
   await replay.readUpTo(last)
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
@@ -151,20 +156,6 @@ async function appendGroups(
     }
   }
   return { groups, events }
-}
-
-/** `missingUpTo`, or undefined when the mailbox shows that it has no event up to there. */
-async function possibleLoss(
-  store: MailboxStore,
-  place: MailboxPlace,
-  missingUpTo: MailboxSeq,
-): Promise<MailboxSeq | undefined> {
-  const oldest = await oldestIfIntact(store, place)
-  if (oldest !== undefined && oldest > missingUpTo) return undefined
-  if (oldest === undefined) return missingUpTo
-  throw new LogLost(
-    `shard ${place.shard}, user ${place.user}: a rebuild would drop events that the log no longer holds`,
-  )
 }
 
 /** The first sequence of a mailbox; undefined when it is empty or cannot be read to its end. */

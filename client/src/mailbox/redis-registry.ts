@@ -13,9 +13,10 @@ import type { EpochBoundary, EpochEvent, ShardSplitBoundary } from './boundary.j
 import type { LaneWatermark } from './lane.js'
 import { CorruptWatermark, Fenced, Malformed, NotDrained, NotDurable } from './mailbox-error.js'
 import { MailboxKeys } from './mailbox-keys.js'
-import { mailboxSeq, parseSeq } from './mailbox-seq.js'
+import type { MailboxCall } from './mailbox-scripts.js'
+import { logOffsetOf, mailboxSeq, parseSeq } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
-import { MailboxScripts, textOf } from './mailbox-scripts.js'
+import { runScript, textOf } from './mailbox-scripts.js'
 import { checkOptions } from './options.js'
 import { laneNumber, offsetNumber, placeOf, RedisWatermarks } from './redis-watermarks.js'
 import type { Ownership, RaiseOptions, ShardRegistry, ShardState, SplitRequest } from './shard-registry.js'
@@ -48,13 +49,11 @@ const CONFIRM_MS = 10_000
 
 export class RedisRegistry implements ShardRegistry {
   readonly #connection: Connection
-  readonly #scripts: MailboxScripts
   readonly #keys: MailboxKeys
   readonly #options: RegistryOptions
 
   constructor(client: RedisClient, options: RegistryOptions) {
     this.#connection = Connection.borrow(client)
-    this.#scripts = new MailboxScripts(client)
     this.#keys = options.keys ?? new MailboxKeys()
     this.#options = options
   }
@@ -138,38 +137,35 @@ export class RedisRegistry implements ShardRegistry {
     const { mode, kind, owner = '', expectedEpoch, minEpoch, split } = raise
     const keys = this.#keys
     await this.#checkServer(shard)
-    const reply = (await this.#scripts.run(
-      {
-        script: 'raise_epoch',
-        // A second try would be fenced by the first.
-        atMostOnce: expectedEpoch !== undefined,
-        keys: [
-          keys.registry(shard),
-          keys.boundaries(shard),
-          keys.splits(shard),
-          keys.watermarks(shard),
-          keys.dispatches(shard),
-          keys.earlierDispatches(shard),
-        ],
-        args: [
-          mode,
-          owner,
-          kind,
-          Math.floor(this.#options.clock.nowMs()),
-          expectedEpoch ?? '',
-          minEpoch ?? '',
-          this.#options.earlierDispatchesS ?? WEEK_S,
-          split ? Number(split.splitAt & 0xffffffffffffn) : '',
-          split ? formatSplit(split) : '',
-          kind === 'E3' || kind === 'E4' ? 1 : 0,
-          this.#options.usesCommands === true ? 1 : 0,
-          randomEpochId(),
-          this.#options.retentionS ?? '',
-        ],
-      },
-      placeOf(shard),
-      CorruptWatermark,
-    )) as [number, Buffer]
+    const call: MailboxCall = {
+      script: 'raise_epoch',
+      // A second try would be fenced by the first.
+      atMostOnce: expectedEpoch !== undefined,
+      keys: [
+        keys.registry(shard),
+        keys.boundaries(shard),
+        keys.splits(shard),
+        keys.watermarks(shard),
+        keys.dispatches(shard),
+        keys.earlierDispatches(shard),
+      ],
+      args: [
+        mode,
+        owner,
+        kind,
+        Math.floor(this.#options.clock.nowMs()),
+        expectedEpoch ?? '',
+        minEpoch ?? '',
+        this.#options.earlierDispatchesS ?? WEEK_S,
+        split ? logOffsetOf(split.splitAt) : '',
+        split ? formatSplit(split) : '',
+        kind === 'E3' || kind === 'E4' ? 1 : 0,
+        this.#options.usesCommands === true ? 1 : 0,
+        randomEpochId(),
+        this.#options.retentionS ?? '',
+      ],
+    }
+    const reply = (await runScript(this.#connection.client, call, placeOf(shard), CorruptWatermark)) as [number, Buffer]
     await this.#confirm(shard, reply[0])
     return [reply[0], parseSeq(textOf(reply[1]))]
   }

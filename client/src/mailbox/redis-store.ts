@@ -9,7 +9,7 @@ import type { MailboxSeq } from './mailbox-seq.js'
 import { placeName } from './mailbox-store.js'
 import type { MailboxPlace, RangeRequest, ScannedEvent } from './mailbox-store.js'
 import { ScriptStore } from './script-store.js'
-import type { Slice } from './script-store.js'
+import type { ActiveDay, Slice } from './script-store.js'
 
 export class RedisMailboxStore extends ScriptStore {
   protected readonly layout = 'buckets'
@@ -23,11 +23,7 @@ export class RedisMailboxStore extends ScriptStore {
   }
 
   /** All active days, the first to the last: an early day may hold events although a later one exists. */
-  protected async read(
-    request: RangeRequest,
-    days: readonly { readonly day: number; readonly max: MailboxSeq }[],
-    count: number,
-  ): Promise<Slice> {
+  protected async read(request: RangeRequest, days: readonly ActiveDay[], count: number): Promise<Slice> {
     const { afterSeq, upTo, epoch } = request
     const low = afterSeq === beforeEpoch(epoch) ? '-inf' : `(${logOffsetOf(afterSeq)}`
     const { connection } = this
@@ -46,7 +42,6 @@ export class RedisMailboxStore extends ScriptStore {
     }
     events.sort((a, b) => (a.seq === b.seq ? a.ordinal - b.ordinal : a.seq < b.seq ? -1 : 1))
     if (horizon === undefined) return { events, complete: true }
-    const limit = horizon
-    return { events: events.filter(event => event.seq < limit), complete: false }
+    return { events: events.filter(event => event.seq < horizon), complete: false }
   }
 }

@@ -5,19 +5,19 @@ import { LANE_BYTES, LANES } from './lane.js'
 import { CorruptWatermark, Malformed, WatermarkGap } from './mailbox-error.js'
 import { MailboxKeys } from './mailbox-keys.js'
 import { isWholeUpTo, LOG_OFFSET_MAX } from './mailbox-seq.js'
-import { MailboxScripts, textOf } from './mailbox-scripts.js'
+import { runScript, textOf } from './mailbox-scripts.js'
 import type { MailboxScript } from './mailbox-scripts.js'
 import { decodeBlob } from './watermark-blob.js'
 import type { WatermarkLayout } from './watermark-blob.js'
 import type { Advance, Claim, LaneMove, ShardWatermarks, Watermarks } from './watermarks.js'
 
 export class RedisWatermarks implements Watermarks {
-  readonly #scripts: MailboxScripts
+  readonly #client: RedisClient
   constructor(
     client: RedisClient,
     readonly keys: MailboxKeys = new MailboxKeys(),
   ) {
-    this.#scripts = new MailboxScripts(client)
+    this.#client = client
   }
 
   async read(shard: number): Promise<ShardWatermarks> {
@@ -66,7 +66,7 @@ export class RedisWatermarks implements Watermarks {
 
   #run(script: MailboxScript, shard: number, args: (string | number)[], keys: readonly string[] = []) {
     const call = { script, keys: [this.keys.watermarks(shard), ...keys], args }
-    return this.#scripts.run(call, placeOf(shard), CorruptWatermark)
+    return runScript(this.#client, call, placeOf(shard), CorruptWatermark)
   }
 }
 

@@ -2,24 +2,19 @@
 // Identity, days and boundaries are the same keys and scripts in both (lua/mailbox/_retention.lua).
 
 import type { ScriptArgument } from '../common/lua-scripts.js'
-import { Connection } from '../common/connection.js'
-import type { RedisClient } from '../common/redis-client.js'
-import { checkedEvents, DAY_S, RETENTION_S_MAX } from './event-group.js'
+import { checkedEvents } from './event-group.js'
 import type { EventGroup, MailboxEvent } from './event-group.js'
 import { runInBatches } from './fresh-batches.js'
-import { CorruptEntry, errorFromReply, ForeignEpoch, Malformed, UnknownFormat } from './mailbox-error.js'
+import { CorruptEntry, errorFromReply, ForeignEpoch, UnknownFormat } from './mailbox-error.js'
 import type { MailboxError } from './mailbox-error.js'
-import { MailboxKeys } from './mailbox-keys.js'
 import { epochOf, formatSeq, logOffsetOf, mailboxSeq, seqAt } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
-import { isDamage, MailboxScripts, outcomesOf, textOf } from './mailbox-scripts.js'
+import { isDamage, outcomesOf, runScripts, textOf } from './mailbox-scripts.js'
 import type { MailboxCall } from './mailbox-scripts.js'
-import { checkCursor, isEmptyRange, pageOf, placeName, truncateEpochs } from './mailbox-store.js'
+import { checkCursor, checkNotAfter, isEmptyRange, pageOf, placeName } from './mailbox-store.js'
 import type {
   AppendOutcome,
-  BetweenReads,
-  EraseRequest,
-  Erasure,
+  Boundaries,
   FreshOutcome,
   FreshRecord,
   MailboxPlace,
@@ -30,25 +25,14 @@ import type {
   Retention,
   ScannedEvent,
 } from './mailbox-store.js'
-import { startRebuild } from './script-rebuild.js'
-import { ServerUpkeep } from './server-upkeep.js'
+import { epochDigits, ServerStore } from './server-store.js'
 
-export interface StoreOptions {
-  readonly keys?: MailboxKeys
-  /** Seconds from the beginning of the UTC day of created_at until its bucket expires; 1 to 31 days' worth. */
-  readonly retentionS: number
-  /** For tests: how far the scripts' clock runs ahead of the server's; 0. */
-  readonly clockAheadS?: () => number
-  /** For tests: called between the two Promotes of a scan, before the read. */
-  readonly betweenReads?: BetweenReads
-}
-
-interface ActiveDay {
+export interface ActiveDay {
   readonly day: number
   readonly max: MailboxSeq
 }
 
-export interface Promoted extends Retention {
+interface Promoted extends Boundaries {
   readonly days: readonly ActiveDay[]
   /** Changes with each rebuild; negative during one. */
   readonly rebuildId: number
@@ -60,26 +44,8 @@ export interface Slice {
   readonly complete: boolean
 }
 
-export abstract class ScriptStore implements MailboxStore {
-  readonly upkeep: ServerUpkeep
-  protected readonly connection: Connection
-  protected readonly keys: MailboxKeys
-  readonly #scripts: MailboxScripts
-  readonly #retentionS: number
-  readonly #aheadS: () => number
-  readonly #betweenReads: BetweenReads | undefined
-
-  constructor(client: RedisClient, options: StoreOptions) {
-    this.connection = Connection.borrow(client)
-    this.keys = options.keys ?? new MailboxKeys()
-    this.#scripts = new MailboxScripts(client)
-    this.#retentionS = checkedRetention(options.retentionS)
-    this.#aheadS = options.clockAheadS ?? (() => 0)
-    this.#betweenReads = options.betweenReads
-    this.upkeep = new ServerUpkeep(client, this.keys, this.#retentionS, this.#aheadS, 4)
-  }
-
-  protected abstract readonly layout: 'buckets' | 'stream'
+export abstract class ScriptStore extends ServerStore implements MailboxStore {
+  protected abstract override readonly layout: 'buckets' | 'stream'
   /** The key a group of `day` is written to. */
   protected abstract eventsKey(place: MailboxPlace, day: number): string
   /** The words of one event for _append.lua. */
@@ -88,19 +54,19 @@ export abstract class ScriptStore implements MailboxStore {
   protected abstract read(request: RangeRequest, days: readonly ActiveDay[], count: number): Promise<Slice>
 
   async append(group: EventGroup, epoch: number): Promise<AppendOutcome> {
-    return textOf(await this.#scripts.run(this.#appendCall(group, epoch), placeName(group))) as AppendOutcome
+    return textOf(await this.run(this.#appendCall(group, epoch), group)) as AppendOutcome
   }
 
   async appendAll(groups: readonly EventGroup[], epoch: number): Promise<(AppendOutcome | MailboxError)[]> {
     if (groups.length === 0) return []
     const calls = groups.map(group => this.#appendCall(group, epoch))
-    return outcomesOf(await this.#scripts.runAll(calls, 'mailbox'))
+    return outcomesOf(await runScripts(this.connection.client, calls, 'mailbox'))
   }
 
   async materializeFresh(records: readonly FreshRecord[]): Promise<(FreshOutcome | MailboxError)[]> {
     if (records.length === 0) return []
     const calls = records.map(record => this.#freshCall(record))
-    return outcomesOf(await runInBatches(this.#scripts, calls, 'mailbox'))
+    return outcomesOf(await runInBatches(this.connection.client, calls, 'mailbox'))
   }
 
   async rangeScan(request: RangeRequest): Promise<RangePage> {
@@ -109,7 +75,7 @@ export abstract class ScriptStore implements MailboxStore {
     const before = await this.#promote(request)
     checkCursor(request, before)
     if (before.rebuildId < 0) return nothing
-    await this.#betweenReads?.()
+    await this.options.betweenReads?.()
     for (let count = request.limit + 1; ; count *= 4) {
       const slice = await this.read(request, before.days, count).catch((error: unknown) => {
         throw errorFromReply(error, placeName(request))
@@ -131,51 +97,31 @@ export abstract class ScriptStore implements MailboxStore {
     return { gapBoundary, trimWatermark, activeDays: days.map(({ day }) => day).sort((a, b) => a - b) }
   }
 
-  /** A mailbox without an active day has no such key. */
-  placesToSweep(): AsyncIterable<MailboxPlace[]> {
-    return this.upkeep.scan(['days'])
-  }
-
-  eraseUser(request: EraseRequest): Promise<Erasure> {
-    return this.upkeep.eraseUser(this, request)
-  }
-
-  truncateBefore(place: MailboxPlace, before: MailboxSeq): Promise<MailboxSeq | undefined> {
-    return truncateEpochs(place, before, this.truncateEpoch.bind(this))
-  }
-
   async truncateEpoch(place: MailboxPlace, before: MailboxSeq): Promise<MailboxSeq | undefined> {
-    const offset = logOffsetOf(before)
     const { names: keys, bucketSuffix } = this.keys.mailbox(place, this.layout === 'stream')
-    const args = [epochDigits(place.epoch), this.#aheadS(), offset, before.toString(), bucketSuffix]
+    const args = [epochDigits(place.epoch), this.aheadS, logOffsetOf(before), before.toString(), bucketSuffix]
     const call: MailboxCall = { script: 'truncate_before', keys, args }
-    return seqAt(place.epoch, Number(await this.#scripts.run(call, placeName(place))))
+    return seqAt(place.epoch, Number(await this.run(call, place)))
   }
 
-  async openRebuild(place: MailboxPlace, ownerEpoch: number, lost?: MailboxSeq): Promise<Rebuild> {
+  override async openRebuild(place: MailboxPlace, ownerEpoch: number, lost?: MailboxSeq): Promise<Rebuild> {
     const days = await this.connection
       .send<Buffer[]>('ZRANGE', this.#identityKeys(place)[1], -1, -1)
       .catch(noneIfDamaged)
     for (const day of days) await this.#checkLayout(place, Number(String(day)))
-    const request = { place, ownerEpoch, layout: this.layout, aheadS: this.#aheadS(), lost }
-    return startRebuild(this.#scripts, this.keys, request)
+    return super.openRebuild(place, ownerEpoch, lost)
   }
 
   async #promote(place: MailboxPlace): Promise<Promoted> {
-    const args = [epochDigits(place.epoch), this.#aheadS()]
+    const args = [epochDigits(place.epoch), this.aheadS]
     const call: MailboxCall = { script: 'promote', keys: this.#identityKeys(place), args }
-    const reply = (await this.#scripts.run(call, placeName(place))) as number[]
+    const reply = (await this.run(call, place)) as number[]
     const days: ActiveDay[] = []
     for (let i = 3; i < reply.length; i += 3) {
       days.push({ day: reply[i], max: mailboxSeq(place.epoch, reply[i + 1]) })
     }
-    return {
-      gapBoundary: seqAt(place.epoch, reply[0]),
-      trimWatermark: seqAt(place.epoch, reply[1]),
-      activeDays: [],
-      rebuildId: reply[2],
-      days,
-    }
+    const [gap, trim, rebuildId] = reply
+    return { gapBoundary: seqAt(place.epoch, gap), trimWatermark: seqAt(place.epoch, trim), rebuildId, days }
   }
 
   /** The greatest group that each day proves must have been read: a bucket that vanished alone is damage. */
@@ -209,36 +155,26 @@ export abstract class ScriptStore implements MailboxStore {
   }
 
   #appendCall(group: EventGroup, epoch: number): MailboxCall {
-    const { place, day, words } = this.#words(group)
-    if (place.epoch > epoch) {
-      throw new ForeignEpoch(`${placeName(group)}: ${formatSeq(group.seq)} is of an epoch after ${epoch}`)
-    }
-    const [meta, days, index] = this.#identityKeys(place)
-    const keys = [this.keys.watermarks(group.shard), meta, days, index, this.eventsKey(place, day)]
+    const { ownKeys, words } = this.#encode(group)
+    checkNotAfter(group, epoch)
+    const keys = [this.keys.watermarks(group.shard), ...ownKeys]
     return { script: 'append_event_group', keys, args: [epoch, ...words] }
   }
 
-  #freshCall(record: FreshRecord): MailboxCall {
-    const { group, epoch, expectedPrevious, dispatchId } = record
-    const { place, day, words } = this.#words(group)
-    if (place.epoch !== epoch) throw new ForeignEpoch(`${placeName(group)}: the record is not of epoch ${epoch}`)
-    const [meta, days, index] = this.#identityKeys(place)
+  #freshCall({ group, epoch, expectedPrevious, dispatchId }: FreshRecord): MailboxCall {
+    const { shard, seq } = group
+    const { keys } = this
+    const { ownKeys, words } = this.#encode(group)
+    if (epochOf(seq) !== epoch) throw new ForeignEpoch(`${placeName(group)}: the record is not of epoch ${epoch}`)
     return {
       script: 'materialize_fresh_single_recipient',
-      keys: [
-        this.keys.watermarks(group.shard),
-        this.keys.dispatches(group.shard),
-        meta,
-        days,
-        index,
-        this.eventsKey(place, day),
-        this.keys.earlierDispatches(group.shard),
-      ],
-      args: [epoch, expectedPrevious ?? '', logOffsetOf(group.seq), dispatchId, ...words],
+      keys: [keys.watermarks(shard), keys.dispatches(shard), ...ownKeys, keys.earlierDispatches(shard)],
+      args: [epoch, expectedPrevious ?? '', logOffsetOf(seq), dispatchId, ...words],
     }
   }
 
-  #words(group: EventGroup): { place: MailboxPlace; day: number; words: ScriptArgument[] } {
+  /** The keys and the arguments of a group for _append.lua. */
+  #encode(group: EventGroup): { ownKeys: string[]; words: ScriptArgument[] } {
     const { day, events } = checkedEvents(group)
     const place = { shard: group.shard, user: group.user, epoch: epochOf(group.seq) }
     const isStream = this.layout === 'stream'
@@ -247,12 +183,13 @@ export abstract class ScriptStore implements MailboxStore {
       isStream ? group.seq.toString() : '',
       isStream ? (group.seq - 1n).toString() : '',
       day,
-      this.#retentionS,
-      this.#aheadS(),
+      this.options.retentionS,
+      this.aheadS,
       this.layout,
     ]
     for (const event of events) words.push(...this.eventWords(group.seq, event))
-    return { place, day, words }
+    const [meta, days, index] = this.#identityKeys(place)
+    return { ownKeys: [meta, days, index, this.eventsKey(place, day)], words }
   }
 
   #identityKeys({ shard, epoch, user }: MailboxPlace): string[] {
@@ -262,20 +199,8 @@ export abstract class ScriptStore implements MailboxStore {
   }
 }
 
-/** Returns at least two days: expiry counts from the start of an event's day, and every event must stay for a day. */
-export function checkedRetention(retentionS: number): number {
-  if (!Number.isSafeInteger(retentionS) || retentionS < DAY_S || retentionS > RETENTION_S_MAX) {
-    throw new Malformed(`retentionS must be ${DAY_S} to ${RETENTION_S_MAX}, since events expire a whole day at a time`)
-  }
-  return Math.max(retentionS, 2 * DAY_S)
-}
-
 /** A damaged key has no items. */
 function noneIfDamaged(error: unknown): never[] {
   if (isDamage(error)) return []
   throw error
-}
-
-function epochDigits(epoch: number): string {
-  return epoch.toString(16).padStart(4, '0')
 }

@@ -16,34 +16,28 @@ import { eventOf } from './streams-store.js'
 /** How long a shard that cannot be fed is not offered to the server again. */
 const UNFED_MS = 1000
 
-interface FeedParts<Member> {
-  readonly connection: Connection
-  readonly keys: MailboxKeys
-  readonly ahead: () => Argument[]
-  readonly listener: FeedListener<Member>
-}
-
 export class ServerFeed<Member extends FeedMember> implements Feed<Member> {
-  readonly #parts: FeedParts<Member>
   readonly #unfedUntilMs = new Map<number, number>()
   readonly #links: Links<Member> = new Links({
     follow: (link, shares) => this.#follow(link, shares),
     onReport: (link, share, report) => (share ? this.#deliver(share, report) : this.#dropShard(link, `${report[0]}`)),
     onBroken: (error, members) => {
-      const { listener } = this.#parts
-      if (isLasting(error)) for (const member of members) listener.onFailed(member, error)
-      else listener.onError(error)
+      if (isLasting(error)) for (const member of members) this.listener.onFailed(member, error)
+      else this.listener.onError(error)
     },
-    onDropped: member => this.#parts.listener.onDropped(member),
+    onDropped: member => this.listener.onDropped(member),
   })
 
-  constructor(parts: FeedParts<Member>) {
-    this.#parts = parts
-  }
+  constructor(
+    private readonly connection: Connection,
+    private readonly keys: MailboxKeys,
+    private readonly ahead: () => Argument[],
+    private readonly listener: FeedListener<Member>,
+  ) {}
 
   add(member: Member): boolean {
     const { shard, shardEpoch, lastApplied } = member.cursor
-    const { connection, keys } = this.#parts
+    const { connection, keys } = this
     if (performance.now() < (this.#unfedUntilMs.get(shard) ?? 0)) return false
     const node = connection.primaryOf(keys.watermarks(shard))?.client
     if (node === undefined || positionEpoch(lastApplied) !== shardEpoch) return false
@@ -67,7 +61,7 @@ export class ServerFeed<Member extends FeedMember> implements Feed<Member> {
 
   /** @param mailboxes of one epoch of one shard */
   async #followAll(link: Link<Member>, mailboxes: readonly Share<Member>[]): Promise<void> {
-    const { connection, keys, ahead } = this.#parts
+    const { connection, keys, ahead } = this
     const lowest = mailboxes.map(({ members }) =>
       [...members].reduce((a, b) => (a.cursor.lastApplied < b.cursor.lastApplied ? a : b)),
     )
@@ -85,7 +79,7 @@ export class ServerFeed<Member extends FeedMember> implements Feed<Member> {
    * MBFOLLOW, since from then on the server reports any replacement of its data.
    */
   async #dropUnfed(link: Link<Member>, shard: number, epoch: number, shares: readonly Share<Member>[]): Promise<void> {
-    const { connection, keys } = this.#parts
+    const { connection, keys } = this
     const ask = <Reply>(name: 'HMGET' | 'EXISTS', key: string, ...fields: string[]) =>
       link.connection.sendAround<Reply>(name, [], Buffer.from(connection.keyPrefix + key), fields)
     const [fields, periods] = await Promise.all([
@@ -111,13 +105,13 @@ export class ServerFeed<Member extends FeedMember> implements Feed<Member> {
         return this.#links.drop(members)
       }
       const unread = events.filter(({ seq }) => seq > cursor.lastApplied)
-      if (unread.length > 0) this.#parts.listener.onEvents(member, unread)
+      if (unread.length > 0) this.listener.onEvents(member, unread)
     }
   }
 
   /** The server has stopped following these watermarks, usually because the epoch has ended. */
   #dropShard(link: Link<Member>, key: string): void {
-    const { connection, keys } = this.#parts
+    const { connection, keys } = this
     for (const { members } of link.shares.values()) {
       const [first] = members
       if (first && connection.keyPrefix + keys.watermarks(first.cursor.shard) === key) this.#links.drop(members)
@@ -128,7 +122,7 @@ export class ServerFeed<Member extends FeedMember> implements Feed<Member> {
   #drop(members: Iterable<Member>, covered: number): void {
     for (const member of members) {
       this.delete(member)
-      this.#parts.listener.onDropped(member, seqAt(member.cursor.shardEpoch, covered))
+      this.listener.onDropped(member, seqAt(member.cursor.shardEpoch, covered))
     }
   }
 }

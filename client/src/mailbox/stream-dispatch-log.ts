@@ -10,7 +10,7 @@ import { checkedNewDispatch, decodeRecipients, encodeRecipients } from './dispat
 import type { Dispatch, DispatchRecord } from './dispatch-record.js'
 import { LogAppends } from './log-appends.js'
 import { CorruptEntry, Malformed } from './mailbox-error.js'
-import { MailboxScripts, textOf } from './mailbox-scripts.js'
+import { runScript, textOf } from './mailbox-scripts.js'
 import { checkOptions } from './options.js'
 import { offsetNumber } from './redis-watermarks.js'
 
@@ -150,7 +150,7 @@ export class StreamDispatchLog implements DispatchLog {
 
   #run(script: 'trim_log' | 'redact_log', partition: number, args: (string | number)[]): Promise<unknown> {
     const keys = [this.streamKey(checkedPartition({ partition })), this.#redactedKey(partition)]
-    return new MailboxScripts(this.#connection.client).run({ script, keys, args }, `partition ${partition}`)
+    return runScript(this.#connection.client, { script, keys, args }, `partition ${partition}`)
   }
 
   #redactedKey(partition: number): string {
@@ -175,12 +175,6 @@ function entryOfMember(member: Buffer): Entry {
   return [Buffer.from(`${offset}-0`), fields.map(field => Buffer.from(field))]
 }
 
-function offsetOf([id]: Entry, partition: number): number {
-  const found = /^(\d+)-0$/.exec(id.toString('latin1'))
-  if (found === null) throw new CorruptEntry(`partition ${partition}: entry ${id.toString('latin1')} is no record`)
-  return Number(found[1])
-}
-
 function recordsOf(entries: readonly Entry[], partition: number): DispatchRecord[] {
   return entries.map((entry, index) => {
     try {
@@ -193,7 +187,9 @@ function recordsOf(entries: readonly Entry[], partition: number): DispatchRecord
 }
 
 function recordOf(entry: Entry, partition: number): DispatchRecord {
-  const logOffset = offsetOf(entry, partition)
+  const id = entry[0].toString('latin1')
+  if (!/^\d+-0$/.test(id)) throw new CorruptEntry(`partition ${partition}: entry ${id} is no record`)
+  const logOffset = Number.parseInt(id)
   const place = `partition ${partition}, offset ${logOffset}`
   const [, dispatchId, , committedAt, , body] = entry[1]
   if (entry[1].length !== 6) throw new CorruptEntry(`${place}: the entry is no record`)

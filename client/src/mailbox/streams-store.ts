@@ -55,7 +55,9 @@ export class StreamsMailboxStore extends ScriptStore {
       } catch (error) {
         // The stream went with its last event, its groups with it.
         if (hasMadeGroup || !(error instanceof Error) || !error.message.startsWith('NOGROUP')) throw error
-        await this.#makeGroup(key, device)
+        await this.connection.send('XGROUP', 'CREATE', key, device, '0', 'MKSTREAM').catch(refusal => {
+          if (!(refusal instanceof Error) || !refusal.message.startsWith('BUSYGROUP')) throw refusal
+        })
         hasMadeGroup = true
       }
     }
@@ -65,14 +67,6 @@ export class StreamsMailboxStore extends ScriptStore {
     if (events.length === 0) return 0
     const ids = events.map(({ seq, ordinal }) => `${seq}-${ordinal}`)
     return this.connection.send<number>('XACK', this.eventsKey(place), device, ids)
-  }
-
-  async #makeGroup(key: string, device: string): Promise<void> {
-    try {
-      await this.connection.send('XGROUP', 'CREATE', key, device, '0', 'MKSTREAM')
-    } catch (error) {
-      if (!(error instanceof Error) || !error.message.startsWith('BUSYGROUP')) throw error
-    }
   }
 }
 

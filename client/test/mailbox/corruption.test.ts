@@ -6,7 +6,7 @@ import { Redis as RedisClient } from 'ioredis'
 import t from 'tap'
 import type { Test } from 'tap'
 import { MailboxError } from '../../src/mailbox/mailbox-error.js'
-import { MailboxScripts } from '../../src/mailbox/mailbox-scripts.js'
+import { runScripts } from '../../src/mailbox/mailbox-scripts.js'
 import type { MailboxCall } from '../../src/mailbox/mailbox-scripts.js'
 import { startRedisServer } from '../../../test/support/redis-server.js'
 import { SLOW } from '../../../test/support/slow.js'
@@ -129,12 +129,11 @@ async function plant(client: Redis, fields: Damage[1]): Promise<void> {
 }
 
 async function failsClosed(t: Test, client: Redis, damages: readonly Damage[]): Promise<void> {
-  const scripts = new MailboxScripts(client)
   let [refused, written] = [0, 0]
   for (const [name, fields] of damages) {
     await plant(client, fields)
     const before = await state(client)
-    const outcomes = await scripts.runAll(CALLS, 'shard 7')
+    const outcomes = await runScripts(client, CALLS, 'shard 7')
     for (const [i, outcome] of outcomes.entries()) {
       // Everything is damage of the watermarks; the message of the pipeline's place comes first.
       const isTyped = outcome instanceof MailboxError && outcome.code === 'CORRUPT_WATERMARK'
@@ -161,7 +160,6 @@ for (const { name, start } of servers) {
     t.teardown(() => client.disconnect())
 
     await t.test('sound shards are taken, so that a refusal below means something', async t => {
-      const scripts = new MailboxScripts(client)
       for (const [layout, blob] of [
         ['packed-v2', UNIFORM],
         ['packed-v2', DIVERGED],
@@ -169,7 +167,7 @@ for (const { name, start } of servers) {
       ] as const) {
         for (const call of CALLS) {
           await plant(client, { wm_layout: layout, wm_epoch: '1', wm_blob: blob })
-          const [outcome] = await scripts.runAll([call], 'shard 7')
+          const [outcome] = await runScripts(client, [call], 'shard 7')
           t.notOk(outcome instanceof Error, `${layout}, ${blob.length} bytes: ${call.script}`)
         }
       }
@@ -180,7 +178,7 @@ for (const { name, start } of servers) {
     await t.test('a key of another type', async t => {
       await client.flushall()
       await client.set(WM, 'x')
-      for (const outcome of await new MailboxScripts(client).runAll(CALLS.slice(0, 8), 'shard 7')) {
+      for (const outcome of await runScripts(client, CALLS.slice(0, 8), 'shard 7')) {
         t.ok(outcome instanceof MailboxError)
       }
       t.equal(await client.get(WM), 'x')
@@ -190,14 +188,13 @@ for (const { name, start } of servers) {
       const fields = Array.from({ length: 64 }, (_, i) => [`w:${i}`, `w_floor:${i}`, `w_recomputed:${i}`]).flat()
       await plant(client, Object.fromEntries(fields.map(field => [field, '5'])))
       const before = await state(client)
-      for (const outcome of await new MailboxScripts(client).runAll(CALLS.slice(0, 9), 'shard 7')) {
+      for (const outcome of await runScripts(client, CALLS.slice(0, 9), 'shard 7')) {
         t.match(outcome, { code: 'LEGACY_LAYOUT' })
       }
       t.equal(await state(client), before)
     })
     await t.test('packed-v1 is read, and becomes packed-v2 at the next write', async t => {
       const equal = Buffer.concat(Array.from({ length: 64 }, () => UNIFORM))
-      const scripts = new MailboxScripts(client)
       for (const [call, blob, bytes] of [
         [CALLS[1], equal, 1216],
         [CALLS[2], equal, 19],
@@ -205,9 +202,9 @@ for (const { name, start } of servers) {
         [CALLS[7], equal, 19],
       ] as const) {
         await plant(client, { wm_layout: 'packed-v1', wm_epoch: '1', wm_blob: blob })
-        await scripts.runAll([CALLS[0]], '')
+        await runScripts(client, [CALLS[0]], '')
         t.equal(await client.hget(WM, 'wm_layout'), 'packed-v1', 'reading writes nothing')
-        const [outcome] = await scripts.runAll([call], '')
+        const [outcome] = await runScripts(client, [call], '')
         t.notOk(outcome instanceof Error)
         t.equal(await client.hget(WM, 'wm_layout'), 'packed-v2')
         t.equal(await client.hstrlen(WM, 'wm_blob'), bytes, call.script)
