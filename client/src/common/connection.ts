@@ -84,6 +84,11 @@ export class Connection {
     return this.#client.isCluster
   }
 
+  /** Stream names are stored as the server knows them, and shown to the application as its client spells them. */
+  withoutKeyPrefix(key: string): string {
+    return key.startsWith(this.keyPrefix) ? key.slice(this.keyPrefix.length) : key
+  }
+
   /** The reply has its RESP2 shape: Buffers, numbers, null and arrays. Read a score with `Number`. */
   send<Reply = unknown>(name: CommandName, ...args: Arguments): Promise<Reply> {
     return this.#dispatch(this.#command(name, args)) as Promise<Reply>

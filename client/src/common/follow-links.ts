@@ -54,8 +54,9 @@ export class Links<Member, State = never> {
     const address = addressOf(node)
     const link = this.#links.getOrInsertComputed(address, () => new Link(this, node, () => this.#links.delete(address)))
     // UTF-8 turns every lone surrogate into the same character.
-    const share = link.shareOf(Buffer.from(storedKey).toString())
-    if (share.members.size === 0) share.link.update(share)
+    const key = Buffer.from(storedKey).toString()
+    const share = link.shares.getOrInsertComputed(key, () => ({ key, link, members: new Set(), state: undefined }))
+    if (share.members.size === 0) link.update(share)
     share.members.add(member)
     this.#shares.set(member, share)
     return share
@@ -98,10 +99,6 @@ export class Link<Member, State = never> {
     // The set ends with its socket.
     this.connection.onDisconnect(() => this.close())
     queueMicrotask(() => void this.#run(onEnd))
-  }
-
-  shareOf(key: string): Share<Member, State> {
-    return this.shares.getOrInsertComputed(key, () => ({ key, link: this, members: new Set(), state: undefined }))
   }
 
   /** The share's position has changed. It gets no report until the server has the new one. */

@@ -14,15 +14,14 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { UsageError } from '../shared/usage-error.js'
 import { Connection } from './connection.js'
+import type { Argument } from './connection.js'
 import type { RedisClient } from './redis-client.js'
-
-export type ScriptArgument = string | Buffer | number
 
 /** One call of a script. */
 export interface ScriptCall<Name extends string = string> {
   readonly script: Name
   readonly keys: readonly (string | Buffer)[]
-  readonly args: readonly ScriptArgument[]
+  readonly args: readonly Argument[]
   /** The call fails if its reply is lost, even if the client would resend it. */
   readonly atMostOnce?: boolean
 }
@@ -118,14 +117,10 @@ export class LuaScripts<Name extends string = string> {
     const connection = Connection.borrow(client)
     if (!this.#loaded.has(connection)) return this.#loadAndSend(connection, calls)
     const outcomes = await this.#send(connection, 'EVALSHA', calls)
-    const missed = calls.map((_, i) => i).filter(i => isNoScript(outcomes[i].error))
+    const missed = calls.filter((_, i) => isNoScript(outcomes[i].error))
     if (missed.length === 0) return outcomes
-    const again = await this.#loadAndSend(
-      connection,
-      missed.map(i => calls[i]),
-    )
-    missed.forEach((at, i) => (outcomes[at] = again[i]))
-    return outcomes
+    const again = await this.#loadAndSend(connection, missed)
+    return outcomes.map(outcome => (isNoScript(outcome.error) ? again.shift()! : outcome))
   }
 
   async #loadAndSend(connection: Connection, calls: readonly ScriptCall<Name>[]): Promise<ScriptOutcome[]> {

@@ -10,28 +10,19 @@ export interface Metric {
   readonly samples: readonly { readonly labels: Labels; readonly value: number }[]
 }
 
-interface Series {
-  readonly type: Metric['type']
-  readonly help: string
-  readonly samples: Map<string, { labels: Labels; value: number }>
-}
-
 /** The names of a layer with their meaning; an unknown name does not compile. */
 export class Metrics<Name extends string> {
-  readonly #series = new Map<Name, Series>()
-  readonly #base: Labels
+  /** By name, and then by the JSON of the labels. */
+  readonly #samples = new Map<Name, Map<string, { labels: Labels; value: number }>>()
 
   /** @param base labels that every sample carries */
-  constructor(names: Readonly<Record<Name, { type: Metric['type']; help: string }>>, base: Labels = {}) {
-    this.#base = base
-    for (const [name, { type, help }] of Object.entries(names) as [Name, { type: Metric['type']; help: string }][]) {
-      this.#series.set(name, { type, help, samples: new Map() })
-    }
-  }
+  constructor(
+    private readonly names: Readonly<Record<Name, Pick<Metric, 'type' | 'help'>>>,
+    private readonly base: Labels = {},
+  ) {}
 
   add(name: Name, by = 1, labels: Labels = {}): void {
-    const sample = this.#sample(name, labels)
-    sample.value += by
+    this.#sample(name, labels).value += by
   }
 
   set(name: Name, value: number, labels: Labels = {}): void {
@@ -39,23 +30,18 @@ export class Metrics<Name extends string> {
   }
 
   snapshot(): Metric[] {
-    return [...this.#series].map(([name, { type, help, samples }]) => ({
-      name,
-      type,
-      help,
-      samples:
-        samples.size === 0
-          ? [{ labels: this.#base, value: 0 }]
-          : [...samples.values()].map(({ labels, value }) => ({ labels, value })),
-    }))
+    return (Object.keys(this.names) as Name[]).map(name => {
+      const samples = this.#samples.get(name)?.values() ?? [{ labels: this.base, value: 0 }]
+      return { name, ...this.names[name], samples: Array.from(samples, sample => ({ ...sample })) }
+    })
   }
 
   #sample(name: Name, labels: Labels): { labels: Labels; value: number } {
-    const { samples } = this.#series.get(name)!
-    const key = JSON.stringify(labels)
-    let sample = samples.get(key)
-    if (sample === undefined) samples.set(key, (sample = { labels: { ...this.#base, ...labels }, value: 0 }))
-    return sample
+    const samples = this.#samples.getOrInsertComputed(name, () => new Map())
+    return samples.getOrInsertComputed(JSON.stringify(labels), () => ({
+      labels: { ...this.base, ...labels },
+      value: 0,
+    }))
   }
 }
 

@@ -25,3 +25,15 @@ export function asText(reply: unknown): unknown {
 export function pairsOf<T>(flat: readonly T[]): [T, T][] {
   return Array.from({ length: flat.length / 2 }, (_, i): [T, T] => [flat[2 * i], flat[2 * i + 1]])
 }
+
+/** `[a, b, c, d]` as `{ a: b, c: d }`. */
+export function objectOf<Fields = Record<string, unknown>>(flat: readonly unknown[]): Fields {
+  return Object.fromEntries(pairsOf(flat)) as Fields
+}
+
+/** As objectOf(), decoding names and values as UTF-8. Of a name that comes twice the last value counts. */
+export function decodeFields(words: readonly Buffer[]): Record<string, string> {
+  const pairs: [string, string][] = []
+  for (let i = 0; i < words.length; i += 2) pairs.push([words[i].toString(), words[i + 1].toString()])
+  return Object.fromEntries(pairs)
+}

@@ -46,13 +46,11 @@ export async function requireMillrace(
 }
 
 function apiLevel(connection: Connection, key: string): Promise<number | undefined> {
-  const { client } = connection
-  let level = levels.get(client)
-  if (level === undefined) {
-    levels.set(client, (level = askInfo(connection, key).then(info => levelIn(String(info)))))
+  return levels.getOrInsertComputed(connection.client, client => {
+    const level = askInfo(connection, key).then(info => levelIn(String(info)))
     level.catch(() => levels.delete(client))
-  }
-  return level
+    return level
+  })
 }
 
 function askInfo(connection: Connection, key: string): Promise<unknown> {

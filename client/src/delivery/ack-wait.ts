@@ -4,7 +4,7 @@ import { UsageError } from '../shared/usage-error.js'
 import { GROUP_OPTIONS } from '../shared/policy-options.js'
 import type { GroupOptions } from '../shared/policy-options.js'
 import type { Connection } from '../common/connection.js'
-import { pairsOf } from '../common/replies.js'
+import { objectOf } from '../common/replies.js'
 import { requireMillrace } from '../common/server-check.js'
 import { doubledMs, pause, waitAtMost } from '../common/waiting.js'
 import { isPassing, lacksDefinition } from './error-kinds.js'
@@ -75,7 +75,7 @@ async function ofPrefixAt(node: Connection, prefix: string, group: string): Prom
   if (own !== null) return own
   const all = await node.text<unknown[][]>('XPREFIXLIST')
   for (const fields of all.reverse()) {
-    const outer = Object.fromEntries(pairsOf(fields)) as { prefix: string; groups: string[] }
+    const outer = objectOf<{ prefix: string; groups: string[] }>(fields)
     if (outer.prefix === prefix || !prefix.startsWith(outer.prefix) || !outer.groups.includes(group)) continue
     const inherited = await ask(outer.prefix)
     if (inherited !== null) return inherited

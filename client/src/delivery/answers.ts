@@ -6,7 +6,7 @@ import { asError } from '../common/events.js'
 import { CLOSED } from '../common/open-client.js'
 import { doubledMs, pause } from '../common/waiting.js'
 import type { Failure } from './arguments.js'
-import { CombinedAnswers } from './combined-answers.js'
+import { combine, sendCombined } from './combined-answers.js'
 import type { Alike } from './combined-answers.js'
 import { streamAndNumberOf } from './consumer-commands.js'
 import type { ConsumerCommands, EndReply } from './consumer-commands.js'
@@ -52,7 +52,6 @@ interface Waiter {
 export class Answers {
   readonly ledger: Ledger
   observer: AnswerObserver | undefined
-  readonly #combined: CombinedAnswers
   readonly #closed = new AbortController()
   readonly #waiters = new Map<Delivery, Waiter[]>()
   readonly #work = new Set<Promise<unknown>>()
@@ -70,7 +69,6 @@ export class Answers {
       due: () => void setImmediate(this.flush),
       settled: delivery => this.#settled(delivery),
     })
-    this.#combined = new CombinedAnswers(commands)
     setMaxListeners(0, this.#closed.signal)
   }
 
@@ -139,7 +137,7 @@ export class Answers {
     const due = this.ledger.takeOutbox()
     if (due.length === 0) return
     const sendAll = (): void => {
-      for (const set of this.#combined.combine(requestsOf(due))) {
+      for (const set of combine(requestsOf(due), this.commands.connection.current.isCluster)) {
         const { observer } = this
         const delivered = set.length === 1 ? this.#deliver(set[0]) : this.#deliverTogether(set)
         this.track(observer === undefined ? delivered : delivered.then(() => observer.ended(set.flat())))
@@ -179,7 +177,8 @@ export class Answers {
   async #deliverTogether(requests: readonly Alike[]): Promise<void> {
     const [[{ state }]] = requests
     const sentMs = performance.now()
-    const error = await this.#observed(requests.flat(), this.#combined.send(requests)).then(() => undefined, asError)
+    const reply = this.#observed(requests.flat(), sendCombined(this.commands, requests))
+    const error = await reply.then(() => undefined, asError)
     if (error === undefined) return this.#answered(requests.flat(), state, sentMs)
     // The single commands take other rights, so they would hide this denial.
     if (isDenial(error)) this.report(error)

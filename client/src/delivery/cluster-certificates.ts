@@ -14,7 +14,8 @@ interface Refusal {
 const watched = new WeakMap<Cluster, ClusterCertificates>()
 
 export class ClusterCertificates {
-  #count = 0
+  /** The number of refusals so far. They say nothing about a later request, since a certificate can be replaced. */
+  count = 0
   /** The latest refusal at each address. */
   readonly #ofNodes = new Map<string, Refusal>()
   /** Of the latest attempt to connect in which every seed was refused. */
@@ -29,11 +30,6 @@ export class ClusterCertificates {
 
   static of(cluster: Cluster): ClusterCertificates {
     return watched.getOrInsertComputed(cluster, () => new ClusterCertificates(cluster))
-  }
-
-  /** The number of refusals so far. They say nothing about a later request, since a certificate can be replaced. */
-  get count(): number {
-    return this.#count
   }
 
   /**
@@ -68,7 +64,7 @@ export class ClusterCertificates {
   #note(node: Redis, error: Error): void {
     if (!isCertificateError(error)) return
     const { cluster } = this
-    const refusal = { error, number: ++this.#count }
+    const refusal = { error, number: ++this.count }
     this.#ofNodes.set(addressOf(node), refusal)
     this.#refused.add(node)
     // A seed that is merely down may yet lead to a healthy primary.

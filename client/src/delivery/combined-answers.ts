@@ -26,44 +26,39 @@ function commandFor(alike: Alike): Name | undefined {
   return awaitsRetry && (failure!.options.delayMs ?? 0) >= 0 ? 'XMNACK' : undefined
 }
 
-export class CombinedAnswers {
-  constructor(private readonly commands: ConsumerCommands) {}
+/** Divides requests into the sets that one command can serve. */
+export function combine(requests: readonly Alike[], isCluster: boolean): Alike[][] {
+  const counts = new Map<string, number>()
+  let singles = 0
+  return grouped(requests, alike => {
+    const [name, { key }] = [commandFor(alike), alike[0].stream]
+    if (name === undefined) return String(singles++)
+    const kind = isCluster ? `${name} ${hashSlotOfBytes(key, 0, key.length)}` : name
+    const count = counts.get(kind) ?? 0
+    counts.set(kind, count + 1)
+    return `${kind} ${Math.floor(count / REQUESTS_MAX)}`
+  })
+}
 
-  /** Divides requests into the sets that one command can serve. */
-  combine(requests: readonly Alike[]): Alike[][] {
-    const { isCluster } = this.commands.connection.current
-    const counts = new Map<string, number>()
-    let singles = 0
-    return grouped(requests, alike => {
-      const [name, { key }] = [commandFor(alike), alike[0].stream]
-      if (name === undefined) return String(singles++)
-      const kind = isCluster ? `${name} ${hashSlotOfBytes(key, 0, key.length)}` : name
-      const count = counts.get(kind) ?? 0
-      counts.set(kind, count + 1)
-      return `${kind} ${Math.floor(count / REQUESTS_MAX)}`
-    })
-  }
-
-  /** Sends one set of combine(), once. */
-  send(requests: readonly Alike[]): Promise<number> {
-    const { group, consumer } = this.commands
-    const words: Argument[] = []
-    if (requests[0][0].state === 'nacking') {
-      for (const [{ stream, id, number, failure }] of requests) {
-        const { delayMs = BACKOFF, reason = '' } = failure!.options
-        words.push(stream.key, id, number, Math.ceil(delayMs), reason.slice(0, REASON_MAX))
-      }
-      return this.#send('XMNACK', [group, consumer], words)
+/** Sends one set of combine(), once. */
+export function sendCombined(
+  { connection, group, consumer }: ConsumerCommands,
+  requests: readonly Alike[],
+): Promise<number> {
+  const send = (name: Name, before: Argument[], [key, ...after]: Argument[]): Promise<number> =>
+    connection.request(current => current.sendAround(name, before, key as Buffer, after))
+  const words: Argument[] = []
+  if (requests[0][0].state === 'nacking') {
+    for (const [{ stream, id, number, failure }] of requests) {
+      const { delayMs = BACKOFF, reason = '' } = failure!.options
+      words.push(stream.key, id, number, Math.ceil(delayMs), reason.slice(0, REASON_MAX))
     }
-    words.push(...requests.map(([{ stream }]) => stream.key), group)
-    for (const alike of requests) {
-      words.push('IDS', alike.length)
-      for (const { id } of alike) words.push(id)
-    }
-    return this.#send('XMACK', [requests.length], words)
+    return send('XMNACK', [group, consumer], words)
   }
-
-  #send(name: Name, before: Argument[], [key, ...after]: Argument[]): Promise<number> {
-    return this.commands.connection.request(current => current.sendAround(name, before, key as Buffer, after))
+  words.push(...requests.map(([{ stream }]) => stream.key), group)
+  for (const alike of requests) {
+    words.push('IDS', alike.length)
+    for (const { id } of alike) words.push(id)
   }
+  return send('XMACK', [requests.length], words)
 }

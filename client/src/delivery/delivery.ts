@@ -100,15 +100,21 @@ export class Delivery {
   addedMs: number | undefined = undefined
   /** The error of an invalid nack. The handler may ignore it, but its return is then no success. */
   refusedNack: Error | undefined = undefined
-  #state: State = 'waiting'
-  #lease: Lease = 'held'
-  #number: number
-  #renewedMs: number
-  #verdict: Verdict['kind'] | undefined
-  #failure: { readonly options: Failure; readonly error: Error } | undefined
-  #isOverdue = false
-  #isWithdrawn = false
-  #mayHaveArrived = false
+  // Only the methods of this class change the following fields.
+  state: State = 'waiting'
+  lease: Lease = 'held'
+  number: number
+  /** The server's ACKWAIT runs from about this time, by the monotonic clock. */
+  renewedMs: number
+  /** Undefined until the handler has ended, and for a delivery that never started. */
+  verdict: Verdict['kind'] | undefined = undefined
+  failure: { readonly options: Failure; readonly error: Error } | undefined = undefined
+  /** The request that is due has failed at least once. */
+  isOverdue = false
+  /** The delivery was lost for another cause than a timeout, so its handler must stop. */
+  isWithdrawn = false
+  /** The server may already have ended this delivery, so the request that is due could meet the next delivery. */
+  mayHaveArrived = false
   /** The acknowledgement in flight may have run before the delivery that this one has taken over. */
   #mustAckAgain = false
 
@@ -126,55 +132,14 @@ export class Delivery {
     readonly receivedMs: number,
   ) {
     this.identity = stream.identity === '' ? id : `${id} ${stream.identity}`
-    this.#number = number
-    this.#renewedMs = receivedMs
+    this.number = number
+    this.renewedMs = receivedMs
     for (const word of rawFields) this.bytes += word.length
-  }
-
-  get state(): State {
-    return this.#state
-  }
-
-  get lease(): Lease {
-    return this.#lease
-  }
-
-  get number(): number {
-    return this.#number
-  }
-
-  /** The server's ACKWAIT runs from about this time, by the monotonic clock. */
-  get renewedMs(): number {
-    return this.#renewedMs
-  }
-
-  /** Undefined until the handler has ended, and for a delivery that never started. */
-  get verdict(): Verdict['kind'] | undefined {
-    return this.#verdict
-  }
-
-  get failure(): { readonly options: Failure; readonly error: Error } | undefined {
-    return this.#failure
-  }
-
-  /** The request that is due has failed at least once. */
-  get isOverdue(): boolean {
-    return this.#isOverdue
-  }
-
-  /** The server may already have ended this delivery, so the request that is due could meet the next delivery. */
-  get mayHaveArrived(): boolean {
-    return this.#mayHaveArrived
   }
 
   /** Whether the request that is due is repeated or late, so that the entry may have been delivered again. */
   get mayMeetNext(): boolean {
-    return this.#isOverdue || this.#lease !== 'held'
-  }
-
-  /** The delivery was lost for another cause than a timeout, so its handler must stop. */
-  get isWithdrawn(): boolean {
-    return this.#isWithdrawn
+    return this.isOverdue || this.lease !== 'held'
   }
 
   get isLast(): boolean {
@@ -188,13 +153,13 @@ export class Delivery {
 
   /** Whether the delivery has failed, and the entry gets no retry. */
   get hasFailedForGood(): boolean {
-    const options = this.#failure?.options
+    const options = this.failure?.options
     return options !== undefined && (options.mode === 'fatal' || (this.isLast && options.mode !== 'silent'))
   }
 
   /** Whether an ordinary failure is due, which leads to a retry. It can wait to share a request with others. */
   get awaitsRetry(): boolean {
-    return this.#state === 'nacking' && !this.isLast && (this.#failure!.options.mode ?? 'fail') === 'fail'
+    return this.state === 'nacking' && !this.isLast && (this.failure!.options.mode ?? 'fail') === 'fail'
   }
 
   /** Decodes only the value of the field `name`, which must be ASCII. */
@@ -208,35 +173,35 @@ export class Delivery {
 
   /** False if the handler must not run, because the lease has ended. The delivery is then disposed of. */
   start(): boolean {
-    assert(this.#state === 'waiting', 'a delivery starts at most once')
-    if (this.#lease === 'held') this.#move('running')
+    assert(this.state === 'waiting', 'a delivery starts at most once')
+    if (this.lease === 'held') this.#move('running')
     else this.giveBack()
-    return this.#lease === 'held'
+    return this.lease === 'held'
   }
 
   /** Returns a delivery to the group before its handler has started. */
   giveBack(): void {
-    assert(this.#state === 'waiting', 'only an unstarted delivery is given back')
+    assert(this.state === 'waiting', 'only an unstarted delivery is given back')
     this.#move(this.#unlessRevoked('returning'))
   }
 
   finish(verdict: Verdict): void {
-    assert(this.#state === 'running', 'a delivery has one verdict')
-    this.#verdict = verdict.kind
-    if (verdict.kind === 'succeeded' && this.#lease !== 'cancelled') {
+    assert(this.state === 'running', 'a delivery has one verdict')
+    this.verdict = verdict.kind
+    if (verdict.kind === 'succeeded' && this.lease !== 'cancelled') {
       this.bytes += this.report?.result.length ?? 0
       return this.#move('acking')
     }
     const next = this.#unlessRevoked(verdict.kind === 'failed' ? 'nacking' : 'returning')
     if (verdict.kind !== 'failed' || next !== 'nacking') return this.#move(next)
     const { error, failure = { reason: reasonOf(error) } } = verdict
-    this.#failure = { options: failure, error }
+    this.failure = { options: failure, error }
     this.#move('nacking')
   }
 
   /** The server has carried out the request that was due, or will never do so. */
   answered(): void {
-    assert(isUnconfirmed(this.#state), 'a reply belongs to a request')
+    assert(isUnconfirmed(this.state), 'a reply belongs to a request')
     const next = this.#mustAckAgain ? 'acking' : 'settled'
     this.#mustAckAgain = false
     this.#move(next)
@@ -244,44 +209,44 @@ export class Delivery {
 
   /** The request that is due has failed, and will be sent again. */
   unanswered(mayHaveArrived: boolean): void {
-    assert(isUnconfirmed(this.#state), 'a failure belongs to a request')
-    if (!this.#isOverdue) this.stream.unconfirmed.overdue++
-    this.#isOverdue = true
-    this.#mayHaveArrived ||= mayHaveArrived
+    assert(isUnconfirmed(this.state), 'a failure belongs to a request')
+    if (!this.isOverdue) this.stream.unconfirmed.overdue++
+    this.isOverdue = true
+    this.mayHaveArrived ||= mayHaveArrived
   }
 
   /** Takes the reply of an XEXTEND that was sent at `sentMs`. */
   extended(reply: number, sentMs: number): void {
     if (reply !== EXTENDED) return this.revoke(reply === CANCELLED ? 'cancelled' : 'lost')
-    this.#renewedMs = Math.max(this.#renewedMs, sentMs)
-    if (this.#lease === 'doubted') this.#lease = 'held'
+    this.renewedMs = Math.max(this.renewedMs, sentMs)
+    if (this.lease === 'doubted') this.lease = 'held'
   }
 
   revoke(lease: Exclude<Lease, 'held'>): void {
-    const before = this.#lease
-    if (this.#state === 'settled' || before === 'lost' || before === 'cancelled') return
-    this.#lease = lease
-    if (!isUnconfirmed(this.#state)) return before === 'held' ? this.holder?.revoked(this) : undefined
-    if (lease === 'lost' && this.#verdict !== 'succeeded') this.#move('settled')
+    const before = this.lease
+    if (this.state === 'settled' || before === 'lost' || before === 'cancelled') return
+    this.lease = lease
+    if (!isUnconfirmed(this.state)) return before === 'held' ? this.holder?.revoked(this) : undefined
+    if (lease === 'lost' && this.verdict !== 'succeeded') this.#move('settled')
   }
 
   /** The entry has been delivered again, as `next`. */
   supersede(next: Delivery): void {
     // A timeout raises the number, and the flag tells only how the delivery just before `next` has ended.
-    const steps = next.#number - this.#number
-    this.#isWithdrawn = steps <= 0 || (steps === 1 && (next.flags & FOLLOWS_TIMEOUT) === 0)
+    const steps = next.number - this.number
+    this.isWithdrawn = steps <= 0 || (steps === 1 && (next.flags & FOLLOWS_TIMEOUT) === 0)
     this.revoke('lost')
   }
 
   /** A success takes the lease of the entry's next delivery, which then need not run, or run on. */
   takeOver(next: Delivery): void {
-    assert(this.#verdict === 'succeeded' && next.#verdict === undefined, 'only a success replaces a delivery')
+    assert(this.verdict === 'succeeded' && next.verdict === undefined, 'only a success replaces a delivery')
     // Only a rewind delivers an acknowledged entry again, and the count then starts anew.
-    this.#mustAckAgain ||= this.#state === 'acking' && next.#number === 1
-    this.#number = next.#number
-    this.#renewedMs = next.#renewedMs
-    this.#lease = next.#lease
-    next.#isWithdrawn = true
+    this.#mustAckAgain ||= this.state === 'acking' && next.number === 1
+    this.number = next.number
+    this.renewedMs = next.renewedMs
+    this.lease = next.lease
+    next.isWithdrawn = true
     next.revoke('lost')
   }
 
@@ -292,35 +257,35 @@ export class Delivery {
       this.stream,
       this.id,
       this.rawFields,
-      this.#number,
+      this.number,
       this.flags,
       this.receivedMs,
     )
-    copy.#state = 'running'
-    copy.#lease = this.#lease
+    copy.state = 'running'
+    copy.lease = this.lease
     return copy
   }
 
   /** The acknowledgement of a cancelled entry frees its ORDERBY value. */
   #unlessRevoked(state: State): State {
-    return this.#lease === 'cancelled' ? 'acking' : this.#lease === 'lost' ? 'settled' : state
+    return this.lease === 'cancelled' ? 'acking' : this.lease === 'lost' ? 'settled' : state
   }
 
   #move(to: State): void {
-    const from = this.#state
-    const hasSucceeded = this.#verdict === 'succeeded'
+    const from = this.state
+    const hasSucceeded = this.verdict === 'succeeded'
     assert(NEXT[from].includes(to), 'a delivery changes its state only along NEXT')
-    if (to === 'running') assert(this.#lease === 'held', 'a handler starts under a lease')
-    else if (to === 'acking') assert(hasSucceeded || this.#lease === 'cancelled', 'a failed job is not acknowledged')
+    if (to === 'running') assert(this.lease === 'held', 'a handler starts under a lease')
+    else if (to === 'acking') assert(hasSucceeded || this.lease === 'cancelled', 'a failed job is not acknowledged')
     else if (to === 'settled') assert(!hasSucceeded || from === 'acking', 'a success is kept until the server has it')
-    else assert(this.#lease !== 'lost', 'a lost delivery is left to its next owner')
+    else assert(this.lease !== 'lost', 'a lost delivery is left to its next owner')
     const { unconfirmed } = this.stream
     const change = Number(isUnconfirmed(to)) - Number(isUnconfirmed(from))
     unconfirmed.count += change
     unconfirmed.bytes += change * this.bytes
-    if (this.#isOverdue) unconfirmed.overdue--
-    this.#isOverdue = false
-    this.#state = to
+    if (this.isOverdue) unconfirmed.overdue--
+    this.isOverdue = false
+    this.state = to
     this.owner.moved(this, from)
   }
 }
@@ -334,12 +299,5 @@ function spells(word: Buffer, name: string): boolean {
 
 /** The sets of items that have the same name, each in the given order. */
 export function grouped<Item>(items: Iterable<Item>, nameOf: (item: Item) => string): Item[][] {
-  const sets = new Map<string, Item[]>()
-  for (const item of items) {
-    const name = nameOf(item)
-    const alike = sets.get(name)
-    if (alike === undefined) sets.set(name, [item])
-    else alike.push(item)
-  }
-  return [...sets.values()]
+  return [...Map.groupBy(items, nameOf).values()]
 }

@@ -38,7 +38,7 @@ export class Dispatcher implements Sink {
   readonly #answers: Answers
   readonly #leases: Leases
   readonly #pace: Pace
-  readonly #reads: Reads
+  readonly reads: Reads
   /** The deliveries from `#next` on wait for a slot. */
   #buffer: Delivery[] = []
   #next = 0
@@ -69,21 +69,17 @@ export class Dispatcher implements Sink {
     this.#leases = leases
     this.#pace = new Pace(options.prefetch ?? PREFETCH)
     this.runs = new Runs(options, answers, leases, this.#pace, { ...listener, released: this.#released })
-    this.#reads = new Reads(options, answers, leases, this)
-    this.#reads.start()
+    this.reads = new Reads(options, answers, leases, this)
+    this.reads.start()
   }
 
   /** Gives back the deliveries that have not started, and resolves when the reads have ended. */
   stop(): Promise<void> {
-    const stopped = this.#reads.stop()
+    const stopped = this.reads.stop()
     this.#returnBuffer()
     this.runs.giveUp('open')
     this.#slotFreed.ring()
     return stopped
-  }
-
-  confirmed(): void {
-    this.#reads.confirmed()
   }
 
   wanted(): number {
@@ -109,7 +105,7 @@ export class Dispatcher implements Sink {
     if (deliveries.length === 0) return this.#takenMs < sentMs ? this.#pace.reset() : undefined
     this.#takenMs = deliveries[0].receivedMs
     this.#entryBytes = (bytesOf(deliveries) + 1) / deliveries.length
-    if (this.#reads.isStopped) return void this.#answers.giveBack(deliveries)
+    if (this.reads.isStopped) return void this.#answers.giveBack(deliveries)
     this.#mayPrefetch = !deliveries.some(delivery => delivery.isLast)
     const others = this.#mayPrefetch ? deliveries : deliveries.filter(delivery => !delivery.isLast)
     if (!this.#mayPrefetch) {
@@ -123,7 +119,7 @@ export class Dispatcher implements Sink {
     this.#buffer = this.#buffer.slice(this.#next).concat(others)
     this.#bufferedBytes += bytesOf(others)
     this.#next = 0
-    if (isOutdated || this.#isAlone || this.#reads.isStopped) return this.#returnBuffer()
+    if (isOutdated || this.#isAlone || this.reads.isStopped) return this.#returnBuffer()
     this.#beginSlice(performance.now())
     this.#dispatch()
   }
@@ -148,7 +144,7 @@ export class Dispatcher implements Sink {
     while (this.#buffered > 0) {
       assert(!this.#buffer[this.#next].isLast, 'a last attempt does not wait in the buffer')
       assert(!this.#isAlone, 'nothing starts beside a delivery that runs alone')
-      assert(!this.#reads.isStopped, 'nothing starts after a stop')
+      assert(!this.reads.isStopped, 'nothing starts after a stop')
       if (nowMs > this.#expiryMs) this.#returnBuffer()
       else if (this.runs.room === 0 || (nowMs - this.#beginSlice(nowMs) > SLICE_MS && !this.runs.isGathering)) break
       else this.runs.take(this.#shift(), nowMs)
@@ -179,7 +175,7 @@ export class Dispatcher implements Sink {
     if (this.#buffered === 0) this.#clearBuffer()
     else this.#holdTimer ??= setTimeout(this.#checkHold, Math.max(this.#expiryMs - performance.now(), 0) + 1)
     if (this.#isRecalling) this.#slotFreed.ring()
-    if (this.wanted() > 0) this.#reads.wake()
+    if (this.wanted() > 0) this.reads.wake()
   }
 
   readonly #checkHold = (): void => {
@@ -214,7 +210,7 @@ export class Dispatcher implements Sink {
     this.#isReturning = true
     void waitAtMost(this.#answers.giveBack(waiting), BLOCK_MS).then(() => {
       this.#isReturning = false
-      this.#reads.wake()
+      this.reads.wake()
     })
   }
 
@@ -228,7 +224,7 @@ export class Dispatcher implements Sink {
    */
   #takeLast(delivery: Delivery, limitMs: number): void {
     const nowMs = performance.now()
-    if (delivery.lease !== 'held' || this.#reads.isStopped || nowMs > limitMs) delivery.giveBack()
+    if (delivery.lease !== 'held' || this.reads.isStopped || nowMs > limitMs) delivery.giveBack()
     else if (!this.#canStart(delivery)) {
       void this.#answers.giveBack([delivery])
       this.#recalls.set(delivery.stream.identity, delivery)
@@ -246,7 +242,7 @@ export class Dispatcher implements Sink {
   async #runAlone(delivery: Delivery): Promise<void> {
     const run = (this.#alone = this.runs.open(delivery))
     this.#returnBuffer()
-    const quiet = this.#reads.settled().then(() => this.#answers.settled())
+    const quiet = this.reads.settled().then(() => this.#answers.settled())
     await waitAtMost(quiet, Math.min(1.5 * BLOCK_MS, this.#leases.ackWaitMs / 2))
     this.runs.start(run, performance.now())
   }
@@ -261,18 +257,18 @@ export class Dispatcher implements Sink {
       await waitAtMost(this.#answers.settled(), HOLD_MS)
       const dueMs = performance.now() + RECALL_MS
       const isDue = (): boolean => performance.now() >= dueMs && this.runs.hasFreeSlot && !this.#isAlone
-      while (!this.#reads.isStopped) {
+      while (!this.reads.isStopped) {
         this.runs.startBatch()
         if (this.#canStart(last) || isDue()) break
         await this.#slotFreed.wait(RECALL_MS)
       }
-      if (this.#reads.isStopped) return
+      if (this.reads.isStopped) return
       this.#recalls.delete(name)
       // Reads this stream directly, since a prefix read would serve other streams first. Errors are left to the
       // ordinary reads to report.
-      await waitAtMost(this.#reads.readOne(last.stream), BLOCK_MS)
+      await waitAtMost(this.reads.readOne(last.stream), BLOCK_MS)
     }
     this.#isRecalling = false
-    this.#reads.wake()
+    this.reads.wake()
   }
 }

@@ -1,6 +1,7 @@
 // A delivery as the application sees it.
 
 import { checkArity } from '../common/call-checks.js'
+import { decodeFields } from '../common/replies.js'
 import type { Answers } from './answers.js'
 import { failureOf } from './arguments.js'
 import type { Failure } from './arguments.js'
@@ -85,10 +86,4 @@ export class Entry<Payload = AnyPayload> {
   extend(): Promise<boolean> {
     return this.#answers.isOwned(this.#delivery)
   }
-}
-
-export function decodeFields(words: readonly Buffer[]): Record<string, string> {
-  const pairs: [string, string][] = []
-  for (let i = 0; i < words.length; i += 2) pairs.push([words[i].toString(), words[i + 1].toString()])
-  return Object.fromEntries(pairs)
 }

@@ -87,7 +87,11 @@ function findMark<Mark>(error: Error, markOf: (error: Partial<Error>) => Mark | 
 
 /** Whether a handler threw an UnrecoverableError. Never throws. */
 export function isUnrecoverable(error: Error): boolean {
-  return findMark(error, one => hasUnrecoverableMark(one) || undefined) ?? false
+  const isMarked = (one: Partial<Error>): boolean =>
+    one instanceof UnrecoverableError ||
+    one.name === 'UnrecoverableError' ||
+    UNRECOVERABLE_STACK.test(String(one.stack))
+  return findMark(error, one => isMarked(one) || undefined) ?? false
 }
 
 /** Undefined unless a handler threw a RetryLaterError. Never throws. */
@@ -97,9 +101,4 @@ export function retryRequestOf(error: Error): { delayMs: number; usesAttempt: bo
     const match = RETRY_LATER_STACK.exec(String(one.stack))
     return match === null ? undefined : { delayMs: Number(match[1]), usesAttempt: match[2] !== undefined }
   })
-}
-
-function hasUnrecoverableMark(error: Partial<Error>): boolean {
-  if (error instanceof UnrecoverableError) return true
-  return error.name === 'UnrecoverableError' || UNRECOVERABLE_STACK.test(String(error.stack))
 }

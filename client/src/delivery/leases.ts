@@ -1,7 +1,7 @@
 // Extends a consumer's deliveries, and tells each delivery what has become of its lease.
 
 import type { Answers } from './answers.js'
-import { betweenComputations } from './between-computations.js'
+import { unwatchComputations, watchComputations } from './between-computations.js'
 import { streamAndNumberOf } from './consumer-commands.js'
 import { grouped } from './delivery.js'
 import type { Delivery } from './delivery.js'
@@ -26,7 +26,8 @@ interface Unanswered {
 
 export class Leases {
   readonly #unanswered = new WeakMap<Delivery, Unanswered>()
-  #ackWaitMs = Infinity
+  /** As of the last follow(). */
+  ackWaitMs = Infinity
   #periodMs = Infinity
   #tickMs = Infinity
   /** When all deliveries are extended next, by the monotonic clock. */
@@ -40,16 +41,12 @@ export class Leases {
     private readonly extendMs: number | undefined,
   ) {}
 
-  get ackWaitMs(): number {
-    return this.#ackWaitMs
-  }
-
   get extendsHandlers(): boolean {
     return this.extendMs !== Infinity
   }
 
   follow(ackWaitMs: number): void {
-    this.#ackWaitMs = ackWaitMs
+    this.ackWaitMs = ackWaitMs
     const usualMs = Math.min(Math.ceil(ackWaitMs / EXTENSIONS_PER_ACK_WAIT), PERIOD_MAX_MS)
     const periodMs = this.extendsHandlers ? (this.extendMs ?? usualMs) : usualMs
     if (periodMs === this.#periodMs) return
@@ -59,7 +56,7 @@ export class Leases {
     clearInterval(this.#timer)
     this.#timer = setInterval(() => this.#tick(), this.#tickMs).unref()
     this.#dueMs = 0
-    if (this.#isWatching) betweenComputations.watch(this.#extendIfLate)
+    if (this.#isWatching) watchComputations(this.#extendIfLate)
     this.#tick()
   }
 
@@ -70,7 +67,7 @@ export class Leases {
   watchHandlers(): void {
     if (!this.extendsHandlers || this.#isWatching || this.#timer === undefined) return
     this.#isWatching = true
-    betweenComputations.watch(this.#extendIfLate)
+    watchComputations(this.#extendIfLate)
   }
 
   stop(): void {
@@ -92,7 +89,7 @@ export class Leases {
 
   #stopWatching(): void {
     this.#isWatching = false
-    betweenComputations.unwatch(this.#extendIfLate)
+    unwatchComputations(this.#extendIfLate)
   }
 
   readonly #extendIfLate = (nowMs: number): number => {
@@ -119,7 +116,7 @@ export class Leases {
     const due = this.#leased(nowMs).filter(delivery => {
       const unanswered = this.#unanswered.get(delivery)
       if (unanswered === undefined) return isTime
-      const isLate = ++unanswered.ticks * this.#tickMs >= ANSWER_MS && nowMs - delivery.renewedMs > this.#ackWaitMs
+      const isLate = ++unanswered.ticks * this.#tickMs >= ANSWER_MS && nowMs - delivery.renewedMs > this.ackWaitMs
       if (isLate) delivery.revoke('doubted')
       return unanswered.inFlight === 0
     })

@@ -22,17 +22,13 @@ export class Ledger implements DeliveryOwner {
   #current = new Map<string, Delivery>()
   #removals = 0
   #outbox: Delivery[] = []
-  #unconfirmed = 0
+  /** The number of outcomes that the server has yet to confirm. */
+  unconfirmed = 0
 
   constructor(private readonly listener: LedgerListener) {}
 
   get size(): number {
     return this.#current.size
-  }
-
-  /** The number of outcomes that the server has yet to confirm. */
-  get unconfirmed(): number {
-    return this.#unconfirmed
   }
 
   current(): Iterable<Delivery> {
@@ -71,7 +67,7 @@ export class Ledger implements DeliveryOwner {
     if (state === 'settled') {
       this.#forget(delivery)
       if (!isUnconfirmed(from)) return
-      this.#unconfirmed--
+      this.unconfirmed--
       return this.listener.settled(delivery)
     }
     if (!isUnconfirmed(from)) this.#addOutcome(delivery)
@@ -79,7 +75,7 @@ export class Ledger implements DeliveryOwner {
   }
 
   #addOutcome(delivery: Delivery): void {
-    this.#unconfirmed++
+    this.unconfirmed++
     const other = this.#current.get(delivery.identity)
     if (other === delivery) return
     // The acknowledgement frees the entry's ORDERBY value, so a later run of the entry must be aborted first.

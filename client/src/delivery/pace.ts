@@ -6,7 +6,7 @@ const AHEAD_MS = 10
 const SAMPLE_MS = 5
 
 export class Pace {
-  #ahead = 0
+  ahead = 0
   #running = 0
   /** Time counts only while a handler runs, so waits for the server do not lower the rate. */
   #busySinceMs = 0
@@ -16,10 +16,6 @@ export class Pace {
   #runMs = 0
 
   constructor(private readonly aheadMax: number) {}
-
-  get ahead(): number {
-    return this.#ahead
-  }
 
   started(nowMs: number): void {
     if (this.#running++ === 0) this.#busySinceMs = nowMs
@@ -32,11 +28,11 @@ export class Pace {
     this.#entries += entries
     this.#runs++
     this.#runMs += nowMs - startMs
-    if (this.#busyMs < SAMPLE_MS && this.#entries < this.#ahead) return
+    if (this.#busyMs < SAMPLE_MS && this.#entries < this.ahead) return
     const isSlow = this.#runMs / this.#runs >= AHEAD_MS
     const demand = Math.floor((this.#entries * AHEAD_MS) / this.#busyMs)
     // The growth is limited, because a few quick jobs say little about the next thousand.
-    this.#restart(isSlow ? 0 : Math.min(demand, this.#ahead + this.#entries, this.aheadMax))
+    this.#restart(isSlow ? 0 : Math.min(demand, this.ahead + this.#entries, this.aheadMax))
   }
 
   /** Forgets the measurements, which no longer describe the work. */
@@ -45,7 +41,7 @@ export class Pace {
   }
 
   #restart(ahead: number): void {
-    this.#ahead = ahead
+    this.ahead = ahead
     this.#busyMs = this.#entries = this.#runs = this.#runMs = 0
   }
 }

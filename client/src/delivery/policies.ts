@@ -14,7 +14,6 @@ import type {
 import { checkDefined } from '../common/call-checks.js'
 import { Connection } from '../common/connection.js'
 import type { Argument } from '../common/connection.js'
-import { withoutKeyPrefix } from '../common/key-prefix.js'
 import type { RedisClient } from '../common/redis-client.js'
 import { pairsOf } from '../common/replies.js'
 import { requireMillrace } from '../common/server-check.js'
@@ -146,5 +145,5 @@ export function statusOf<Options, Status extends Options>(
 
 export function groupStatusOf<Status extends GroupOptions>(connection: Connection, reply: readonly string[]): Status {
   const status = statusOf<GroupOptions, Status>(reply, GROUP_OPTIONS)
-  return { ...status, deadLetter: status.deadLetter && withoutKeyPrefix(connection, status.deadLetter) }
+  return { ...status, deadLetter: status.deadLetter && connection.withoutKeyPrefix(status.deadLetter) }
 }

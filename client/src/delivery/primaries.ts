@@ -5,13 +5,7 @@ import { UsageError } from '../shared/usage-error.js'
 import { Connection } from '../common/connection.js'
 import { addressOf } from '../common/redis-client.js'
 import type { RedisClient } from '../common/redis-client.js'
-import { pairsOf } from '../common/replies.js'
-
-/** A cluster node knows only its own streams. HELLO needs no permission. @throws UsageError */
-async function refuseClusterNode(connection: Connection): Promise<void> {
-  if (new Map(pairsOf(await connection.text<unknown[]>('HELLO'))).get('mode') !== 'cluster') return
-  throw new UsageError('the server is a node of a cluster; pass an ioredis Cluster, which reaches all shards')
-}
+import { objectOf } from '../common/replies.js'
 
 /**
  * Waits until a cluster client is ready, or fails as a request would. HELLO goes to a random node, so its reply is not
@@ -58,6 +52,7 @@ export async function findPrimaries(connection: Connection): Promise<Map<string,
 export async function primariesOf(connection: Connection): Promise<Connection[]> {
   if (connection.isCluster)
     return Array.from((await findPrimaries(connection)).values(), node => Connection.borrow(node))
-  await refuseClusterNode(connection)
-  return [connection]
+  // A cluster node knows only its own streams. HELLO needs no permission.
+  if (objectOf(await connection.text<unknown[]>('HELLO')).mode !== 'cluster') return [connection]
+  throw new UsageError('the server is a node of a cluster; pass an ioredis Cluster, which reaches all shards')
 }

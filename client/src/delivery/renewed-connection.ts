@@ -54,7 +54,7 @@ export class RenewedConnection {
   readonly #open: () => Connection
   readonly #isBorrowed: boolean
   readonly #slot: number | undefined
-  #connection: Connection
+  current: Connection
   /** Replaced connections that may still bring a reply. */
   readonly #retired = new Set<Connection>()
   /** In the order of their sending. */
@@ -83,13 +83,9 @@ export class RenewedConnection {
     const options = { ...own, blockMs, db: selectedDb(target), followsFailovers: true }
     this.#open = () => Connection.open(target, options)
     this.#isBorrowed = isBorrowed
-    this.#connection = isBorrowed ? Connection.borrow(target as RedisClient) : this.#open()
-    const stored = key === undefined ? undefined : Buffer.from(this.#connection.keyPrefix + key)
+    this.current = isBorrowed ? Connection.borrow(target as RedisClient) : this.#open()
+    const stored = key === undefined ? undefined : Buffer.from(this.current.keyPrefix + key)
     this.#slot = stored && hashSlotOfBytes(stored, 0, stored.length)
-  }
-
-  get current(): Connection {
-    return this.#connection
   }
 
   get patienceMs(): number {
@@ -101,9 +97,9 @@ export class RenewedConnection {
     return new Promise((resolve, reject) => {
       if (this.#isClosed) throw new Error(CLOSED)
       // ioredis ends a client for good when a retry strategy gives up.
-      if (this.#connection.client.status === 'end') this.#renew(new Error(CLOSED))
+      if (this.current.client.status === 'end') this.#renew(new Error(CLOSED))
       const certificates = this.#certificates
-      const sent = send(this.#connection)
+      const sent = send(this.current)
       const request = { sinceMs: this.#checkedMs, refusals: certificates?.count ?? 0, sent, abandon: reject }
       this.#add(request)
       if (this.#timer === undefined) this.#checkLater()
@@ -132,11 +128,11 @@ export class RenewedConnection {
     this.#isClosed = true
     clearTimeout(this.#timer)
     this.#abandonAll(new Error(CLOSED))
-    for (const connection of [this.#connection, ...this.#retired]) connection.close()
+    for (const connection of [this.current, ...this.#retired]) connection.close()
   }
 
   get #certificates(): ClusterCertificates | SentinelCertificates | undefined {
-    const { client, isCluster } = this.#connection
+    const { client, isCluster } = this.current
     if (isCluster) return ClusterCertificates.of(client as Cluster)
     return (client as Redis).options.sentinelTLS ? SentinelCertificates.of(client as Redis) : undefined
   }
@@ -169,7 +165,7 @@ export class RenewedConnection {
     })
     const isOverdue = this.#checkedMs - oldest.sinceMs > this.blockMs + WAIT_MAX_MS
     if (isOverdue && !this.#isBorrowed) return this.#renew(silence(WAIT_MAX_MS))
-    const { client, isCluster } = this.#connection
+    const { client, isCluster } = this.current
     for (const node of isCluster ? (client as Cluster).nodes('all') : [client as Redis]) {
       const silentMs = this.#silentMs(node)
       if (silentMs >= SUSPICION_MS) this.#refreshSlots()
@@ -189,7 +185,7 @@ export class RenewedConnection {
 
   /** ioredis keeps a request while it reconnects, and then fails it without the cause. */
   #certificateError(): Error | undefined {
-    const error = (this.#connection.client as Partial<Redis>).stream?.errored
+    const error = (this.current.client as Partial<Redis>).stream?.errored
     return error && isCertificateError(error) ? error : undefined
   }
 
@@ -210,7 +206,7 @@ export class RenewedConnection {
   }
 
   #refreshSlots(): void {
-    const { client, isCluster } = this.#connection
+    const { client, isCluster } = this.current
     if (!isCluster || client.status !== 'ready' || performance.now() - this.#refreshedMs < REFRESH_GAP_MS) return
     const cluster = client as Cluster
     this.#refreshedMs = performance.now()
@@ -220,9 +216,9 @@ export class RenewedConnection {
   /** @param mayReply keeps the old connection open for a while, because a late reply may hold deliveries */
   #renew(error: Error, mayReply = false): void {
     if (this.#isBorrowed) return this.#refreshSlots()
-    const old = this.#connection
+    const old = this.current
     const replies = Promise.allSettled(Array.from(this.#requests, ({ sent }) => sent))
-    this.#connection = this.#open()
+    this.current = this.#open()
     this.#abandonAll(error)
     if (!mayReply) return old.close()
     this.#retired.add(old)

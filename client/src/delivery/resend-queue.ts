@@ -31,16 +31,12 @@ export class ResendQueue<Request extends Resendable> {
   #next = 0
   /** In no order. A Set that changes with every request would burden the garbage collector. */
   readonly #running: Request[] = []
-  #failed: Request[] = []
+  readonly failed: Request[] = []
   /** The number of the first request that must start again. */
   #firstFailed = Infinity
-  #pushed = 0
+  pushed = 0
 
   constructor(private readonly sender: Sender<Request>) {}
-
-  get pushed(): number {
-    return this.#pushed
-  }
 
   get waiting(): number {
     return this.#waiting.length - this.#next
@@ -50,12 +46,8 @@ export class ResendQueue<Request extends Resendable> {
     return this.#running.length
   }
 
-  get failed(): readonly Request[] {
-    return this.#failed
-  }
-
   push(request: Request): void {
-    request.number = this.#pushed++
+    request.number = this.pushed++
     this.#waiting.push(request)
   }
 
@@ -70,7 +62,7 @@ export class ResendQueue<Request extends Resendable> {
       if (error !== undefined) sender.reject(request, error)
       else if (request.isSettled !== true) {
         if (!sender.mayStart(request)) break
-        assert(this.#failed.length === 0, 'no request overtakes one that will start again')
+        assert(this.failed.length === 0, 'no request overtakes one that will start again')
         request.slot = this.#running.push(request) - 1
         sender.start(request)
       }
@@ -99,13 +91,13 @@ export class ResendQueue<Request extends Resendable> {
     if (last !== request) this.#running[(last.slot = request.slot)] = last
     if (!mustResend) return
     this.willResend(request)
-    this.#failed.push(request)
+    this.failed.push(request)
   }
 
   /** Removes the requests that would start again. */
   takeFailed(): Request[] {
     this.#firstFailed = Infinity
-    return this.#failed.splice(0)
+    return this.failed.splice(0)
   }
 
   /** Removes the requests that have not started. */
@@ -121,7 +113,7 @@ export class ResendQueue<Request extends Resendable> {
   }
 
   unsettled(): Request[] {
-    return [...this.#failed, ...this.#running, ...this.#waiting.slice(this.#next)].filter(one => !one.isSettled)
+    return [...this.failed, ...this.#running, ...this.#waiting.slice(this.#next)].filter(one => !one.isSettled)
   }
 
   #requeueFailed(): Request | undefined {

@@ -5,7 +5,7 @@ import { checkArity, checkNames } from '../common/call-checks.js'
 import { Connection } from '../common/connection.js'
 import type { Argument } from '../common/connection.js'
 import type { RedisClient } from '../common/redis-client.js'
-import { pairsOf } from '../common/replies.js'
+import { decodeFields, objectOf } from '../common/replies.js'
 import { idempotenceArguments } from './arguments.js'
 import type { Fields, Idempotence } from './arguments.js'
 import { fieldWords } from './payload.js'
@@ -107,7 +107,7 @@ export async function* listScheduled(redis: RedisClient, key: string): AsyncGene
     page = await connection.textWithKey<Row[]>('XSCHEDULED', key, after, 'COUNT', PAGE_ENTRIES)
     const unseen = page.filter(row => !seen.has(sequenceOf(row)))
     if (unseen.length === 0 && page.length < PAGE_ENTRIES) return
-    for (const [token, dueMs, words] of unseen) yield { token, dueMs, fields: Object.fromEntries(pairsOf(words)) }
+    for (const [token, dueMs, words] of unseen) yield { token, dueMs, fields: objectOf(words) }
   }
 }
 
@@ -161,8 +161,7 @@ export async function* namedSchedules(
 }
 
 function namedOf([token, dueMs, words, name, everyMs, cron, timeZone, flag]: NamedRow): NamedSchedule {
-  const fields = Object.fromEntries(pairsOf(words.map(String)))
   const rule = { everyMs, cron: cron && String(cron), timeZone: timeZone && String(timeZone) }
   const overlap = String(flag) === 'nooverlap' && { overlap: 'skip' as const }
-  return { name: String(name), token: String(token), dueMs, fields, ...rule, ...overlap }
+  return { name: String(name), token: String(token), dueMs, fields: decodeFields(words), ...rule, ...overlap }
 }

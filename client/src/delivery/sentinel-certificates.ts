@@ -15,7 +15,8 @@ interface Connector {
 const watched = new WeakMap<Redis, SentinelCertificates>()
 
 export class SentinelCertificates {
-  #count = 0
+  /** The number of refusals so far. */
+  count = 0
   readonly #connector: Connector
   /** The latest refusal of each sentinel. */
   readonly #refusals = new WeakMap<Address, { readonly error: Error; readonly number: number }>()
@@ -26,17 +27,12 @@ export class SentinelCertificates {
     if (connect === undefined) return
     connector.connectToSentinel = (address, ...rest) =>
       connect(address, ...rest).on(errorMonitor, (error: Error) => {
-        if (isCertificateError(error)) this.#refusals.set(address, { error, number: ++this.#count })
+        if (isCertificateError(error)) this.#refusals.set(address, { error, number: ++this.count })
       })
   }
 
   static of(client: Redis): SentinelCertificates {
     return watched.getOrInsertComputed(client, () => new SentinelCertificates(client))
-  }
-
-  /** The number of refusals so far. */
-  get count(): number {
-    return this.#count
   }
 
   /** Undefined unless the client has no primary, and has refused every sentinel after the first `count` refusals. */

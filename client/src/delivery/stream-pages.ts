@@ -3,10 +3,9 @@
 import type { Connection } from '../common/connection.js'
 import type { Report, WireEntry } from '../common/follow-links.js'
 import { CLOSED } from '../common/open-client.js'
-import { pairsOf } from '../common/replies.js'
+import { decodeFields, pairsOf } from '../common/replies.js'
 import { requireMillrace } from '../common/server-check.js'
 import { UsageError } from '../shared/usage-error.js'
-import { decodeFields } from './entry.js'
 
 /** A slow listener holds one page. */
 const PAGE_LIMITS = ['COUNT', 256, 'MAXSIZE', 256 << 10]

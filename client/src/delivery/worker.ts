@@ -48,7 +48,7 @@ export class Worker<Payload = AnyPayload> extends Events<WorkerEvents<Payload>> 
     const entryOf = (delivery: Delivery): Entry<Payload> => Entry.of(this.#answers, delivery)
     const connection = new RenewedConnection(redis, () => patienceFor(this.#leases.ackWaitMs))
     this.#answers = new Answers(new ConsumerCommands(connection, group, consumer), {
-      confirmed: () => this.#dispatcher.confirmed(),
+      confirmed: () => this.#dispatcher.reads.confirmed(),
       error: error => this.emit('error', error),
       dead: (delivery, error) => this.emit('dead', { entry: entryOf(delivery), error }),
     })

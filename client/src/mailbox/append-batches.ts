@@ -1,6 +1,6 @@
 // Turns event groups into calls of the script that writes with MBAPPEND, or of MBMATERIALIZE.
 
-import type { ScriptArgument } from '../common/lua-scripts.js'
+import type { Argument } from '../common/connection.js'
 import { encodeBody } from './event-body.js'
 import { checkedEvents } from './event-group.js'
 import type { EventGroup } from './event-group.js'
@@ -22,12 +22,12 @@ export interface BatchSettings {
   readonly keys: MailboxKeys
   readonly retentionS: number
   /** The clause AHEAD, or nothing. */
-  readonly ahead: readonly ScriptArgument[]
+  readonly ahead: readonly Argument[]
 }
 
 interface OpenCall {
   readonly keys: string[]
-  readonly args: ScriptArgument[]
+  readonly args: Argument[]
 }
 
 class Batcher {
@@ -41,7 +41,7 @@ class Batcher {
    * @param head its arguments before those of MBAPPEND
    * @throws BadGroup
    */
-  add(group: EventGroup, follows: boolean, begin: () => OpenCall, ...head: ScriptArgument[]): void {
+  add(group: EventGroup, follows: boolean, begin: () => OpenCall, ...head: Argument[]): void {
     const { day, events } = checkedEvents(group)
     const bytes = events.reduce((sum, { payload }) => sum + payload.length, 0)
     let batch = follows ? this.batches.at(-1) : undefined

@@ -4,7 +4,7 @@
 
 import { setImmediate } from 'node:timers'
 import { Connection } from '../common/connection.js'
-import type { ScriptArgument } from '../common/lua-scripts.js'
+import type { Argument } from '../common/connection.js'
 import type { RedisClient } from '../common/redis-client.js'
 import { errorFromReply } from './mailbox-error.js'
 import { runScript } from './mailbox-scripts.js'
@@ -13,7 +13,7 @@ import { runScript } from './mailbox-scripts.js'
 const BATCH_MAX = { records: 256, bytes: 256 * 1024 }
 
 interface Batch {
-  readonly args: ScriptArgument[]
+  readonly args: Argument[]
   readonly callers: { resolve(offset: number): void; reject(error: unknown): void }[]
   bytes: number
 }

@@ -1,7 +1,7 @@
 // Mailboxes in day buckets: sorted sets that expire at fixed times.
 // A member's score is its log offset, so that a group is removed by its score.
 
-import type { ScriptArgument } from '../common/lua-scripts.js'
+import type { Argument } from '../common/connection.js'
 import { decodeMember, encodeMember } from './event-body.js'
 import type { MailboxEvent } from './event-group.js'
 import { beforeEpoch, logOffsetOf } from './mailbox-seq.js'
@@ -18,7 +18,7 @@ export class RedisMailboxStore extends ScriptStore {
     return this.keys.bucket(shard, epoch, day, user)
   }
 
-  protected eventWords(seq: MailboxSeq, event: MailboxEvent): ScriptArgument[] {
+  protected eventWords(seq: MailboxSeq, event: MailboxEvent): Argument[] {
     return [encodeMember(seq, event)]
   }
 

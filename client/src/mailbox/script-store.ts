@@ -1,7 +1,7 @@
 // What redis-store and streams-store share: everything but where the events lie.
 // Identity, days and boundaries are the same keys and scripts in both (lua/mailbox/_retention.lua).
 
-import type { ScriptArgument } from '../common/lua-scripts.js'
+import type { Argument } from '../common/connection.js'
 import { checkedEvents } from './event-group.js'
 import type { EventGroup, MailboxEvent } from './event-group.js'
 import { runInBatches } from './fresh-batches.js'
@@ -49,7 +49,7 @@ export abstract class ScriptStore extends ServerStore implements MailboxStore {
   /** The key a group of `day` is written to. */
   protected abstract eventsKey(place: MailboxPlace, day: number): string
   /** The words of one event for _append.lua. */
-  protected abstract eventWords(seq: MailboxSeq, event: MailboxEvent): ScriptArgument[]
+  protected abstract eventWords(seq: MailboxSeq, event: MailboxEvent): Argument[]
   /** Reads (afterSeq, upTo] with about `count` events, then runs `second` in the same pipeline. */
   protected abstract read(request: RangeRequest, days: readonly ActiveDay[], count: number): Promise<Slice>
 
@@ -174,11 +174,11 @@ export abstract class ScriptStore extends ServerStore implements MailboxStore {
   }
 
   /** The keys and the arguments of a group for _append.lua. */
-  #encode(group: EventGroup): { ownKeys: string[]; words: ScriptArgument[] } {
+  #encode(group: EventGroup): { ownKeys: string[]; words: Argument[] } {
     const { day, events } = checkedEvents(group)
     const place = { shard: group.shard, user: group.user, epoch: epochOf(group.seq) }
     const isStream = this.layout === 'stream'
-    const words: ScriptArgument[] = [
+    const words: Argument[] = [
       formatSeq(group.seq),
       isStream ? group.seq.toString() : '',
       isStream ? (group.seq - 1n).toString() : '',

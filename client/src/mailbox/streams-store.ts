@@ -1,7 +1,7 @@
 // Mailboxes as streams: one per user and epoch, an entry's ID is <mailbox_seq>-<event_ordinal>.
 // A scan is XRANGE, a truncation XTRIM MINID, and each device of the user may be a consumer group.
 
-import type { ScriptArgument } from '../common/lua-scripts.js'
+import type { Argument } from '../common/connection.js'
 import { decodeBody, encodeBody } from './event-body.js'
 import type { MailboxEvent } from './event-group.js'
 import { CorruptEntry } from './mailbox-error.js'
@@ -24,7 +24,7 @@ export class StreamsMailboxStore extends ScriptStore {
     return this.keys.stream(shard, epoch, user)
   }
 
-  protected eventWords(seq: MailboxSeq, event: MailboxEvent): ScriptArgument[] {
+  protected eventWords(seq: MailboxSeq, event: MailboxEvent): Argument[] {
     return [`${seq}-${event.ordinal}`, encodeBody(event)]
   }
 

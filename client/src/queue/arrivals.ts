@@ -16,7 +16,8 @@ export const UNNEEDED_MAX = 16
 
 export class Arrivals {
   readonly #bell = new Bell()
-  #version = 0
+  /** Changes with every notification and every new subscription. Read it before a fetch, for `wait`. */
+  version = 0
   #subscribing: Promise<void> | undefined
   /** Defined while the subscription is active. */
   #unsubscribe: Unsubscribe | undefined
@@ -26,11 +27,6 @@ export class Arrivals {
 
   /** @param subscribe begins to call `wake` for whatever arrives */
   constructor(private readonly subscribe: (wake: () => void) => Promise<Unsubscribe>) {}
-
-  /** Changes with every notification and every new subscription. Read it before a fetch, for `wait`. */
-  get version(): number {
-    return this.#version
-  }
 
   /**
    * After an empty fetch: resolves when another fetch may find something, after `ms`, or at `signal`.
@@ -42,22 +38,22 @@ export class Arrivals {
     if (this.#unsubscribe === undefined) {
       return (this.#subscribing ??= this.#begin().finally(() => (this.#subscribing = undefined)))
     }
-    if (versionAtFetch !== this.#version) return
+    if (versionAtFetch !== this.version) return
     this.#sleepers++
     await this.#bell.wait(ms, signal)
     // If the version has changed, a notification has already reset `#sleepers`.
-    if (versionAtFetch === this.#version) this.#sleepers--
+    if (versionAtFetch === this.version) this.#sleepers--
     this.#timer?.refresh()
   }
 
   async #begin(): Promise<void> {
     this.#unsubscribe = await this.subscribe(() => this.#hear())
-    this.#version++
+    this.version++
     this.#timer = setTimeout(() => (this.#sleepers > 0 ? this.#timer?.refresh() : this.#end()), KEPT_MS).unref()
   }
 
   #hear(): void {
-    this.#version++
+    this.version++
     if (this.#sleepers > 0) {
       this.#sleepers = 0
       this.#bell.ring()

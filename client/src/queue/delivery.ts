@@ -151,16 +151,14 @@ export class Delivery {
       else if (error instanceof StorageFailure && error.uncertain) this.#isReceiptInDoubt = true
       throw error
     }
-    if (!outcome.done) this.#refuse(step, outcome.found)
+    if (!outcome.done) {
+      this.#ended = outcome.found
+      const error = new MessageStateError(step, [{ uid: this.uid, found: outcome.found }])
+      Delivery.abort(this, error)
+      throw error
+    }
     if (step !== 'extend') return
     this.#receiptUs = outcome.receiptUs
     this.#isReceiptInDoubt = false
-  }
-
-  #refuse(step: SettleStep, found: FoundState): never {
-    this.#ended = found
-    const error = new MessageStateError(step, [{ uid: this.uid, found }])
-    Delivery.abort(this, error)
-    throw error
   }
 }

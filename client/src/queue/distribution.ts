@@ -272,12 +272,9 @@ export class Distribution {
     const results = await backend
       .enqueue(storage, batches)
       .catch((error: Error) => batches.map(({ from }) => ({ moved: false, watermark: from, error })))
-    let moved = false
-    results.forEach((result, i) => {
-      if (this.#took(batches[i], result)) moved = true
-    })
-    this.#forgetDistributed()
-    return moved
+    const moved = results.map((result, i) => this.#took(batches[i], result))
+    this.#window.forgetThrough(this.#queues.values().reduce((low, { watermark }) => Math.min(low, watermark), Infinity))
+    return moved.includes(true)
   }
 
   /** Does not wait for an asynchronous filter: its batch joins a later round. */
@@ -360,11 +357,5 @@ export class Distribution {
       () => this.options.onEnqueued?.(queue, enqueued.map(copyMessage)),
       error => this.host.failed(error),
     )
-  }
-
-  #forgetDistributed(): void {
-    let lowest = Infinity
-    for (const { watermark } of this.#queues.values()) lowest = Math.min(lowest, watermark)
-    this.#window.forgetThrough(lowest)
   }
 }

@@ -6,7 +6,7 @@ import type { Clock } from '../shared/clock.js'
 import { systemClock } from '../shared/clock.js'
 import type { ExpirationPolicy } from './expiration.js'
 import { MemoryQueue } from './memory-queue.js'
-import { copyMessage } from './message-record.js'
+import { copyMessage, storedMessages } from './message-record.js'
 import type {
   EnqueueBatch,
   EnqueueResult,
@@ -94,15 +94,11 @@ export class MemoryBackend implements QueueBackend {
     if (before?.sequence === sequence) return { ...before, enqueued: routes.map(() => undefined) }
     const publishedUs = this.#tick(at)
     const firstUid = at.lastUid + 1
-    const messages = bodies.map((body, i) => ({
-      uid: firstUid + i,
-      publishedUs: publishedUs + i,
-      body: Buffer.from(body),
-    }))
+    const answer = { sequence, firstUid, publishedUs }
+    const messages = storedMessages(bodies, answer).map(copyMessage)
     for (const message of messages) at.messages.set(message.uid, message)
     at.lastUid += bodies.length
     at.clockUs += bodies.length - 1
-    const answer = { sequence, firstUid, publishedUs }
     at.producers.set(producer, answer)
     const enqueued = routes.map(({ queue, verdicts }) => {
       const accepted = messages.filter((_, i) => verdicts?.[i] ?? true)

@@ -8,34 +8,24 @@ import type { StoredMessage, StoreResult } from './queue-backend.js'
 
 const NEWLINE = 10
 
-export interface StoredRecord {
-  readonly publishedUs: number
-  readonly body: Buffer
-}
-
-export interface QueuedRecord extends StoredRecord {
-  readonly storageUid: number
-  readonly enqueuedUs: number
-}
-
 /** @throws Error naming `what` when the head is not ours */
-export function storedRecord(what: string, bytes: Buffer): StoredRecord {
+export function storedRecord(what: string, bytes: Buffer) {
   const { numbers, body } = split(what, bytes, 1)
   return { publishedUs: numbers[0], body }
 }
 
 /** @throws Error naming `what` when the head is not ours */
-export function queuedRecord(what: string, bytes: Buffer): QueuedRecord {
+export function queuedRecord(what: string, bytes: Buffer) {
   const { numbers, body } = split(what, bytes, 3)
   return { publishedUs: numbers[0], storageUid: numbers[1], enqueuedUs: numbers[2], body }
 }
 
-export function storedMessages(bodies: readonly Buffer[], { firstUid, publishedUs }: StoreResult): StoredMessage[] {
-  return bodies.map((body, i) => ({ uid: firstUid + i, publishedUs: publishedUs + i, body }))
+export function storedMessages(bodies: readonly Buffer[], first: Omit<StoreResult, 'enqueued'>): StoredMessage[] {
+  return bodies.map((body, i) => ({ uid: first.firstUid + i, publishedUs: first.publishedUs + i, body }))
 }
 
 /** The application never shares a body with the library, so it may change the ones it gets. */
-export function copyMessage<Message extends StoredRecord>(message: Message): Message {
+export function copyMessage(message: StoredMessage): StoredMessage {
   return { ...message, body: Buffer.from(message.body) }
 }
 

@@ -18,30 +18,7 @@ export function checkName(kind: 'storage' | 'queue', name: string): string {
   return name
 }
 
-export interface StorageKeys {
-  readonly meta: string
-  readonly msgs: string
-  readonly counter: string
-  readonly byTime: string
-  readonly queues: string
-  readonly watermark: string
-  /** Channel that says that messages were stored (the largest uid) or that queues changed (`queues`). */
-  readonly channel: string
-}
-
-export interface QueueKeys {
-  readonly msgs: string
-  readonly counter: string
-  readonly idle: string
-  readonly consuming: string
-  readonly confirmed: string
-  readonly dropped: string
-  readonly deliveries: string
-  /** Channel that says that messages became idle. */
-  readonly channel: string
-}
-
-export function storageKeys(storage: string): StorageKeys {
+export function storageKeys(storage: string) {
   const at = `{mq:${storage}}:`
   return {
     meta: `${at}meta`,
@@ -50,11 +27,12 @@ export function storageKeys(storage: string): StorageKeys {
     byTime: `${at}msgs:bytime`,
     queues: `${at}queues`,
     watermark: `${at}queues:watermark`,
+    /** Says that messages were stored (the largest uid) or that queues changed (`queues`). */
     channel: `${at}stored`,
   }
 }
 
-export function queueKeys(storage: string, queue: string): QueueKeys {
+export function queueKeys(storage: string, queue: string) {
   const at = `{mq:${storage}}:q:${queue}:`
   return {
     msgs: `${at}msgs`,
@@ -64,6 +42,7 @@ export function queueKeys(storage: string, queue: string): QueueKeys {
     confirmed: `${at}confirmed`,
     dropped: `${at}dropped`,
     deliveries: `${at}deliveries`,
+    /** Says that messages became idle. */
     channel: `${at}enqueued`,
   }
 }

@@ -43,8 +43,11 @@ const CONSUME_OPTIONS = ['signal', 'prefetch', 'pollMs']
 const WORK_OPTIONS = [...CONSUME_OPTIONS, 'concurrency', 'onError', 'backoffMs', 'maxDeliveries', 'handlerTimeoutMs']
 
 export class MessageQueue {
-  readonly #groups: Record<SettleStep, GroupCommit<Receipt, SettleOutcome>>
-  readonly #settleInGroup: Settle = (step, receipt) => this.#groups[step].add(receipt)
+  readonly #groups = new Map<SettleStep, GroupCommit<Receipt, SettleOutcome>>()
+  readonly #newGroup = (step: SettleStep): GroupCommit<Receipt, SettleOutcome> =>
+    new GroupCommit(receipts => this.#settle(step, receipts), { itemsMax: SETTLE_MAX })
+  readonly #settleInGroup: Settle = (step, receipt) =>
+    this.#groups.getOrInsertComputed(step, this.#newGroup).add(receipt)
   readonly #arrivals: Arrivals
 
   constructor(
@@ -53,14 +56,6 @@ export class MessageQueue {
     readonly leaseMs: number,
     private readonly host: StorageHost,
   ) {
-    const group = (step: SettleStep): GroupCommit<Receipt, SettleOutcome> =>
-      new GroupCommit(receipts => this.#settle(step, receipts), { itemsMax: SETTLE_MAX })
-    this.#groups = {
-      confirm: group('confirm'),
-      drop: group('drop'),
-      release: group('release'),
-      extend: group('extend'),
-    }
     this.#arrivals = new Arrivals(wake => host.request(() => host.backend.subscribe(host.storage, name, wake)))
   }
 

@@ -6,9 +6,10 @@
 // decides what to repeat), and while the server is away requests fail after a few attempts instead of queuing up.
 
 import { Connection } from '../common/connection.js'
+import type { Argument } from '../common/connection.js'
 import { warnOfDenial } from '../common/denials.js'
 import { LuaScripts } from '../common/lua-scripts.js'
-import type { ScriptArgument, ScriptCall } from '../common/lua-scripts.js'
+import type { ScriptCall } from '../common/lua-scripts.js'
 import { openClient } from '../common/open-client.js'
 import { checkTarget } from '../common/redis-client.js'
 import type { RedisTarget } from '../common/redis-client.js'
@@ -25,7 +26,6 @@ import type {
   FetchResult,
   QueueBackend,
   QueueCounts,
-  QueueExpiry,
   QueueInfo,
   QueueSettings,
   ReadResult,
@@ -139,13 +139,12 @@ export class RedisBackend implements QueueBackend {
     bodies: readonly Buffer[],
     routes: readonly Route[] = [],
   ): Promise<StoreResult> {
-    const [firstUid, publishedUs, ...marks] = await this.#store(storage, producer, sequence, bodies, routes).catch(
-      (error: unknown) => {
-        // A server can refuse a whole script for one queue's keys: by ACL, in quarantine, or while their slot moves.
-        if (routes.length === 0 || !(error instanceof StorageFailure) || error.uncertain) throw error
-        return this.#store(storage, producer, sequence, bodies, [])
-      },
-    )
+    const send = (served: readonly Route[]) => this.#store(storage, [producer, sequence], bodies, served)
+    const [firstUid, publishedUs, ...marks] = await send(routes).catch((error: unknown) => {
+      // A server can refuse a whole script for one queue's keys: by ACL, in quarantine, or while their slot moves.
+      if (routes.length === 0 || !(error instanceof StorageFailure) || error.uncertain) throw error
+      return send([])
+    })
     const enqueued = routes.map((_, i) => {
       const mark = String(marks[2 * i + 1] ?? '')
       return /^\d+$/.test(mark) ? { moved: marks[2 * i] === 1, watermark: Number(mark) } : undefined
@@ -153,16 +152,10 @@ export class RedisBackend implements QueueBackend {
     return { firstUid: Number(firstUid), publishedUs: Number(publishedUs), enqueued }
   }
 
-  async #store(
-    storage: string,
-    producer: string,
-    sequence: number,
-    bodies: readonly Buffer[],
-    routes: readonly Route[],
-  ) {
+  async #store(storage: string, batchId: readonly Argument[], bodies: readonly Buffer[], routes: readonly Route[]) {
     const { meta, msgs, counter, byTime, queues, watermark, channel } = storageKeys(storage)
     const keys = [meta, msgs, counter, byTime]
-    const args: ScriptArgument[] = [this.#channel(channel), producer, sequence, routes.length]
+    const args: Argument[] = [this.#channel(channel), ...batchId, routes.length]
     if (routes.length > 0) keys.push(queues, watermark)
     for (const { queue, verdicts = [] } of routes) {
       const own = queueKeys(storage, queue)
@@ -180,7 +173,7 @@ export class RedisBackend implements QueueBackend {
   }
 
   async read(storage: string, after: number, limit: number): Promise<ReadResult> {
-    const { msgs } = storageKeys(storage)
+    const { msgs, byTime } = storageKeys(storage)
     const last = await this.lastUid(storage)
     const through = Math.min(last, after + limit)
     if (through <= after) return { messages: [], through: after }
@@ -197,16 +190,11 @@ export class RedisBackend implements QueueBackend {
       }
     })
     if (corrupt.length > 0) return { messages, through, corrupt }
+    if (messages.length > 0) return { messages, through }
     // A slice of nothing but expired messages: go on where the oldest one is, however far that lies.
-    if (messages.length === 0) return this.#readFromOldest(storage, through, last, limit)
-    return { messages, through }
-  }
-
-  async #readFromOldest(storage: string, after: number, last: number, limit: number) {
-    const { byTime } = storageKeys(storage)
     const [oldest] = await this.#call('read', redis => redis.text<string[]>('ZRANGE', byTime, '0', '0'))
-    if (oldest === undefined) return { messages: [], through: last }
-    return Number(oldest) > after + 1 ? this.read(storage, Number(oldest) - 1, limit) : { messages: [], through: after }
+    if (oldest === undefined) return { messages, through: last }
+    return Number(oldest) > through + 1 ? this.read(storage, Number(oldest) - 1, limit) : { messages, through }
   }
 
   async lastUid(storage: string): Promise<number> {
@@ -251,7 +239,7 @@ export class RedisBackend implements QueueBackend {
     const { meta, queues, watermark, counter: lastUid, byTime } = storageKeys(storage)
     const calls = batches.map(({ queue, from, to, accepted, offered = [] }): ScriptCall<QueueScript> => {
       const { msgs, counter, idle, channel } = queueKeys(storage, queue)
-      const args: ScriptArgument[] = [queue, from, to, this.#channel(channel), samplesOf(offered)]
+      const args: Argument[] = [queue, from, to, this.#channel(channel), samplesOf(offered)]
       for (const { uid, publishedUs, body } of accepted) args.push(uid, publishedUs, body)
       return { script: 'enqueue', keys: [meta, queues, watermark, msgs, counter, idle, lastUid, byTime], args }
     })
@@ -304,7 +292,7 @@ export class RedisBackend implements QueueBackend {
   #tryFetch(storage: string, queue: string, count: number, confirms: readonly Receipt[]) {
     const { meta, queues } = storageKeys(storage)
     const { msgs, idle, consuming, confirmed, deliveries } = queueKeys(storage, queue)
-    const args: ScriptArgument[] = [queue, count]
+    const args: Argument[] = [queue, count]
     for (const { uid, receiptUs } of confirms) args.push(uid, receiptUs)
     const keys = [meta, queues, msgs, idle, consuming, confirmed, deliveries]
     return this.#try(confirms.length > 0 ? 'settle' : 'fetch', 'MQFETCH', keys, args) as Promise<FetchAnswer | null>
@@ -313,7 +301,7 @@ export class RedisBackend implements QueueBackend {
   #settle(storage: string, queue: string, step: SettleStep, receipts: readonly Receipt[], fetchCount: number) {
     const { meta, queues } = storageKeys(storage)
     const { msgs, idle, consuming, confirmed, dropped, deliveries, channel } = queueKeys(storage, queue)
-    const args: ScriptArgument[] = [step, queue, this.#channel(channel), fetchCount]
+    const args: Argument[] = [step, queue, this.#channel(channel), fetchCount]
     for (const receipt of receipts) args.push(receipt.uid, receiptText(receipt))
     const keys = [meta, queues, msgs, idle, consuming, confirmed, dropped, deliveries]
     return this.#run('settle', 'settle', keys, args) as Promise<[Buffer[], FetchAnswer?]>
@@ -335,17 +323,9 @@ export class RedisBackend implements QueueBackend {
     return { removed, undistributed }
   }
 
-  async expireQueue(
-    storage: string,
-    queue: string,
-    policy: ExpirationPolicy,
-    cursor: number,
-    limit: number,
-  ): Promise<QueueExpiry> {
+  async expireQueue(storage: string, queue: string, policy: ExpirationPolicy, cursor: number, limit: number) {
     if (policy.kind === 'never') return { removed: 0, next: undefined }
-    const { meta } = storageKeys(storage)
-    const { msgs, counter, idle, consuming, confirmed, dropped, deliveries } = queueKeys(storage, queue)
-    const keys = [meta, msgs, counter, idle, consuming, confirmed, dropped, deliveries]
+    const keys = [storageKeys(storage).meta, ...ownKeys(storage, queue)]
     const args = [queue, ...policyWords(policy), cursor, limit]
     const [removed, next] = (await this.#run('expireQueue', 'expire-queue', keys, args)) as [number, Buffer]
     return { removed, next: Number(next) < 0 ? undefined : Number(next) }
@@ -404,7 +384,7 @@ export class RedisBackend implements QueueBackend {
    * Null if the script must decide. That also holds for a refusal: a script may still consume on a full server. A
    * corrupt page is final, because only the command reads all its pages before it writes.
    */
-  async #try(operation: string, command: QueueCommand, keys: readonly string[], args: readonly ScriptArgument[]) {
+  async #try(operation: string, command: QueueCommand, keys: readonly string[], args: readonly Argument[]) {
     try {
       return await this.#call(operation, redis => redis.sendWithCountedKeys(command, keys, args))
     } catch (error) {
@@ -417,7 +397,7 @@ export class RedisBackend implements QueueBackend {
     }
   }
 
-  #run(operation: string, script: QueueScript, keys: readonly string[], args: readonly ScriptArgument[]) {
+  #run(operation: string, script: QueueScript, keys: readonly string[], args: readonly Argument[]) {
     return this.#call(operation, redis => SCRIPTS.run(redis, script, keys, args))
   }
 
@@ -449,7 +429,7 @@ function ownKeys(storage: string, queue: string): string[] {
   return [msgs, counter, idle, consuming, confirmed, dropped, deliveries]
 }
 
-function policyWords(policy: Exclude<ExpirationPolicy, { kind: 'never' }>): ScriptArgument[] {
+function policyWords(policy: Exclude<ExpirationPolicy, { kind: 'never' }>): Argument[] {
   return policy.kind === 'after' ? ['after', Math.round(policy.seconds * 1e6)] : ['last', policy.count]
 }
 
@@ -482,13 +462,7 @@ function allDone(receipts: readonly Receipt[], [time]: FetchAnswer): SettleOutco
   return receipts.map(() => ({ done: true, receiptUs }))
 }
 
-function delivered(
-  key: string,
-  uid: number,
-  receiptUs: number,
-  record: Buffer,
-  deliveryCount: number,
-): DeliveredMessage {
+function delivered(key: string, uid: number, receiptUs: number, record: Buffer, deliveryCount: number) {
   return { uid, receiptUs, deliveryCount, ...queuedRecord(`message ${uid} of ${key}`, record) }
 }
 

@@ -19,11 +19,11 @@ import { checkPolicy } from './expiration.js'
 import { storedMessages } from './message-record.js'
 import { checkChoice } from './option-checks.js'
 import { newPublisher } from './publisher.js'
-import type { QueueBackend, QueueInfo, QueueSettings, Route, StoredMessage, StoreResult } from './queue-backend.js'
+import type { QueueBackend, QueueInfo, Route, StoredMessage, StoreResult } from './queue-backend.js'
 import { isTransient, QueueMissingError, StorageFailure } from './queue-errors.js'
 import { checkName } from './queue-keys.js'
-import { QUEUE_METRICS } from './queue-metrics.js'
 import { MessageQueue } from './queue.js'
+import { QUEUE_METRICS } from './storage-host.js'
 import type { StorageEvents, StorageHost } from './storage-host.js'
 
 export interface StorageOptions {
@@ -144,8 +144,7 @@ export class MessageStorage extends Events<StorageEvents> {
     if (!Number.isSafeInteger(leaseMs) || leaseMs < 1) {
       throw new UsageError(`a lease is a whole number of milliseconds above 0, not ${leaseMs}`)
     }
-    const settings: QueueSettings = { leaseMs }
-    await this.#request(() => this.#backend.declareQueue(this.name, queue, settings, from))
+    await this.#request(() => this.#backend.declareQueue(this.name, queue, { leaseMs }, from))
     return new MessageQueue(queue, leaseMs, this.#host())
   }
 
@@ -187,9 +186,7 @@ export class MessageStorage extends Events<StorageEvents> {
     const distribution = new Distribution(this.#host(), options)
     this.#distributions.add(distribution)
     try {
-      const { name } = this
-      const unsubscribe = await this.#backend.subscribe(name, undefined, wake => distribution.wake(wake))
-      this.#unsubscribes.push(unsubscribe)
+      this.#unsubscribes.push(await this.#backend.subscribe(this.name, undefined, wake => distribution.wake(wake)))
       distribution.wake({ kind: 'queues' })
     } catch (error) {
       // The poll is the net: distribution goes on without being woken.

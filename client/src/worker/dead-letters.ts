@@ -6,11 +6,9 @@
 import { UsageError } from '../shared/usage-error.js'
 import { checkNames } from '../common/call-checks.js'
 import { Connection } from '../common/connection.js'
-import { withoutKeyPrefix } from '../common/key-prefix.js'
 import type { RedisClient } from '../common/redis-client.js'
-import { pairsOf } from '../common/replies.js'
+import { decodeFields, pairsOf } from '../common/replies.js'
 import type { JobFields } from './authority.js'
-import { fieldsOfWords } from './job.js'
 import { VERSION_FIELD } from './redis-authority.js'
 import { isUnscriptable, WORKER_SCRIPTS } from './worker-scripts.js'
 
@@ -83,7 +81,7 @@ export async function requeueDeadLetter(
 
 /** `fields` as words. Those that still read as in `payload` keep its bytes, order and repetitions. */
 function withEdits(payload: readonly Buffer[], fields: JobFields): (string | Buffer)[] {
-  const original = fieldsOfWords(payload)
+  const original = decodeFields(payload)
   const isUnchanged = (name: string): boolean => fields[name] === original[name]
   return [
     ...pairsOf(payload).filter(([name]) => isUnchanged(String(name))),
@@ -99,12 +97,12 @@ function payloadOf(words: readonly Buffer[]): Buffer[] {
 }
 
 function letterOf(connection: Connection, id: string, words: readonly Buffer[]): DeadLetter {
-  const own = fieldsOfWords(words.slice(0, HEADER_WORDS))
-  const fields = fieldsOfWords(payloadOf(words))
+  const own = decodeFields(words.slice(0, HEADER_WORDS))
+  const fields = decodeFields(payloadOf(words))
   const at = (name: string): string => own[PREFIX + name] ?? ''
   return {
     id,
-    stream: withoutKeyPrefix(connection, at('stream')),
+    stream: connection.withoutKeyPrefix(at('stream')),
     entryId: at('id'),
     group: at('group'),
     consumer: at('consumer'),

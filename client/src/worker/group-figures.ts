@@ -3,7 +3,7 @@
 import { TIMESTAMP_MIN_MS } from '../shared/clock.js'
 import { Connection } from '../common/connection.js'
 import type { RedisClient } from '../common/redis-client.js'
-import { pairsOf } from '../common/replies.js'
+import { objectOf } from '../common/replies.js'
 
 export interface ConsumerFigures {
   readonly name: string
@@ -44,19 +44,19 @@ export interface StreamFigures {
 export async function streamFigures(redis: RedisClient, stream: string): Promise<StreamFigures> {
   const connection = Connection.borrow(redis)
   const [facts, groups] = await Promise.all([
-    connection.text('XINFO', 'STREAM', stream, 'FULL', 'COUNT', 1),
-    connection.text<unknown[]>('XINFO', 'GROUPS', stream),
+    connection.text<unknown[]>('XINFO', 'STREAM', stream, 'FULL', 'COUNT', 1),
+    connection.text<unknown[][]>('XINFO', 'GROUPS', stream),
   ])
   const time = await connection.textAt<string[]>(stream, 'TIME')
   const nowMs = Number(time[0]) * 1000 + Math.floor(Number(time[1]) / 1000)
-  const rows = groups.map(fieldsOf)
+  const rows = groups.map(group => objectOf(group))
   const replies = await Promise.all(
     rows.flatMap(({ name }) => [
       connection.text('XINFO', 'CONSUMERS', stream, String(name)),
       connection.text('XPENDING', stream, String(name), '-', '+', 1),
     ]),
   )
-  const about = fieldsOf(facts)
+  const about = objectOf(facts)
   return {
     stream,
     length: Number(about.length),
@@ -67,7 +67,7 @@ export async function streamFigures(redis: RedisClient, stream: string): Promise
       const idMs = Number.parseInt(oldest?.[0])
       return {
         name: String(row.name),
-        consumers: (replies[2 * i] as unknown[]).map(consumerOf),
+        consumers: (replies[2 * i] as unknown[][]).map(consumerOf),
         pending: Number(row.pending),
         lag: numberOf(row.lag),
         entriesRead: numberOf(row['entries-read']),
@@ -82,17 +82,13 @@ export async function streamFigures(redis: RedisClient, stream: string): Promise
 /** The field `capacity` of XINFO STREAM FULL; there on Millrace with `stream-capacity yes`. */
 function capacityOf(facts: Record<string, unknown>): Capacity | undefined {
   if (facts.capacity === undefined) return undefined
-  const capacity = fieldsOf(facts.capacity)
+  const capacity = objectOf(facts.capacity as unknown[])
   return { payloadBytes: Number(capacity['payload-bytes']), deliveryBytes: Number(capacity['delivery-bytes']) }
 }
 
-function consumerOf(reply: unknown): ConsumerFigures {
-  const { name, pending, idle } = fieldsOf(reply)
+function consumerOf(reply: unknown[]): ConsumerFigures {
+  const { name, pending, idle } = objectOf(reply)
   return { name: String(name), pending: Number(pending), idleMs: Number(idle) }
-}
-
-function fieldsOf(reply: unknown): Record<string, unknown> {
-  return Object.fromEntries(pairsOf(reply as unknown[]))
 }
 
 function numberOf(value: unknown): number | undefined {

@@ -26,19 +26,11 @@ export class HeldJobs {
   readonly #byEntry = new Map<string, HeldJob>()
   readonly #waiting: HeldJob[] = []
   readonly #jobIds = new Map<string, number>()
-  #running = 0
-  #delayed = 0
+  running = 0
+  delayed = 0
 
   get waiting(): number {
-    return this.#byEntry.size - this.#running - this.#delayed
-  }
-
-  get running(): number {
-    return this.#running
-  }
-
-  get delayed(): number {
-    return this.#delayed
+    return this.#byEntry.size - this.running - this.delayed
   }
 
   /** Whether the next job has waited so long that it was offered to other workers. */
@@ -77,7 +69,7 @@ export class HeldJobs {
     const held = this.#waiting.shift()
     if (held === undefined) return undefined
     held.state = 'running'
-    this.#running++
+    this.running++
     return held
   }
 
@@ -85,7 +77,7 @@ export class HeldJobs {
     if (this.#byEntry.get(held.job.entryId) !== held) return
     this.#leaveState(held)
     held.state = 'delayed'
-    this.#delayed++
+    this.delayed++
     held.timer = setTimeout(then, ms)
   }
 
@@ -100,8 +92,8 @@ export class HeldJobs {
 
   #leaveState(held: HeldJob): void {
     clearTimeout(held.timer)
-    if (held.state === 'running') this.#running--
-    if (held.state === 'delayed') this.#delayed--
+    if (held.state === 'running') this.running--
+    if (held.state === 'delayed') this.delayed--
     const at = held.state === 'waiting' ? this.#waiting.indexOf(held) : -1
     if (at >= 0) this.#waiting.splice(at, 1)
   }

@@ -13,16 +13,16 @@ import type { HeldJob } from './held-jobs.js'
 import { HeldJobs } from './held-jobs.js'
 import { Job, PermanentFailure, registeredId } from './job.js'
 import type { Entry, StreamGroup } from './stream-group.js'
-import type { WorkerEvents } from './worker-events.js'
-import type { WORKER_METRICS } from './worker-metrics.js'
+import type { WorkerEvents, WorkerMetric } from './worker-events.js'
 import { defaultBackoffMs } from './worker-options.js'
 import type { WorkerSettings } from './worker-options.js'
 
 export interface RunnerHost {
   readonly settings: WorkerSettings
   readonly group: StreamGroup
-  readonly metrics: Metrics<keyof typeof WORKER_METRICS>
-  tell<Name extends keyof WorkerEvents>(name: Name, event: WorkerEvents[Name]): void
+  readonly metrics: Metrics<WorkerMetric>
+  /** Counts the event, and emits it. */
+  tell<Name extends keyof WorkerEvents>(name: Name, event: WorkerEvents[Name], counter: WorkerMetric): void
   /** A request failed; it is repeated, or the entry stays pending. */
   failed(error: unknown): void
   /** A handler's place is free. */
@@ -51,7 +51,7 @@ const FAILURE_MAX_MS = 2000
 const REASON_LENGTH_MAX = 1000
 
 export class JobRunner {
-  readonly #held = new HeldJobs()
+  readonly held = new HeldJobs()
   readonly #acknowledgements: GroupCommit<string, void>
   /** Handlers, and what follows them. */
   readonly #work = new Set<Promise<unknown>>()
@@ -66,27 +66,18 @@ export class JobRunner {
     this.#acknowledgements = new GroupCommit(ids => this.#acknowledge(ids), { itemsMax: ACKNOWLEDGE_MAX })
   }
 
-  get counts(): { running: number; waiting: number; delayed: number } {
-    const { running, waiting, delayed } = this.#held
-    return { running, waiting, delayed }
-  }
-
   /** How many more entries it wants; 0 while enough are waiting. */
   get free(): number {
     const { concurrency, prefetch } = this.host.settings
-    const { running, waiting, isStalled } = this.#held
+    const { running, waiting, isStalled } = this.held
     return isStalled || waiting > prefetch / 2 ? 0 : concurrency + prefetch - waiting - running
-  }
-
-  holdsJob(jobId: string): boolean {
-    return this.#held.hasJob(jobId)
   }
 
   /** Entries that were delivered to this consumer. */
   async accept(entries: readonly Entry[]): Promise<void> {
     const fresh: HeldJob[] = []
     for (const entry of entries) {
-      const known = this.#held.get(entry.id)
+      const known = this.held.get(entry.id)
       if (known !== undefined) {
         known.offered = false
         continue
@@ -123,12 +114,12 @@ export class JobRunner {
     fresh.forEach((held, i) => {
       const { job } = held
       if (done[i]) this.#skip(held)
-      else if (held.lost) this.#held.forget(held)
+      else if (held.lost) this.held.forget(held)
       else if (job.deliveries > this.host.settings.deliveriesMax && held.outcome === undefined) {
         this.#follow(this.#bury(held, `delivered ${job.deliveries - 1} times without being done`))
       } else {
         held.queuedUs = nowUs
-        this.#held.queue(held)
+        this.held.queue(held)
       }
     })
     this.#pump()
@@ -146,10 +137,10 @@ export class JobRunner {
     const { group, settings } = this.host
     const ids = this.#entryIds(({ trimmed, lost, offered }) => !trimmed && !lost && !offered)
     for (let from = 0; from < ids.length; from += HEARTBEAT_MAX) {
-      const { lost, gone } = await group.heartbeat(ids.slice(from, from + HEARTBEAT_MAX))
+      const { lost, gone } = await group.renew(ids.slice(from, from + HEARTBEAT_MAX))
       for (const id of lost) this.#lose(id)
       for (const id of gone) {
-        const held = this.#held.get(id)
+        const held = this.held.get(id)
         if (held !== undefined) held.trimmed = true
       }
     }
@@ -159,7 +150,7 @@ export class JobRunner {
   }
 
   #entryIds(isWanted: (held: HeldJob) => boolean): string[] {
-    return this.#held.all().flatMap(held => (isWanted(held) ? [held.job.entryId] : []))
+    return this.held.all().flatMap(held => (isWanted(held) ? [held.job.entryId] : []))
   }
 
   /** Lets other workers claim what has waited for a handler for idleMs. It keeps its turn here in case none does. */
@@ -170,7 +161,7 @@ export class JobRunner {
       held => held.state === 'waiting' && held.queuedUs! <= dueUs && !held.offered && !held.trimmed && !held.outcome,
     )
     if (ids.length === 0) return
-    for (const id of ids) this.#held.get(id)!.offered = true
+    for (const id of ids) this.held.get(id)!.offered = true
     const jobs = ids.map(id => ({ id, begun: false }))
     const handedBack = group.handBack(jobs, settings.idleMs)
     this.#offering = handedBack.catch(() => undefined)
@@ -186,20 +177,20 @@ export class JobRunner {
   /** Begins no further job. @returns what was not begun, to be handed back */
   stop(): LeftJob[] {
     this.#stopping = true
-    const left = this.#held.all().filter(({ state }) => state !== 'running')
-    for (const held of left) this.#held.forget(held)
+    const left = this.held.all().filter(({ state }) => state !== 'running')
+    for (const held of left) this.held.forget(held)
     return left.filter(held => !held.offered).map(held => leftJob(held, held.state === 'delayed'))
   }
 
   /** Resolves when no handler runs, or after `ms`. @returns those that still run */
   async drained(ms: number): Promise<LeftJob[]> {
     await waitAtMost(this.#settled(), ms)
-    return this.#held.all().flatMap(held => (held.state === 'running' ? [leftJob(held, true)] : []))
+    return this.held.all().flatMap(held => (held.state === 'running' ? [leftJob(held, true)] : []))
   }
 
   /** Tells running handlers to end. */
   abortRunning(): void {
-    for (const { abort } of this.#held.all()) abort.abort()
+    for (const { abort } of this.held.all()) abort.abort()
   }
 
   /** Ends after the acknowledgements under way, or after `ms`. */
@@ -217,9 +208,9 @@ export class JobRunner {
     const abort = new AbortController()
     const { stream, group } = this.host.settings
     const job = new Job(stream, group, entry, jobId, abort.signal)
-    const duplicate = this.#held.hasJob(jobId)
+    const duplicate = this.held.hasJob(jobId)
     const held: HeldJob = { job, abort, state: 'checking', lost: false, trimmed, duplicate, timer: undefined }
-    this.#held.add(held)
+    this.held.add(held)
     return held
   }
 
@@ -241,17 +232,13 @@ export class JobRunner {
   #skip(held: HeldJob): void {
     const { job } = held
     this.#release(held)
-    const settled = this.#finish(job).then(() => {
-      this.host.metrics.add('millrace_worker_skipped_total')
-      this.host.tell('skipped', { job })
-    })
-    this.#follow(settled)
+    this.#follow(this.#finish(job).then(() => this.host.tell('skipped', { job }, 'millrace_worker_skipped_total')))
   }
 
   #pump(): void {
     const { concurrency } = this.host.settings
-    while (!this.#stopping && this.#held.running < concurrency) {
-      const held = this.#held.begin()
+    while (!this.#stopping && this.held.running < concurrency) {
+      const held = this.held.begin()
       if (held === undefined) break
       const { id } = held.job
       const previous = this.#runs.get(id)
@@ -300,8 +287,7 @@ export class JobRunner {
     }
     this.#release(held)
     await this.#finish(job)
-    this.host.metrics.add('millrace_worker_processed_total')
-    this.host.tell('processed', { job, result: held.outcome.result })
+    this.host.tell('processed', { job, result: held.outcome.result }, 'millrace_worker_processed_total')
   }
 
   async #finish(job: Job): Promise<void> {
@@ -333,10 +319,9 @@ export class JobRunner {
     // failure.
     if (held.lost) return this.#release(held)
     if (this.#stopping && abort.signal.aborted) return this.#tryLater(held, 0)
-    this.host.metrics.add('millrace_worker_failed_total')
     const last = error instanceof PermanentFailure || job.deliveries >= deliveriesMax
     const retryMs = last ? undefined : this.#backoffMs(job.deliveries)
-    this.host.tell('failed', { job, error, retryMs })
+    this.host.tell('failed', { job, error, retryMs }, 'millrace_worker_failed_total')
     if (retryMs === undefined) return this.#bury(held, error.message)
     // A trimmed payload, or a result that is not recorded yet, exists only in this process.
     if (!this.host.group.hasPolicy || held.trimmed || held.outcome !== undefined) return this.#tryLater(held, retryMs)
@@ -346,7 +331,7 @@ export class JobRunner {
 
   /** The entry becomes a dead letter; when that fails it is tried again later, and comes here again. */
   async #bury(held: HeldJob, why: string): Promise<void> {
-    const { group, settings, metrics } = this.host
+    const { group, settings } = this.host
     const { job } = held
     const reason = why.slice(0, REASON_LENGTH_MAX)
     try {
@@ -357,16 +342,11 @@ export class JobRunner {
       }
       await this.#bounded(settings.authority.markDead?.(job.id, reason))
       await this.#unregister(job)
-      const letterId = await group.deadLetter(settings.deadLetters, {
-        id: job.entryId,
-        reason,
-        deliveries: job.deliveries,
-        words: ['dead.job', job.id, ...job.words],
-      })
+      const entry = { id: job.entryId, words: job.words, deliveries: job.deliveries }
+      const letterId = await group.deadLetter(settings.deadLetters, entry, reason, job.id)
       this.#release(held)
       if (letterId === undefined) return this.#tellLost(job)
-      metrics.add('millrace_worker_dead_lettered_total')
-      this.host.tell('deadLettered', { job, reason, letterId })
+      this.host.tell('deadLettered', { job, reason, letterId }, 'millrace_worker_dead_lettered_total')
     } catch (error) {
       this.host.failed(error)
       // A job that lacks only its completion record gets another chance to be recorded.
@@ -376,9 +356,9 @@ export class JobRunner {
 
   #tryLater(held: HeldJob, ms: number, retry = (): Promise<void> => this.#tryAgain(held)): void {
     // Beyond the bound it is left to the idle time, unless the server could not give it to anybody.
-    const isOverBound = held.state !== 'delayed' && this.#held.delayed >= DELAYED_MAX
+    const isOverBound = held.state !== 'delayed' && this.held.delayed >= DELAYED_MAX
     if (held.lost || (!held.trimmed && isOverBound)) return this.#release(held)
-    this.#held.delay(held, ms, () => {
+    this.held.delay(held, ms, () => {
       // It stays held, so that the stop finds it and hands it back.
       if (!this.#stopping) this.#follow(retry())
     })
@@ -390,8 +370,8 @@ export class JobRunner {
     const { entryId: id, words, deliveries } = held.job
     try {
       const { entries, gone } = held.trimmed ? { entries: [], gone: [id] } : await this.host.group.redeliver([id])
-      if (this.#held.get(id) !== held) return
-      this.#held.forget(held)
+      if (this.held.get(id) !== held) return
+      this.held.forget(held)
       if (entries.length + gone.length === 0) return this.#tellLost(held.job)
       // The server may have forgotten it, but we have not.
       const next = this.#hold(entries[0] ?? { id, words, deliveries: deliveries + 1 }, held.job.id, gone.length > 0)
@@ -404,7 +384,7 @@ export class JobRunner {
   }
 
   #lose(entryId: string): void {
-    const held = this.#held.get(entryId)
+    const held = this.held.get(entryId)
     if (held === undefined) return
     held.lost = true
     this.#tellLost(held.job)
@@ -413,12 +393,11 @@ export class JobRunner {
   }
 
   #tellLost(job: Job): void {
-    this.host.metrics.add('millrace_worker_lost_total')
-    this.host.tell('lost', { job })
+    this.host.tell('lost', { job }, 'millrace_worker_lost_total')
   }
 
   #release(held: HeldJob): void {
-    this.#held.forget(held)
+    this.held.forget(held)
     this.host.freed()
     this.#pump()
   }

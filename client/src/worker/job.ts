@@ -1,6 +1,6 @@
 // A job as its handler sees it, and the failure that a handler throws on purpose.
 
-import { pairsOf } from '../common/replies.js'
+import { decodeFields } from '../common/replies.js'
 import type { CompletionAuthority, JobFields } from './authority.js'
 import { versionedJobId } from './authority.js'
 import { idText } from './job-records.js'
@@ -39,17 +39,13 @@ export class Job {
 
   /** Fields as text; of a name that comes twice the last value. */
   get fields(): JobFields {
-    return (this.#fields ??= fieldsOfWords(this.#entry.words))
+    return (this.#fields ??= decodeFields(this.#entry.words))
   }
 
   /** Names and values by turns, as the bytes that were added. */
   get words(): readonly Buffer[] {
     return this.#entry.words
   }
-}
-
-export function fieldsOfWords(words: readonly Buffer[]): JobFields {
-  return Object.fromEntries(pairsOf(words).map(([name, value]) => [name.toString(), value.toString()]))
 }
 
 /** What a group puts before its default ids: those that are an entry's id, and those of the field `job`. */

@@ -2,18 +2,7 @@
 // Those whose entry is gone are dispatched again from their description, or reported.
 
 import type { CompletionAuthority, UnfinishedJob } from './authority.js'
-import type { Entry } from './stream-group.js'
-
-/** What of the stream it takes. */
-export interface Dispatcher {
-  /** Jobs that name another stream are left alone. */
-  readonly stream?: string
-  /** Which entries can still be read. */
-  exist(ids: readonly string[]): Promise<readonly boolean[]>
-  /** @returns the new entry's id */
-  add(words: readonly (string | Buffer)[]): Promise<string>
-  remove(id: string): Promise<void>
-}
+import type { Entry, StreamGroup } from './stream-group.js'
 
 /** What of the worker it takes. */
 export interface ReconcileHost {
@@ -29,9 +18,10 @@ export interface ReconcileHost {
   unrecoverable(job: UnfinishedJob): void
 }
 
+/** Jobs that name another stream are left alone. */
 export async function reconcile(
   authority: CompletionAuthority,
-  dispatcher: Dispatcher,
+  dispatcher: Pick<StreamGroup, 'stream' | 'exist' | 'add' | 'remove'>,
   host: ReconcileHost,
 ): Promise<void> {
   // Two passes, so that all entries are looked up in stream order while only their ids are kept in memory.

@@ -14,10 +14,9 @@ import type { Clock } from '../shared/clock.js'
 import { systemClock } from '../shared/clock.js'
 import { UsageError } from '../shared/usage-error.js'
 import { checkNames } from '../common/call-checks.js'
+import type { Argument } from '../common/connection.js'
 import { GroupCommit } from '../common/group-commit.js'
 import { Connection } from '../common/connection.js'
-import { withoutKeyPrefix } from '../common/key-prefix.js'
-import type { ScriptArgument } from '../common/lua-scripts.js'
 import type { RedisClient } from '../common/redis-client.js'
 import { pairsOf } from '../common/replies.js'
 import type { CompletionAuthority, UnfinishedJob } from './authority.js'
@@ -69,7 +68,9 @@ export class RedisAuthority implements CompletionAuthority {
     this.#done = `{${name}}:done`
     this.#dead = `{${name}}:dead`
     this.#first = `{${name}}:first`
-    this.#completions = new GroupCommit(records => this.#markDone(records), { itemsMax: BATCH_MAX })
+    const store = (records: (readonly [string, string])[]) =>
+      this.#run('authority-done', [this.#jobs, this.#streams, this.#done], records.flat()) as Promise<unknown[]>
+    this.#completions = new GroupCommit(store, { itemsMax: BATCH_MAX })
   }
 
   /**
@@ -108,7 +109,7 @@ export class RedisAuthority implements CompletionAuthority {
   }
 
   async markDone(jobId: string, result: unknown): Promise<void> {
-    await this.#completions.add([jobId, this.#record(result)])
+    await this.#completions.add([jobId, completionRecord(this.clock.nowMs(), result)])
   }
 
   async unregister(jobId: string): Promise<void> {
@@ -129,7 +130,7 @@ export class RedisAuthority implements CompletionAuthority {
       return [sent.length, ...sent]
     })
     const all = [this.#jobs, this.#streams, this.#progress, this.#done, ...keys]
-    const args = [jobId, this.#record(result), ...words]
+    const args = [jobId, completionRecord(this.clock.nowMs(), result), ...words]
     return (await this.#run('authority-effect', all, args)) === 1
   }
 
@@ -149,7 +150,7 @@ export class RedisAuthority implements CompletionAuthority {
       const remaining = streams.includes(null) ? await this.#connection.send<unknown[]>('HMGET', this.#jobs, ids) : []
       for (const [i, job] of jobs.entries()) {
         const stream = streams[i]
-        if (stream !== null) yield { ...job, stream: withoutKeyPrefix(this.#connection, stream) }
+        if (stream !== null) yield { ...job, stream: this.#connection.withoutKeyPrefix(stream) }
         else if (remaining[i] !== null) yield job
       }
     }
@@ -181,23 +182,15 @@ export class RedisAuthority implements CompletionAuthority {
   }
 
   /** The commands travel as ARGV, which the client does not prefix. ioredis knows which arguments are keys. */
-  #prefixed([name, ...given]: EffectCommand, keys: readonly string[]): ScriptArgument[] {
+  #prefixed([name, ...given]: EffectCommand, keys: readonly string[]): Argument[] {
     const { keyPrefix } = this.#connection
     const words = given.flat().map(word => fieldValue(name, word))
     if (keyPrefix === '') return [name, ...words]
     const { args } = new Command(name.toLowerCase(), words, { keyPrefix })
-    return [name, ...words.map((word, i) => (keys.includes(String(word)) ? (args[i] as ScriptArgument) : word))]
+    return [name, ...words.map((word, i) => (keys.includes(String(word)) ? (args[i] as Argument) : word))]
   }
 
-  #run(script: WorkerScript, keys: readonly string[], args: readonly ScriptArgument[]): Promise<unknown> {
+  #run(script: WorkerScript, keys: readonly string[], args: readonly Argument[]): Promise<unknown> {
     return WORKER_SCRIPTS.run(this.#connection, script, keys, args)
-  }
-
-  #record(result: unknown): string {
-    return completionRecord(this.clock.nowMs(), result)
-  }
-
-  async #markDone(records: readonly (readonly [string, string])[]): Promise<unknown[]> {
-    return (await this.#run('authority-done', [this.#jobs, this.#streams, this.#done], records.flat())) as unknown[]
   }
 }

@@ -6,9 +6,9 @@
 // repeated.
 
 import { Connection } from '../common/connection.js'
-import type { ScriptArgument } from '../common/lua-scripts.js'
+import type { Argument } from '../common/connection.js'
 import type { RedisTarget } from '../common/redis-client.js'
-import { pairsOf } from '../common/replies.js'
+import { objectOf } from '../common/replies.js'
 import { BlockingReader } from './blocking-reader.js'
 import { findIds } from './find-ids.js'
 import { isUnscriptable, WORKER_SCRIPTS } from './worker-scripts.js'
@@ -22,22 +22,7 @@ export interface Entry {
   readonly deliveries: number
 }
 
-export interface Claimed {
-  /** '0-0' when the end was reached. */
-  readonly cursor: string
-  readonly entries: readonly Entry[]
-  /** Pending entries whose payload was deleted or trimmed; they are not pending any more. */
-  readonly gone: readonly string[]
-}
-
 export type Renewed = { entries: Entry[]; lost: string[]; gone: string[] }
-
-export interface Letter {
-  readonly id: string
-  readonly reason: string
-  readonly deliveries: number
-  readonly words: readonly ScriptArgument[]
-}
 
 const NEVER_IDLE_MS = 10 ** 13
 
@@ -71,15 +56,12 @@ export class StreamGroup {
       return true
     } catch (error) {
       if ((error as Error).message.startsWith('BUSYGROUP')) return false
+      if (!/^OOM|^MISCONF/.test((error as Error).message)) throw error
       // A full server refuses the command even when the group exists, and needs its workers most.
-      if (/^OOM|^MISCONF/.test((error as Error).message) && (await this.#exists())) return false
+      const groups = await this.redis.text<unknown[][]>('XINFO', 'GROUPS', this.stream).catch(() => [])
+      if (groups.some(fields => objectOf(fields).name === this.group)) return false
       throw error
     }
-  }
-
-  async #exists(): Promise<boolean> {
-    const groups = await this.redis.text<unknown[][]>('XINFO', 'GROUPS', this.stream).catch(() => [])
-    return groups.some(fields => new Map(pairsOf(fields)).get('name') === this.group)
   }
 
   /** Delivers from `position` on again. What is pending stays pending. */
@@ -124,7 +106,8 @@ export class StreamGroup {
     await this.redis.text('XACK', this.stream, this.group, ids)
   }
 
-  async claim(idleMs: number, cursor: string, count: number): Promise<Claimed> {
+  /** The cursor is '0-0' at the end. `gone` were pending with a deleted or trimmed payload, and are not any more. */
+  async claim(idleMs: number, cursor: string, count: number) {
     const reply = await this.#run('claim', [this.stream], [this.group, this.consumer, idleMs, cursor, count])
     const [next, entries, gone] = reply as [Buffer, RawEntry[], Buffer[]]
     return { cursor: next.toString(), entries: entries.map(entryFrom), gone: gone.map(String) }
@@ -132,24 +115,24 @@ export class StreamGroup {
 
   /** Ids of this consumer's own pending entries, from the start; a consumer that came back finds its old ones. */
   async ownPending(count: number): Promise<string[]> {
-    const rows = await this.redis.text('XPENDING', this.stream, this.group, '-', '+', count, this.consumer)
-    return (rows as [string][]).map(([id]) => id)
+    return (await this.#pending('-', '+', count, this.consumer)).map(([id]) => id)
+  }
+
+  #pending(...range: Argument[]): Promise<[id: string, consumer: string, idleMs: number][]> {
+    return this.redis.text('XPENDING', this.stream, this.group, range)
   }
 
   redeliver(ids: readonly string[]): Promise<Renewed> {
-    return this.#renew(ids, true)
-  }
-
-  heartbeat(ids: readonly string[]): Promise<Renewed> {
-    return this.#renew(ids, false)
+    return this.renew(ids, true)
   }
 
   /** Whether `deadLetter` would take the entry. If so its idle time restarts, so that this stays true for a while. */
   async mayGiveUp(id: string): Promise<boolean> {
-    return (await this.#renew([id], false, 'renew')).lost.length === 0
+    return (await this.renew([id], false, 'renew')).lost.length === 0
   }
 
-  async #renew(ids: readonly string[], counts: boolean, script?: WorkerScript): Promise<Renewed> {
+  /** Restarts the idle times of entries: as a heartbeat, or as a delivery that `counts`. */
+  async renew(ids: readonly string[], counts = false, script?: WorkerScript): Promise<Renewed> {
     script ??= this.hasPolicy ? 'policy-renew' : 'renew'
     const reply = await this.#run(script, [this.stream], [this.group, this.consumer, Number(counts), ...ids])
     const [entries, lost, gone] = reply as [RawEntry[], Buffer[], Buffer[]]
@@ -170,17 +153,16 @@ export class StreamGroup {
   }
 
   /** @returns the dead letter's id; undefined when the entry is not ours any more */
-  async deadLetter(key: string, letter: Letter): Promise<string | undefined> {
-    const { id, reason, deliveries, words } = letter
+  async deadLetter(key: string, { id, deliveries, words }: Entry, reason: string, job: string) {
     const { stream, group, consumer, redis } = this
-    const header = { stream: redis.keyPrefix + stream, id, group, consumer, deliveries, reason }
+    const header = { stream: redis.keyPrefix + stream, id, group, consumer, deliveries, reason, job }
     const fields = [...Object.entries(header).flatMap(([name, value]) => [`dead.${name}`, value]), ...words]
     try {
       const reply = await this.#run('dead-letter', [stream, key], [group, consumer, id, ...fields])
       return reply === null ? undefined : String(reply)
     } catch (error) {
       if (!isUnscriptable(error)) throw error
-      if ((await this.heartbeat([id])).lost.length > 0) return undefined
+      if ((await this.renew([id])).lost.length > 0) return undefined
       // In this order a crash can repeat the letter, but not lose it.
       const letterId = await redis.text<string>('XADD', key, '*', fields)
       await this.acknowledge([id])
@@ -210,7 +192,7 @@ export class StreamGroup {
 
   /** The heartbeat for trimmed entries, whose idle time the server cannot reset. It replaces their pending records. */
   async lease(ids: readonly string[], ms: number): Promise<void> {
-    await this.#run('lease', [this.#leases], [ms, ...ids])
+    await this.#run('lease', [this.#keyOf('leases')], [ms, ...ids])
     await this.acknowledge(ids)
   }
 
@@ -218,26 +200,20 @@ export class StreamGroup {
   async inProgress(ids: readonly string[], idleMs: number): Promise<Set<string>> {
     const active = new Set<string>()
     await findIds(ids, async (from, to, count) => {
-      const rows = await this.redis.text<[string, string, number][]>(
-        'XPENDING',
-        this.stream,
-        this.group,
-        from,
-        to,
-        count,
-      )
+      const rows = await this.#pending(from, to, count)
       for (const [id, , idle] of rows) if (idle < idleMs) active.add(id)
       return rows.map(([id]) => id)
     })
     // Read last: a lease is written before the pending record goes.
-    for (const id of (await this.#run('lease', [this.#leases], [0])) as Buffer[]) active.add(String(id))
+    for (const id of (await this.#run('lease', [this.#keyOf('leases')], [0])) as Buffer[]) active.add(String(id))
     return new Set(ids.filter(id => active.has(id)))
   }
 
-  get #leases(): string {
-    return `${this.stream}:${this.group}:leases`
+  #keyOf(name: string): string {
+    return `${this.stream}:${this.group}:${name}`
   }
 
+  /** @returns the new entry's id */
   async add(words: readonly (string | Buffer)[]): Promise<string> {
     return this.redis.text<string>('XADD', this.stream, '*', words)
   }
@@ -248,13 +224,11 @@ export class StreamGroup {
 
   /** Takes a short-lived key; false when somebody else has it. */
   async lock(name: string, ms: number): Promise<boolean> {
-    return (
-      (await this.redis.text('SET', `${this.stream}:${this.group}:${name}`, this.consumer, 'PX', ms, 'NX')) === 'OK'
-    )
+    return (await this.redis.text('SET', this.#keyOf(name), this.consumer, 'PX', ms, 'NX')) === 'OK'
   }
 
   async unlock(name: string): Promise<void> {
-    await this.redis.text('DEL', `${this.stream}:${this.group}:${name}`)
+    await this.redis.text('DEL', this.#keyOf(name))
   }
 
   close(): void {
@@ -272,7 +246,7 @@ export class StreamGroup {
     return entries.map(([id, words]) => entryFrom([id, words ?? [], byId.get(id) ?? 1]))
   }
 
-  #run(script: WorkerScript, keys: readonly string[], args: readonly ScriptArgument[]): Promise<unknown> {
+  #run(script: WorkerScript, keys: readonly string[], args: readonly Argument[]): Promise<unknown> {
     return WORKER_SCRIPTS.run(this.redis, script, keys, args)
   }
 }

@@ -21,8 +21,8 @@ import { JobRunner } from './job-runner.js'
 import { reconcile } from './reconcile.js'
 import { deadAmong, storePolicy } from './server-policy.js'
 import { StreamGroup } from './stream-group.js'
-import type { WorkerEvents } from './worker-events.js'
-import { WORKER_METRICS } from './worker-metrics.js'
+import { WORKER_METRICS } from './worker-events.js'
+import type { WorkerEvents, WorkerMetric } from './worker-events.js'
 import type { WorkerOptions, WorkerSettings } from './worker-options.js'
 import { workerSettings } from './worker-options.js'
 
@@ -42,7 +42,7 @@ export class Worker extends Events<WorkerEvents> {
   readonly #settings: WorkerSettings
   readonly #group: StreamGroup
   readonly #runner: JobRunner
-  readonly #metrics: Metrics<keyof typeof WORKER_METRICS>
+  readonly #metrics: Metrics<WorkerMetric>
   readonly #room = new Bell()
   /** No further entry is taken. */
   readonly #stopping = new AbortController()
@@ -72,7 +72,7 @@ export class Worker extends Events<WorkerEvents> {
       settings,
       group: this.#group,
       metrics: this.#metrics,
-      tell: (name, event) => this.emit(name, event),
+      tell: (name, event, counter) => this.#tell(name, event, counter),
       failed: error => this.#failedRequest(error),
       freed: () => this.#room.ring(),
       payloadGone: ids => this.#payloadGone(ids),
@@ -125,7 +125,7 @@ export class Worker extends Events<WorkerEvents> {
 
   /** Counters since the start, and gauges; lag and pending as of the last look (every claimMs, or by `figures`). */
   metrics(): Metric[] {
-    const { running, waiting, delayed } = this.#runner.counts
+    const { running, waiting, delayed } = this.#runner.held
     this.#metrics.set('millrace_worker_running', running)
     this.#metrics.set('millrace_worker_waiting', waiting)
     this.#metrics.set('millrace_worker_delayed', delayed)
@@ -146,7 +146,7 @@ export class Worker extends Events<WorkerEvents> {
   async #begin(): Promise<void> {
     const { startAt, heartbeatMs, claimMs, authority, stream, group } = this.#settings
     await checkServer(this.#group.redis, stream)
-    if (await this.#group.create(startAt)) this.#groupCreated(startAt, false)
+    await this.#createGroup(startAt, false)
     this.#prefixes = await idPrefixes(authority, this.#group.redis.keyPrefix + stream, group)
     await this.#storePolicy()
     const own = await this.#group.ownPending(OWN_PENDING_MAX)
@@ -196,8 +196,7 @@ export class Worker extends Events<WorkerEvents> {
     if (this.#stopping.signal.aborted) return
     if (/^NOGROUP|^UNBLOCKED/.test(asError(error).message)) {
       try {
-        const position = await this.#settings.recoverAt()
-        if (await this.#group.create(position)) this.#groupCreated(position, true)
+        await this.#createGroup(await this.#settings.recoverAt(), true)
         this.#isPolicyDue = true
         return
       } catch (failed) {
@@ -213,9 +212,8 @@ export class Worker extends Events<WorkerEvents> {
     const { retireMs, idleMs } = this.#settings
     const { retired, handedBack } = await this.#group.retire(retireMs, idleMs, HAND_BACK_PER_PASS)
     if (retired.length > 0 || handedBack > 0) {
-      this.#metrics.add('millrace_worker_retired_total', retired.length)
       this.#metrics.add('millrace_worker_handed_back_total', handedBack)
-      this.emit('consumersRetired', { names: retired, handedBack })
+      this.#tell('consumersRetired', { names: retired, handedBack }, 'millrace_worker_retired_total', retired.length)
     }
     await this.figures()
   }
@@ -244,7 +242,7 @@ export class Worker extends Events<WorkerEvents> {
     try {
       await reconcile(authority, this.#group, {
         signal: this.#stopping.signal,
-        holds: id => this.#runner.holdsJob(id),
+        holds: id => this.#runner.held.hasJob(id),
         inProgress: async entryIds => {
           const held = await this.#group.inProgress(entryIds, idleMs)
           // Nothing announces the end of a lease, so it is looked at again when it could have run out.
@@ -253,14 +251,9 @@ export class Worker extends Events<WorkerEvents> {
           return [...held, ...(await deadAmong(this.#group.redis, this.#settings, entryIds))]
         },
         jobId,
-        redispatched: (job, entryId) => {
-          this.#metrics.add('millrace_worker_redispatched_total')
-          this.emit('redispatched', { job, entryId })
-        },
-        unrecoverable: job => {
-          this.#metrics.add('millrace_worker_unrecoverable_total')
-          this.emit('unrecoverable', { job })
-        },
+        redispatched: (job, entryId) =>
+          this.#tell('redispatched', { job, entryId }, 'millrace_worker_redispatched_total'),
+        unrecoverable: job => this.#tell('unrecoverable', { job }, 'millrace_worker_unrecoverable_total'),
       })
     } finally {
       await this.#group.unlock(RECONCILE_LOCK)
@@ -268,25 +261,26 @@ export class Worker extends Events<WorkerEvents> {
   }
 
   #payloadGone(entryIds: readonly string[]): void {
-    this.#metrics.add('millrace_worker_payload_gone_total', entryIds.length)
-    this.emit('payloadGone', { entryIds })
+    this.#tell('payloadGone', { entryIds }, 'millrace_worker_payload_gone_total', entryIds.length)
     this.#reconcileDueMs = -Infinity
   }
 
   #claimed(entryIds: readonly string[]): void {
-    if (entryIds.length === 0) return
-    this.#metrics.add('millrace_worker_claimed_total', entryIds.length)
-    this.emit('claimed', { entryIds })
+    if (entryIds.length > 0) this.#tell('claimed', { entryIds }, 'millrace_worker_claimed_total', entryIds.length)
   }
 
-  #groupCreated(position: string, recovered: boolean): void {
-    this.#metrics.add('millrace_worker_groups_created_total')
-    this.emit('groupCreated', { position, recovered })
+  async #createGroup(position: string, recovered: boolean): Promise<void> {
+    if (await this.#group.create(position))
+      this.#tell('groupCreated', { position, recovered }, 'millrace_worker_groups_created_total')
+  }
+
+  #tell<Name extends keyof WorkerEvents>(name: Name, event: WorkerEvents[Name], counter: WorkerMetric, by = 1): void {
+    this.#metrics.add(counter, by)
+    this.emit(name, event)
   }
 
   #failedRequest(error: unknown): void {
-    this.#metrics.add('millrace_worker_errors_total')
-    this.emit('error', asError(error))
+    this.#tell('error', asError(error), 'millrace_worker_errors_total')
   }
 
   /** Runs `work` now and every `ms`, one at a time, until `signal`. */
@@ -345,8 +339,11 @@ export class Worker extends Events<WorkerEvents> {
     const entryId = await this.#group.add(job.words)
     for (const id of new Set([job.id, registeredId(job)]))
       await this.#settings.authority.relocate?.(id, job.entryId, entryId)
-    this.#metrics.add('millrace_worker_redispatched_total')
-    this.emit('redispatched', { job: { jobId: job.id, entryId: job.entryId, fields: job.fields }, entryId })
+    this.#tell(
+      'redispatched',
+      { job: { jobId: job.id, entryId: job.entryId, fields: job.fields }, entryId },
+      'millrace_worker_redispatched_total',
+    )
   }
 
   /** Until the read loop has ended: its wait may begin just behind an unblock. */

@@ -1,5 +1,6 @@
 import t from 'tap'
-import { fieldsOfWords, Job, jobIdOfEntry, PermanentFailure } from '../../src/worker/job.js'
+import { decodeFields } from '../../src/common/replies.js'
+import { Job, jobIdOfEntry, PermanentFailure } from '../../src/worker/job.js'
 
 const words = (...texts: string[]) => texts.map(text => Buffer.from(text))
 const entry = (...texts: string[]) => ({ id: '5-1', words: words(...texts), deliveries: 2 })
@@ -9,7 +10,7 @@ t.test('fields are text by name, the bytes stay at hand', async t => {
   t.same(job.fields, { a: '3', b: '2' })
   t.equal(job.words.length, 6)
   t.same([job.entryId, job.deliveries], ['5-1', 2])
-  t.same(fieldsOfWords(words('alone')), {}, 'a name without a value is none')
+  t.same(decodeFields(words('alone')), {}, 'a name without a value is none')
 })
 
 t.test('the id of a job is its field, else its entry, with its version', async t => {

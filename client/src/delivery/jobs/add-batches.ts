@@ -35,10 +35,7 @@ export class AddBatches {
   #open: Batch | undefined
   #inFlight = 0
 
-  constructor(
-    private readonly calls: QueueCalls,
-    private readonly key: string,
-  ) {}
+  constructor(private readonly calls: QueueCalls) {}
 
   /** Resolves with whether the job is new. @param place the same object for each run of the call */
   async send(call: Call, place: BatchPlace, job: EncodedJob, words: readonly Argument[]): Promise<boolean> {
@@ -52,7 +49,7 @@ export class AddBatches {
     const reply = (await call.writeBy(() => (batch.replies ??= this.#request(batch)), batch.token))[index]
     if (typeof reply === 'number') return reply === 1
     call.hasLostWrite = false
-    throw Object.assign(new ReplyError(reply.toString()), { command: { name: 'XJOBADD', args: [this.key] } })
+    throw Object.assign(new ReplyError(reply.toString()), { command: { name: 'XJOBADD', args: [this.calls.key] } })
   }
 
   #append(job: EncodedJob, words: readonly Argument[]): Batch {
@@ -81,7 +78,7 @@ export class AddBatches {
   }
 
   #request(batch: Batch): Promise<Replies> {
-    const replies = this.calls.route.send(node => node.sendWithKeys<Replies>('XJOBADD', [this.key], batch.args))
+    const replies = this.calls.route.send(node => node.sendWithKeys<Replies>('XJOBADD', [this.calls.key], batch.args))
     this.#inFlight++
     replies.then(
       () => this.#inFlight--,

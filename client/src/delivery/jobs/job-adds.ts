@@ -25,10 +25,9 @@ export class JobAdds {
 
   constructor(
     private readonly calls: QueueCalls,
-    key: string,
     private readonly results: Pick<JobResults<unknown>, 'willAdd' | 'mayChange'>,
   ) {
-    this.#batches = new AddBatches(calls, key)
+    this.#batches = new AddBatches(calls)
   }
 
   add(job: EncodedJob, series?: Series, trace = withActiveTrace([])): Promise<AddedJob> {

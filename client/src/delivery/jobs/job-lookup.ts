@@ -2,6 +2,7 @@
 
 import type { JobState } from '../../shared/job-limits.js'
 import type { Connection } from '../../common/connection.js'
+import { objectOf } from '../../common/replies.js'
 import { decodeValue, readValue, UNSTORED } from './job-values.js'
 import type { QueueCalls } from './queue-calls.js'
 import { isMissingQueue } from './queue-setup.js'
@@ -35,15 +36,6 @@ export interface StoredJob
   readonly added: number
 }
 
-function recordOf(reply: readonly (Buffer | number)[]): StoredJob {
-  const record: Record<string, string | number> = {}
-  for (let i = 0; i < reply.length; i += 2) {
-    const value = reply[i + 1]
-    record[reply[i].toString()] = typeof value === 'number' ? value : value.toString()
-  }
-  return record as unknown as StoredJob
-}
-
 function dateOf(ms: number | undefined): Date | undefined {
   return ms === undefined ? undefined : new Date(ms)
 }
@@ -74,19 +66,18 @@ export async function readRecords(
   key: string,
   ids: readonly string[],
 ): Promise<(StoredJob | undefined)[]> {
-  const replies = await connection.sendWithKeys<((Buffer | number)[] | null)[]>('XJOBGET', [key], ids)
-  return replies.map(reply => (reply === null ? undefined : recordOf(reply)))
+  const replies = await connection.textWithKey<(unknown[] | null)[]>('XJOBGET', key, ids)
+  return replies.map(reply => (reply === null ? undefined : objectOf<StoredJob>(reply)))
 }
 
 /** As readRecords(), after the queue's earlier calls. A queue that does not exist has no jobs. */
 export async function lookUpJobs<Result>(
   calls: QueueCalls,
-  key: string,
   ids: readonly string[],
   isDisposable = false,
 ): Promise<(JobInfo<Result> | undefined)[]> {
   const send = (node: Connection) =>
-    readRecords(node, key, ids).catch((error: unknown) => {
+    readRecords(node, calls.key, ids).catch((error: unknown) => {
       if (!isMissingQueue(error)) throw error
       return ids.map(() => undefined)
     })

@@ -82,12 +82,12 @@ export class JobQueue<Data = unknown, Result = unknown> extends Events<JobQueueE
     const settings = { ...options }
     const route = new QueueRoute(redis, name, this.#report)
     this.#calls = new QueueCalls(route, connection => setUpQueue(connection, name, settings), this.#report)
-    this.#results = new JobResults(this.#calls, name)
-    this.#adds = new JobAdds(this.#calls, name, this.#results)
+    this.#results = new JobResults(this.#calls)
+    this.#adds = new JobAdds(this.#calls, this.#results)
     this.#defaults = settings
-    this.#views = new JobViews(this.#calls, name)
-    this.#changes = new QueueChanges(this.#calls, name)
-    this.#schedules = new JobSchedules(this.#calls, name, settings)
+    this.#views = new JobViews(this.#calls)
+    this.#changes = new QueueChanges(this.#calls)
+    this.#schedules = new JobSchedules(this.#calls, settings)
   }
 
   override on<Name extends keyof JobQueueEvents>(
@@ -156,7 +156,7 @@ export class JobQueue<Data = unknown, Result = unknown> extends Events<JobQueueE
     if (typeof details !== 'boolean') throw new UsageError('details must be true or false')
     this.#checkCall(arguments, 2)
     if (!isJobId(id)) return undefined
-    return details ? this.#views.details(id) : (await lookUpJobs<Result>(this.#calls, this.name, [id]))[0]
+    return details ? this.#views.details(id) : (await lookUpJobs<Result>(this.#calls, [id]))[0]
   }
 
   /**

@@ -66,10 +66,7 @@ export class JobResults<Result> {
   #cursor: number | undefined
   #round = 0
 
-  constructor(
-    private readonly calls: QueueCalls,
-    private readonly key: string,
-  ) {}
+  constructor(private readonly calls: QueueCalls) {}
 
   async wait(id: string, timeoutMs: number): Promise<Result> {
     this.#closed.signal.throwIfAborted()
@@ -131,7 +128,7 @@ export class JobResults<Result> {
     // A later wait may follow an add or a retry, whose effect this read does not see.
     const waiters = ids.map(id => [...(this.#waiters.get(id) ?? [])])
     try {
-      for (const [i, job] of (await lookUpJobs<Result>(this.calls, this.key, ids, true)).entries()) {
+      for (const [i, job] of (await lookUpJobs<Result>(this.calls, ids, true)).entries()) {
         if (job === undefined || isFinalState(job.state)) settle(waiters[i], failureOfJob(ids[i], job), job?.result)
         else for (const waiter of waiters[i]) waiter.firstRound = Math.min(waiter.firstRound, this.#round + 1)
       }
@@ -160,7 +157,9 @@ export class JobResults<Result> {
   /** Every record is read after the cursor was taken, so no end falls between the two. */
   async #follow(): Promise<void> {
     this.#isFollowing = true
-    const feed = (this.#feed ??= new RenewedConnection(this.calls.route.source, undefined, BLOCK_MS, { key: this.key }))
+    const feed = (this.#feed ??= new RenewedConnection(this.calls.route.source, undefined, BLOCK_MS, {
+      key: this.calls.key,
+    }))
     // One more round follows the last wait, because its caller often has the next job.
     for (let recheckMs = 0, lingers = false; lingers || this.#waiters.size > 0;) {
       const cursor = this.#cursor
@@ -169,7 +168,7 @@ export class JobResults<Result> {
       try {
         const args = cursor === undefined ? ['$'] : [cursor, 'BLOCK', BLOCK_MS, 'RESULTS', ANNOUNCED_BYTES_MAX]
         const [next, ids, results] = await feed.request(node =>
-          node.textWithKey<Announcement>('XJOBENDED', this.key, args),
+          node.textWithKey<Announcement>('XJOBENDED', this.calls.key, args),
         )
         lingers = this.#waiters.size > 0
         this.#cursor = next

@@ -27,7 +27,6 @@ const NAME_BYTES_MAX = JOB_ID_BYTES_MAX - 16
 export class JobSchedules<Data> {
   constructor(
     private readonly calls: QueueCalls,
-    private readonly key: string,
     private readonly defaults: JobDefaults,
   ) {}
 
@@ -44,21 +43,21 @@ export class JobSchedules<Data> {
     const trace = repeats ? [] : withActiveTrace([])
     const reply = await this.calls.write((token, { fields }) => {
       const args = [...token.words, 'NAME', name, ...flags, ...time, ...jobWords(job, fields), ...trace]
-      return node => node.textWithKey<string>('XSCHEDULE', this.key, args)
+      return node => node.textWithKey<string>('XSCHEDULE', this.calls.key, args)
     }, name)
     return new Date(Number.parseInt(reply))
   }
 
   async delete(name: string): Promise<boolean> {
     const deleted = await this.calls.write(
-      token => node => node.textWithKey('XUNSCHEDULE', this.key, token.words, 'NAME', name),
+      token => node => node.textWithKey('XUNSCHEDULE', this.calls.key, token.words, 'NAME', name),
       name,
     )
     return deleted === 1
   }
 
   async *list(): AsyncGenerator<JobSchedule<Data>> {
-    const all = namedSchedules(this.key, send => this.calls.run({ kind: 'read', run: call => call.read(send) }))
+    const all = namedSchedules(this.calls.key, send => this.calls.run({ kind: 'read', run: call => call.read(send) }))
     for await (const { name, dueMs, everyMs, cron, timeZone, overlap, fields } of all) {
       const data = decodeValue(fields[DATA_FIELD]) as Data
       yield { name, dueAt: new Date(dueMs), everyMs, cron, timeZone, ...(overlap && { overlap }), data }

@@ -2,7 +2,7 @@
 
 import type { JobState } from '../../shared/job-limits.js'
 import type { Argument } from '../../common/connection.js'
-import { pairsOf } from '../../common/replies.js'
+import { objectOf, pairsOf } from '../../common/replies.js'
 import { pause } from '../../common/waiting.js'
 import type { Call } from './call.js'
 import { DATA_FIELD } from './job-fields.js'
@@ -52,10 +52,6 @@ export interface StoredDetails extends StoredJob, Partial<Record<'name' | 'tenan
 const PAGE_JOBS = 64
 const INDEXING_PAUSE_MS = 100
 
-function objectOf<Fields>(reply: readonly unknown[]): Fields {
-  return Object.fromEntries(pairsOf(reply)) as Fields
-}
-
 export function detailsOf<Data, Result>(reply: readonly unknown[]): JobDetails<Data, Result> {
   const stored = objectOf<StoredDetails>(reply)
   const { id, name, tenant, fields = [], failures } = stored
@@ -69,18 +65,15 @@ export function detailsOf<Data, Result>(reply: readonly unknown[]): JobDetails<D
 }
 
 export class JobViews<Data, Result> {
-  constructor(
-    private readonly calls: QueueCalls,
-    private readonly key: string,
-  ) {}
+  constructor(private readonly calls: QueueCalls) {}
 
   /** The group counts its retries. That count includes entries without a job ID, which are no waiting jobs. */
   async countsWithRetries(): Promise<JobCounts & { readonly retrying: number }> {
     const run = (call: Call) =>
       call.read(async node => {
         // The error of XCFGGET would not tell that the queue has been deleted.
-        await node.textWithKey('XJOBENDED', this.key, '$')
-        return node.textWithKey<unknown[]>('XCFGGET', this.key, 'GROUP', call.layout.group)
+        await node.textWithKey('XJOBENDED', this.calls.key, '$')
+        return node.textWithKey<unknown[]>('XCFGGET', this.calls.key, 'GROUP', call.layout.group)
       })
     const [group, counts] = await Promise.all([this.calls.run({ kind: 'read', setsUp: true, run }), this.counts()])
     return { ...counts, retrying: Math.min(objectOf<{ retrying: number }>(group).retrying, counts.waiting) }
@@ -116,7 +109,7 @@ export class JobViews<Data, Result> {
     const deadlineMs = performance.now() + timeoutMs
     const run = (call: Call) =>
       call
-        .read(node => node.textWithKey(name, this.key, args))
+        .read(node => node.textWithKey(name, this.calls.key, args))
         .catch((error: Error) => {
           if (error.message.startsWith('TRYAGAIN ')) return error
           if (isMissingQueue(error) && !setsUp) return null

@@ -33,6 +33,7 @@ const RETRY_MAX_MS = 500
 const LAST_REPLY_MS = 2000
 
 export class QueueCalls implements CallOwner, Sender<Call> {
+  readonly key: string
   readonly tokens = new OnceTokens()
   readonly #calls = new ResendQueue<Call>(this)
   /** The subjects of the running writes. */
@@ -57,7 +58,9 @@ export class QueueCalls implements CallOwner, Sender<Call> {
     readonly route: QueueRoute,
     private readonly setUp: Send<QueueLayout>,
     private readonly onError: (error: Error) => void,
-  ) {}
+  ) {
+    this.key = route.key
+  }
 
   run<Answer>(plan: CallPlan<Answer>): Promise<Answer> {
     return new Promise((resolve, reject) => {

@@ -22,19 +22,17 @@ function actionOnId(key: string, token: OnceToken, action: Action, selection: Ar
 }
 
 export class QueueChanges {
-  constructor(
-    private readonly calls: QueueCalls,
-    private readonly key: string,
-  ) {}
+  constructor(private readonly calls: QueueCalls) {}
 
   async cancel(id: string): Promise<boolean> {
     return (
-      (await this.calls.write(token => node => node.textWithKey('XJOBCANCEL', this.key, id, token.words), id)) !== 0
+      (await this.calls.write(token => node => node.textWithKey('XJOBCANCEL', this.calls.key, id, token.words), id)) !==
+      0
     )
   }
 
   byId(action: Action, id: string, ...options: string[]): Promise<boolean> {
-    return this.calls.write(token => actionOnId(this.key, token, action, [...options, 'IDS', 1, id]), id)
+    return this.calls.write(token => actionOnId(this.calls.key, token, action, [...options, 'IDS', 1, id]), id)
   }
 
   /** The first step fixes which jobs count. Later calls run between the steps. */
@@ -43,7 +41,7 @@ export class QueueChanges {
       let [cursor, total] = ['0', 0]
       do {
         const [next, count] = await this.calls.write(
-          token => node => node.textWithKey<[string, number]>(action, this.key, token.words, cursor, filter),
+          token => node => node.textWithKey<[string, number]>(action, this.calls.key, token.words, cursor, filter),
         )
         cursor = next
         total += count
@@ -56,7 +54,7 @@ export class QueueChanges {
   async setPaused(isPaused: boolean): Promise<void> {
     const pause = ['PAUSE', isPaused ? DELAY_MS_MAX : 'NONE']
     await this.calls.write(
-      (token, layout) => node => node.textWithKey('XCFGSET', this.key, token.words, 'GROUP', layout.group, pause),
+      (token, layout) => node => node.textWithKey('XCFGSET', this.calls.key, token.words, 'GROUP', layout.group, pause),
     )
   }
 }
