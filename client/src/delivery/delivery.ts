@@ -299,5 +299,12 @@ function spells(word: Buffer, name: string): boolean {
 
 /** The sets of items that have the same name, each in the given order. */
 export function grouped<Item>(items: Iterable<Item>, nameOf: (item: Item) => string): Item[][] {
-  return [...Map.groupBy(items, nameOf).values()]
+  const sets = new Map<string, Item[]>()
+  for (const item of items) {
+    const name = nameOf(item)
+    const alike = sets.get(name)
+    if (alike === undefined) sets.set(name, [item])
+    else alike.push(item)
+  }
+  return [...sets.values()]
 }

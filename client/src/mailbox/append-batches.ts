@@ -14,7 +14,8 @@ import type { FreshRecord } from './mailbox-store.js'
 const BATCH_MAX = { groups: 128, bytes: 256 * 1024, words: 4000 }
 
 export interface Batch {
-  readonly call: OpenCall
+  readonly keys: string[]
+  readonly args: Argument[]
   groups: number
 }
 
@@ -23,11 +24,6 @@ export interface BatchSettings {
   readonly retentionS: number
   /** The clause AHEAD, or nothing. */
   readonly ahead: readonly Argument[]
-}
-
-interface OpenCall {
-  readonly keys: string[]
-  readonly args: Argument[]
 }
 
 class Batcher {
@@ -41,7 +37,7 @@ class Batcher {
    * @param head its arguments before those of MBAPPEND
    * @throws BadGroup
    */
-  add(group: EventGroup, follows: boolean, begin: () => OpenCall, ...head: Argument[]): void {
+  add(group: EventGroup, follows: boolean, begin: () => Batch, ...head: Argument[]): void {
     const { day, events } = checkedEvents(group)
     const bytes = events.reduce((sum, { payload }) => sum + payload.length, 0)
     let batch = follows ? this.batches.at(-1) : undefined
@@ -50,13 +46,13 @@ class Batcher {
       batch === undefined ||
       batch.groups === BATCH_MAX.groups ||
       this.#bytes > BATCH_MAX.bytes ||
-      batch.call.args.length + 3 * events.length > BATCH_MAX.words
+      batch.args.length + 3 * events.length > BATCH_MAX.words
     ) {
-      this.batches.push((batch = { call: begin(), groups: 0 }))
+      this.batches.push((batch = begin()))
       this.#bytes = bytes
     }
     const { shard, user, seq } = group
-    const { keys, args } = batch.call
+    const { keys, args } = batch
     const epoch = epochOf(seq)
     keys.push(this.keys.meta(shard, epoch, user), this.keys.stream(shard, epoch, user))
     args.push(...head, logOffsetOf(seq), events.length)
@@ -76,6 +72,7 @@ export function appendBatches(groups: readonly EventGroup[], ownerEpoch: number,
     batcher.add(group, follows, () => ({
       keys: [keys.watermarks(group.shard)],
       args: [ownerEpoch, epoch, retentionS, ...ahead, 'GROUPS'],
+      groups: 0,
     }))
   }
   return batcher.batches
@@ -84,9 +81,10 @@ export function appendBatches(groups: readonly EventGroup[], ownerEpoch: number,
 /** @throws BadGroup, ForeignEpoch */
 export function freshBatches(records: readonly FreshRecord[], settings: BatchSettings): Batch[] {
   const { keys, retentionS, ahead } = settings
-  const begin = ({ group: { shard }, epoch, expectedPrevious }: FreshRecord): OpenCall => ({
+  const begin = ({ group: { shard }, epoch, expectedPrevious }: FreshRecord): Batch => ({
     keys: [keys.watermarks(shard), ...keys.dispatchIds(shard)],
     args: [epoch, expectedPrevious ?? -1, retentionS, ...ahead, 'RECORDS'],
+    groups: 0,
   })
   const batcher = new Batcher(keys)
   let previous: FreshRecord | undefined

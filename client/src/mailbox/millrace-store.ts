@@ -6,6 +6,7 @@
 import type { Redis } from 'ioredis'
 import { Connection } from '../common/connection.js'
 import type { Argument } from '../common/connection.js'
+import type { WireEntry } from '../common/follow-links.js'
 import { selectedDb } from '../common/open-client.js'
 import type { RedisClient } from '../common/redis-client.js'
 import { requireMillrace } from '../common/server-check.js'
@@ -44,9 +45,8 @@ import { ServerFeed } from './server-feed.js'
 import { ServerStore } from './server-store.js'
 import { keyOnServer } from './stream-dispatch-log.js'
 import { eventOf, StreamsMailboxStore } from './streams-store.js'
-import type { Entry } from './streams-store.js'
 
-type ReadReply = [epoch: number, watermark: number, covered: number, entries: Entry[]] | null
+type ReadReply = [epoch: number, watermark: number, covered: number, entries: WireEntry[]] | null
 type RetentionReply = [gap: number, trim: number, highest: number, days: number[]]
 
 export class MillraceMailboxStore extends ServerStore implements MailboxStore {
@@ -73,7 +73,7 @@ export class MillraceMailboxStore extends ServerStore implements MailboxStore {
   async materializeFresh(records: readonly FreshRecord[]): Promise<(FreshOutcome | MailboxError)[]> {
     const { connection } = this
     const batches = freshBatches(records, this.#settings)
-    const send = ({ call: { keys, args } }: Batch): Promise<unknown> =>
+    const send = ({ keys, args }: Batch): Promise<unknown> =>
       connection.sendWithCountedKeys('MBMATERIALIZE', keys, args).catch(error => errorFromReply(error, 'mailbox'))
     const replies = await Promise.all(connection.atMostOnce(() => connection.pipelined(() => batches.map(send))))
     return outcomesOf(replies.flatMap((reply, i) => repliesOfBatch(reply, batches[i].groups, 'mailbox')))
@@ -101,7 +101,7 @@ export class MillraceMailboxStore extends ServerStore implements MailboxStore {
     const gap = knownGap > afterSeq ? ['GAP', logOffsetOf(minSeq(knownGap, endOfEpoch(epoch)))] : []
     const args = [offsetIn(epoch, afterSeq), logOffsetOf(upTo), 'COUNT', limit, ...gap]
     try {
-      const [covered, entries] = await this.#send<[number, Entry[]]>('MBRANGE', request, args)
+      const [covered, entries] = await this.#send<[number, WireEntry[]]>('MBRANGE', request, args)
       const page = { events: entries.map(entry => eventOf(entry, request)), covered: positionIn(epoch, covered) }
       if (gap.length === 0) return page
       // Below the gap boundary, the stream may still have events of expired days.
@@ -190,7 +190,7 @@ export class MillraceMailboxStore extends ServerStore implements MailboxStore {
 
   async #append(groups: readonly EventGroup[], epoch: number, place: string) {
     const batches = appendBatches(groups, epoch, this.#settings)
-    const calls = batches.map(({ call }) => ({ ...call, script: 'append_batch' }) as const)
+    const calls = batches.map(({ keys, args }) => ({ script: 'append_batch', keys, args }) as const)
     const replies = await runScripts(this.connection.client, calls, place)
     return outcomesOf<AppendOutcome>(replies.flatMap((reply, i) => repliesOfBatch(reply, batches[i].groups, place)))
   }

@@ -13,11 +13,9 @@ export class RegressionCount {
 
   /** `what` is seen at `seq`: a lane of a shard; there are few of them. Answers whether it was a step backwards. */
   observe(what: string, seq: MailboxSeq): boolean {
-    const highest = this.#highest.get(what)
-    const isBack = highest !== undefined && seq < highest
-    if (isBack) this.#count++
-    else this.#highest.set(what, seq)
-    return isBack
+    const before = this.#count
+    this.beforeRead(what)(seq)
+    return this.#count > before
   }
 
   /**

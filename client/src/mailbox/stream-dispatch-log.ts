@@ -2,6 +2,7 @@
 // from 1 on without holes. A record from which a user was erased lies in a sorted set beside the stream instead.
 
 import { Connection } from '../common/connection.js'
+import type { WireEntry } from '../common/follow-links.js'
 import type { RedisClient } from '../common/redis-client.js'
 import { pairsOf } from '../common/replies.js'
 import { checkedPartition, CorruptLogEntry } from './dispatch-log.js'
@@ -13,8 +14,6 @@ import { CorruptEntry, Malformed } from './mailbox-error.js'
 import { runScript, textOf } from './mailbox-scripts.js'
 import { checkOptions } from './options.js'
 import { offsetNumber } from './redis-watermarks.js'
-
-type Entry = readonly [id: Buffer, fields: readonly Buffer[]]
 
 const ORIGIN = 1
 
@@ -56,7 +55,7 @@ export class StreamDispatchLog implements DispatchLog {
     this.#appends.flush()
     const from = `${(afterOffset ?? ORIGIN - 1) + 1}-0`
     const reply = await this.#connection.send('XRANGE', this.streamKey(partition), from, '+', 'COUNT', count)
-    return this.#records(reply as Entry[], partition, afterOffset, count)
+    return this.#records(reply as WireEntry[], partition, afterOffset, count)
   }
 
   /**
@@ -70,7 +69,7 @@ export class StreamDispatchLog implements DispatchLog {
     for (let leftMs = blockMs; ;) {
       const waitMs = this.#connection.safeBlockMs(leftMs)
       const words = ['COUNT', count, 'BLOCK', waitMs, 'STREAMS', key, id]
-      const reply = await this.#connection.send<[Buffer, Entry[]][] | null>('XREAD', words)
+      const reply = await this.#connection.send<[Buffer, WireEntry[]][] | null>('XREAD', words)
       if (reply !== null) return this.#records(reply[0][1], partition, afterOffset, count)
       if (waitMs === leftMs) return []
       if (blockMs > 0) leftMs -= waitMs
@@ -78,7 +77,7 @@ export class StreamDispatchLog implements DispatchLog {
   }
 
   /** Fills the holes that erasures have left among the entries. The last record is always in the stream. */
-  async #records(entries: Entry[], partition: number, afterOffset: number | undefined, count: number) {
+  async #records(entries: WireEntry[], partition: number, afterOffset: number | undefined, count: number) {
     const after = Math.max(afterOffset ?? 0, ORIGIN - 1)
     const last = entries.length === 0 ? after : numberOf(entries[entries.length - 1])
     if (last === after + entries.length) return recordsOf(entries, partition)
@@ -100,7 +99,7 @@ export class StreamDispatchLog implements DispatchLog {
     const [lastOffset, sequence] = String(info.get('last-generated-id')).split('-')
     const next = Number(lastOffset) + (sequence === '1' ? 2 : 1)
     const lastDeleted = Number.parseInt(String(info.get('max-deleted-entry-id')))
-    const first = info.get('first-entry') as Entry | null
+    const first = info.get('first-entry') as WireEntry | null
     let oldest = first === null ? next : numberOf(first)
     if (String(info.get('max-deleted-entry-id')) !== '0-0') oldest = await this.#oldestRedacted(partition, oldest)
     // An interrupted erasure can leave a moved record as the last deleted one.
@@ -162,12 +161,12 @@ export class StreamDispatchLog implements DispatchLog {
   }
 }
 
-function numberOf([id]: Entry): number {
+function numberOf([id]: WireEntry): number {
   return Number.parseInt(String(id))
 }
 
 /** A member is `<offset> <time> <bytes of the dispatch id> `, the dispatch id and the recipients. */
-function entryOfMember(member: Buffer): Entry {
+function entryOfMember(member: Buffer): WireEntry {
   const [head, offset, time, idBytes] = /^(\d+) (\d+) (\d+) /.exec(member.toString('latin1', 0, 64)) ?? []
   if (head === undefined) throw new CorruptEntry('a redacted record of the log cannot be read')
   const bodyAt = head.length + Number(idBytes)
@@ -175,7 +174,7 @@ function entryOfMember(member: Buffer): Entry {
   return [Buffer.from(`${offset}-0`), fields.map(field => Buffer.from(field))]
 }
 
-function recordsOf(entries: readonly Entry[], partition: number): DispatchRecord[] {
+function recordsOf(entries: readonly WireEntry[], partition: number): DispatchRecord[] {
   return entries.map((entry, index) => {
     try {
       return recordOf(entry, partition)
@@ -186,7 +185,7 @@ function recordsOf(entries: readonly Entry[], partition: number): DispatchRecord
   })
 }
 
-function recordOf(entry: Entry, partition: number): DispatchRecord {
+function recordOf(entry: WireEntry, partition: number): DispatchRecord {
   const id = entry[0].toString('latin1')
   if (!/^\d+-0$/.test(id)) throw new CorruptEntry(`partition ${partition}: entry ${id} is no record`)
   const logOffset = Number.parseInt(id)

@@ -2,6 +2,7 @@
 // A scan is XRANGE, a truncation XTRIM MINID, and each device of the user may be a consumer group.
 
 import type { Argument } from '../common/connection.js'
+import type { WireEntry } from '../common/follow-links.js'
 import { decodeBody, encodeBody } from './event-body.js'
 import type { MailboxEvent } from './event-group.js'
 import { CorruptEntry } from './mailbox-error.js'
@@ -11,8 +12,6 @@ import { placeName } from './mailbox-store.js'
 import type { MailboxPlace, RangeRequest, ScannedEvent } from './mailbox-store.js'
 import { ScriptStore } from './script-store.js'
 import type { Slice } from './script-store.js'
-
-export type Entry = readonly [id: Buffer, fields: readonly Buffer[]]
 
 const CONSUMER = 'device'
 const ORDINAL_END = '18446744073709551615'
@@ -31,7 +30,7 @@ export class StreamsMailboxStore extends ScriptStore {
   protected async read(request: RangeRequest, _days: unknown, count: number): Promise<Slice> {
     const [low, high] = [`${request.afterSeq + 1n}-0`, `${request.upTo}-${ORDINAL_END}`]
     const reply = await this.connection.send('XRANGE', this.eventsKey(request), low, high, 'COUNT', count)
-    const events = (reply as Entry[]).map(entry => eventOf(entry, request))
+    const events = (reply as WireEntry[]).map(entry => eventOf(entry, request))
     if (events.length < count) return { events, complete: true }
     const last = events[events.length - 1].seq
     return { events: events.filter(event => event.seq < last), complete: false }
@@ -47,7 +46,8 @@ export class StreamsMailboxStore extends ScriptStore {
     const words = ['GROUP', device, CONSUMER, 'COUNT', count, 'STREAMS', key, again ? '0' : '>'] as const
     for (let hasMadeGroup = false; ;) {
       try {
-        const entries = (await this.connection.send<[Buffer, Entry[]][] | null>('XREADGROUP', words))?.[0]?.[1] ?? []
+        const entries =
+          (await this.connection.send<[Buffer, WireEntry[]][] | null>('XREADGROUP', words))?.[0]?.[1] ?? []
         // Unacknowledged entries that have expired come without fields, and would fill every later page.
         const expired = entries.filter(([, fields]) => fields === null).map(([id]) => id)
         if (expired.length === 0) return entries.map(entry => eventOf(entry, place))
@@ -70,7 +70,10 @@ export class StreamsMailboxStore extends ScriptStore {
   }
 }
 
-export function eventOf([id, fields]: Entry, place: { readonly shard: number; readonly user: string }): ScannedEvent {
+export function eventOf(
+  [id, fields]: WireEntry,
+  place: { readonly shard: number; readonly user: string },
+): ScannedEvent {
   const found = /^(\d+)-(\d+)$/.exec(id.toString('latin1'))
   if (found === null || fields.length !== 2) {
     throw new CorruptEntry(`${placeName(place)}: entry ${id.toString('latin1')} is none of ours`)

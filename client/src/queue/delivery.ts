@@ -2,6 +2,7 @@
 
 import { checkNames } from '../common/call-checks.js'
 import { checkDelay } from './option-checks.js'
+import { STATE_AFTER } from './queue-backend.js'
 import type { DeliveredMessage, Receipt, SettleOutcome, SettleStep } from './queue-backend.js'
 import type { FoundState } from './queue-errors.js'
 import { MessageStateError, StorageFailure } from './queue-errors.js'
@@ -10,12 +11,6 @@ import { MessageStateError, StorageFailure } from './queue-errors.js'
 export type Settle = (step: SettleStep, receipt: Receipt) => Promise<SettleOutcome>
 
 type ReleaseDetails = Pick<Receipt, 'delayMs' | 'isUnseen'>
-
-const LEFT_IN: Record<Exclude<SettleStep, 'extend'>, FoundState> = {
-  confirm: 'confirmed',
-  drop: 'dropped',
-  release: 'idle',
-}
 
 /**
  * Exactly one of confirm, drop and release ends it; a second one is refused without asking the server. When the lease
@@ -131,7 +126,7 @@ export class Delivery {
 
   async #end(step: Exclude<SettleStep, 'extend'>, details?: ReleaseDetails): Promise<void> {
     if (this.#ended !== undefined) throw new MessageStateError(step, [{ uid: this.uid, found: this.#ended }])
-    this.#ended = LEFT_IN[step]
+    this.#ended = STATE_AFTER[step]
     await this.#sendInTurn(step, details)
   }
 

@@ -72,6 +72,11 @@ export class Distribution {
   constructor(
     private readonly host: StorageHost,
     private readonly options: DistributionOptions,
+    private readonly owner: {
+      isPublishing(): boolean
+      /** Ends leases, applies the policy. Reports its own failures. */
+      upkeep(signal: AbortSignal): Promise<void>
+    },
   ) {
     checkNames(options, OPTION_NAMES)
     if ((options.filter ?? options.bodyFilter) === undefined) checkDefined(options, ['filter', 'bodyFilter'])
@@ -176,7 +181,7 @@ export class Distribution {
       try {
         if (this.host.nowMs() >= upkeepDueMs) {
           upkeepDueMs = this.host.nowMs() + upkeepMs
-          await this.host.upkeep(signal)
+          await this.owner.upkeep(signal)
           if (signal.aborted) return
         }
         if (this.#needsRefresh || this.host.nowMs() >= pollDueMs) {
@@ -208,7 +213,7 @@ export class Distribution {
     while (!signal.aborted && !this.#hasFullSlice()) {
       // A caller that publishes one message after another has begun its next by then.
       await afterMicrotasks()
-      const mayWait = this.host.isPublishing() && this.host.nowMs() < untilMs
+      const mayWait = this.owner.isPublishing() && this.host.nowMs() < untilMs
       const hasRung = mayWait && (await this.#bell.wait(GATHER_MS, signal))
       if (signal.aborted) return this.#lastRound()
       if (!hasRung) return

@@ -3,6 +3,7 @@
 // which a return to idle does not change unless it is delayed.
 
 import type { ExpirationPolicy } from './expiration.js'
+import { STATE_AFTER } from './queue-backend.js'
 import type {
   DeliveredMessage,
   QueueCounts,
@@ -23,13 +24,6 @@ interface Entry {
   /** Time of the step into `state`; of idle messages that of enqueuing, or the end of their delay. */
   sinceUs: number
   deliveryCount: number
-}
-
-const AFTER: Record<SettleStep, MessageState> = {
-  confirm: 'confirmed',
-  drop: 'dropped',
-  release: 'idle',
-  extend: 'consuming',
 }
 
 export class MemoryQueue {
@@ -74,7 +68,7 @@ export class MemoryQueue {
       const entry = this.#entries.get(uid)
       const found = foundState(entry, receipt)
       if (entry === undefined || found !== undefined) return { done: false, found: found ?? 'gone' }
-      entry.state = AFTER[step]
+      entry.state = STATE_AFTER[step]
       if (isUnseen) entry.deliveryCount--
       if (step === 'release') this.#toIdle(entry, delayMs ? nowUs + delayMs * 1000 : undefined)
       else entry.sinceUs = nowUs

@@ -73,6 +73,13 @@ export interface StoreResult {
 
 export type SettleStep = 'confirm' | 'drop' | 'release' | 'extend'
 
+export const STATE_AFTER: Record<SettleStep, MessageState> = {
+  confirm: 'confirmed',
+  drop: 'dropped',
+  release: 'idle',
+  extend: 'consuming',
+}
+
 export interface Receipt {
   readonly uid: number
   readonly receiptUs: number

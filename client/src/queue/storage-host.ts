@@ -1,9 +1,11 @@
 // What a storage tells, and what it gives to its queues and distributions.
 
-import type { Metrics } from '../common/metrics.js'
+import type { Clock } from '../shared/clock.js'
+import { Metrics } from '../common/metrics.js'
 import type { Delivery } from './delivery.js'
 import type { QueueBackend, StoredMessage } from './queue-backend.js'
-import type { Refusal, StorageFailure } from './queue-errors.js'
+import { StorageFailure } from './queue-errors.js'
+import type { Refusal } from './queue-errors.js'
 
 export interface StorageEvents {
   /** The server is gone or refuses; `code` says why. The caller of the request gets the same error. */
@@ -24,7 +26,7 @@ export interface StorageEvents {
   error: Error
 }
 
-export const QUEUE_METRICS = {
+const QUEUE_METRICS = {
   millrace_queue_published_total: { type: 'counter', help: 'Messages stored by this process.' },
   millrace_queue_enqueued_total: { type: 'counter', help: 'Messages put into a queue by this process.' },
   millrace_queue_fetched_total: { type: 'counter', help: 'Messages fetched by this process.' },
@@ -37,18 +39,43 @@ export const QUEUE_METRICS = {
   millrace_queue_handler_errors_total: { type: 'counter', help: 'Handlers of work loops that threw.' },
 } as const
 
-export interface StorageHost {
-  readonly backend: QueueBackend
-  readonly storage: string
+export class StorageHost {
   readonly metrics: Metrics<keyof typeof QUEUE_METRICS>
-  tell<Name extends keyof StorageEvents>(name: Name, event: StorageEvents[Name]): void
-  nowMs(): number
+
+  constructor(
+    readonly backend: QueueBackend,
+    readonly storage: string,
+    private readonly clock: Clock,
+    readonly tell: <Name extends keyof StorageEvents>(name: Name, event: StorageEvents[Name]) => void,
+  ) {
+    this.metrics = new Metrics(QUEUE_METRICS, { storage })
+  }
+
+  nowMs(): number {
+    return this.clock.monotonicUs() / 1000
+  }
+
   /** Runs a request; tells and rethrows its failure. */
-  request<T>(run: () => Promise<T>): Promise<T>
-  failed(error: Error): void
+  async request<T>(run: () => Promise<T>): Promise<T> {
+    try {
+      return await run()
+    } catch (error) {
+      this.failed(error as Error)
+      throw error
+    }
+  }
+
+  failed(error: Error): void {
+    if (error instanceof StorageFailure) {
+      this.metrics.add('millrace_queue_failures_total', 1, { code: error.code })
+      this.tell('failure', error)
+    } else this.tell('error', error)
+  }
+
   /** Leases have passed. */
-  returned(queue: string, count: number): void
-  isPublishing(): boolean
-  /** Ends leases, applies the policy. Reports its own failures. */
-  upkeep(signal: AbortSignal): Promise<void>
+  returned(queue: string, count: number): void {
+    if (count === 0) return
+    this.metrics.add('millrace_queue_returned_total', count, { queue })
+    this.tell('returned', { queue, count })
+  }
 }

@@ -11,7 +11,6 @@ import { checkArity, checkNames } from '../common/call-checks.js'
 import { Events } from '../common/events.js'
 import type { GroupCommit } from '../common/group-commit.js'
 import type { Metric } from '../common/metrics.js'
-import { Metrics } from '../common/metrics.js'
 import type { DistributionOptions } from './distribution.js'
 import { Distribution } from './distribution.js'
 import type { ExpirationPolicy } from './expiration.js'
@@ -20,11 +19,11 @@ import { storedMessages } from './message-record.js'
 import { checkChoice } from './option-checks.js'
 import { newPublisher } from './publisher.js'
 import type { QueueBackend, QueueInfo, Route, StoredMessage, StoreResult } from './queue-backend.js'
-import { isTransient, QueueMissingError, StorageFailure } from './queue-errors.js'
+import { isTransient, QueueMissingError } from './queue-errors.js'
 import { checkName } from './queue-keys.js'
 import { MessageQueue } from './queue.js'
-import { QUEUE_METRICS } from './storage-host.js'
-import type { StorageEvents, StorageHost } from './storage-host.js'
+import { StorageHost } from './storage-host.js'
+import type { StorageEvents } from './storage-host.js'
 
 export interface StorageOptions {
   /** For how long publish asks a server again that cannot be reached (5,000). The message is stored once at most. */
@@ -49,8 +48,7 @@ const READ_SLICE = 256
 
 export class MessageStorage extends Events<StorageEvents> {
   readonly #backend: QueueBackend
-  readonly #clock: Clock
-  readonly #metrics: Metrics<keyof typeof QUEUE_METRICS>
+  readonly #host: StorageHost
   readonly #publisher: GroupCommit<Buffer, StoredMessage>
   readonly #producer = randomUUID()
   readonly #disposing = new AbortController()
@@ -64,14 +62,15 @@ export class MessageStorage extends Events<StorageEvents> {
   ) {
     super()
     this.#backend = backend
-    this.#clock = options.clock ?? systemClock
-    this.#metrics = new Metrics(QUEUE_METRICS, { storage: name })
+    this.#host = new StorageHost(backend, name, options.clock ?? systemClock, (event, details) =>
+      this.emit(event, details),
+    )
     this.#publisher = newPublisher({
       store: (sequence, bodies) => this.#store(sequence, bodies),
       retryMs: options.publishRetryMs ?? PUBLISH_RETRY_MS,
-      nowMs: () => this.#nowMs(),
+      nowMs: () => this.#host.nowMs(),
       signal: this.#disposing.signal,
-      onFailure: error => this.#failed(error),
+      onFailure: error => this.#host.failed(error),
     })
   }
 
@@ -109,7 +108,7 @@ export class MessageStorage extends Events<StorageEvents> {
     signal?.throwIfAborted()
     this.#open()
     const message = await this.#publisher.add(body)
-    this.#metrics.add('millrace_queue_published_total')
+    this.#host.metrics.add('millrace_queue_published_total')
     return message
   }
 
@@ -127,7 +126,9 @@ export class MessageStorage extends Events<StorageEvents> {
     checkNames(options, ['after', 'signal'])
     const { after = 0, signal } = options
     for (let at = after; !signal?.aborted;) {
-      const { messages, through, corrupt } = await this.#request(() => this.#backend.read(this.name, at, READ_SLICE))
+      const { messages, through, corrupt } = await this.#host.request(() =>
+        this.#backend.read(this.name, at, READ_SLICE),
+      )
       for (const { error } of corrupt ?? []) this.emit('error', error)
       yield* messages
       if (through === at) return
@@ -144,53 +145,56 @@ export class MessageStorage extends Events<StorageEvents> {
     if (!Number.isSafeInteger(leaseMs) || leaseMs < 1) {
       throw new UsageError(`a lease is a whole number of milliseconds above 0, not ${leaseMs}`)
     }
-    await this.#request(() => this.#backend.declareQueue(this.name, queue, { leaseMs }, from))
-    return new MessageQueue(queue, leaseMs, this.#host())
+    await this.#host.request(() => this.#backend.declareQueue(this.name, queue, { leaseMs }, from))
+    return new MessageQueue(queue, leaseMs, this.#host)
   }
 
   /** A queue that exists. @throws QueueMissingError */
   async queue(queue: string): Promise<MessageQueue> {
     const info = (await this.queues()).find(({ name }) => name === queue)
     if (info === undefined) throw new QueueMissingError(queue)
-    return new MessageQueue(queue, info.settings.leaseMs, this.#host())
+    return new MessageQueue(queue, info.settings.leaseMs, this.#host)
   }
 
   queues(): Promise<QueueInfo[]> {
-    return this.#request(() => this.#backend.listQueues(this.name))
+    return this.#host.request(() => this.#backend.listQueues(this.name))
   }
 
   /** Deletes the queue with its messages; those of the storage stay. @returns whether there was one */
   destroyQueue(queue: string): Promise<boolean> {
-    return this.#request(() => this.#backend.destroyQueue(this.name, queue))
+    return this.#host.request(() => this.#backend.destroyQueue(this.name, queue))
   }
 
   policy(): Promise<ExpirationPolicy> {
-    return this.#request(() => this.#backend.policy(this.name))
+    return this.#host.request(() => this.#backend.policy(this.name))
   }
 
   /** @throws UsageError for a policy that means nothing */
   async setPolicy(policy: ExpirationPolicy): Promise<void> {
     checkPolicy(policy)
     checkNames(policy, ['kind', ...{ never: [], after: ['seconds'], last: ['count'] }[policy.kind]])
-    await this.#request(() => this.#backend.setPolicy(this.name, policy))
+    await this.#host.request(() => this.#backend.setPolicy(this.name, policy))
   }
 
   /** How many messages are stored. */
   messageCount(): Promise<number> {
-    return this.#request(() => this.#backend.messageCount(this.name))
+    return this.#host.request(() => this.#backend.messageCount(this.name))
   }
 
   /** Begins to distribute in this process, until `stop`, its signal or `dispose`. Any number of processes may. */
   async distribute(options: DistributionOptions = {}): Promise<Distribution> {
     this.#open()
-    const distribution = new Distribution(this.#host(), options)
+    const distribution = new Distribution(this.#host, options, {
+      isPublishing: () => this.#publisher.isBusy,
+      upkeep: signal => this.#upkeep(signal),
+    })
     this.#distributions.add(distribution)
     try {
       this.#unsubscribes.push(await this.#backend.subscribe(this.name, undefined, wake => distribution.wake(wake)))
       distribution.wake({ kind: 'queues' })
     } catch (error) {
       // The poll is the net: distribution goes on without being woken.
-      this.#failed(error as Error)
+      this.#host.failed(error as Error)
     }
     return distribution
   }
@@ -204,21 +208,21 @@ export class MessageStorage extends Events<StorageEvents> {
     for (const { name: queue } of await this.queues()) {
       for (let cursor: number | undefined = 0; cursor !== undefined && !signal?.aborted;) {
         const at: number = cursor
-        const slice = await this.#request(() => this.#backend.expireQueue(this.name, queue, policy, at, SLICE)).catch(
-          (error: unknown) => {
+        const slice = await this.#host
+          .request(() => this.#backend.expireQueue(this.name, queue, policy, at, SLICE))
+          .catch((error: unknown) => {
             if (isTransient(error)) throw error
             // One damaged queue must not let the others and the storage grow.
             damage ??= error
             return { removed: 0, next: undefined }
-          },
-        )
+          })
         this.#expired(queue, slice.removed, 0)
         done.queued += slice.removed
         cursor = slice.next
       }
     }
     for (let removed = SLICE; removed === SLICE && !signal?.aborted;) {
-      const slice = await this.#request(() => this.#backend.expireStorage(this.name, policy, SLICE))
+      const slice = await this.#host.request(() => this.#backend.expireStorage(this.name, policy, SLICE))
       this.#expired(undefined, slice.removed, slice.undistributed)
       done.stored += slice.removed
       removed = slice.removed
@@ -229,7 +233,7 @@ export class MessageStorage extends Events<StorageEvents> {
 
   /** Counters of this process since the storage was opened. */
   metrics(): Metric[] {
-    return this.#metrics.snapshot()
+    return this.#host.metrics.snapshot()
   }
 
   /** Ends distribution and publishing after what is under way. Deletes nothing, and leaves the backend open. */
@@ -243,64 +247,23 @@ export class MessageStorage extends Events<StorageEvents> {
     await this.#backend.forgetProducer(this.name, this.#producer).catch(() => undefined)
   }
 
-  async #request<T>(run: () => Promise<T>): Promise<T> {
-    try {
-      return await run()
-    } catch (error) {
-      this.#failed(error as Error)
-      throw error
-    }
-  }
-
-  #nowMs(): number {
-    return this.#clock.monotonicUs() / 1000
-  }
-
   #open(): void {
     if (this.#disposing.signal.aborted) throw new UsageError(`the storage '${this.name}' was disposed of`)
   }
 
-  #failed(error: Error): void {
-    if (error instanceof StorageFailure) {
-      this.#metrics.add('millrace_queue_failures_total', 1, { code: error.code })
-      this.emit('failure', error)
-    } else this.emit('error', error)
-  }
-
   #expired(queue: string | undefined, removed: number, undistributed: number): void {
     if (removed === 0) return
-    this.#metrics.add('millrace_queue_expired_total', removed, queue === undefined ? {} : { queue })
+    this.#host.metrics.add('millrace_queue_expired_total', removed, queue === undefined ? {} : { queue })
     this.emit('expired', { queue, removed, undistributed })
   }
 
-  #returned(queue: string, count: number): void {
-    if (count === 0) return
-    this.#metrics.add('millrace_queue_returned_total', count, { queue })
-    this.emit('returned', { queue, count })
-  }
-
-  #host(): StorageHost {
-    return {
-      backend: this.#backend,
-      storage: this.name,
-      metrics: this.#metrics,
-      tell: (name, event) => this.emit(name, event),
-      nowMs: () => this.#nowMs(),
-      request: run => this.#request(run),
-      failed: error => this.#failed(error),
-      returned: (queue, count) => this.#returned(queue, count),
-      isPublishing: () => this.#publisher.isBusy,
-      upkeep: signal => this.#upkeep(signal),
-    }
-  }
-
   async #upkeep(signal: AbortSignal): Promise<void> {
-    // #request reports each failure; none of them may hold up the other queues or the distribution.
+    // request() reports each failure; none of them may hold up the other queues or the distribution.
     for (const { name: queue } of await this.queues().catch(() => [])) {
       for (let count = SLICE; count === SLICE && !signal.aborted;) {
         const sweep = (): Promise<number> => this.#backend.returnExpired(this.name, queue, SLICE).catch(missingIsNone)
-        count = await this.#request(sweep).catch(() => 0)
-        this.#returned(queue, count)
+        count = await this.#host.request(sweep).catch(() => 0)
+        this.#host.returned(queue, count)
       }
     }
     if (!signal.aborted) await this.expire(signal).catch(() => undefined)

@@ -21,11 +21,7 @@ export function idText(id: string | Buffer): string {
 
 /** When the job was completed; NaN for a record that cannot be read. */
 export function completedAtMs(record: string): number {
-  try {
-    return Number((JSON.parse(record) as { atMs: number }).atMs)
-  } catch {
-    return NaN
-  }
+  return attempt(() => Number((JSON.parse(record) as { atMs: number }).atMs)) ?? NaN
 }
 
 /** Reads `<entry id> <fields as JSON>`. A description that cannot be read is left out, so the job can be reported. */
@@ -56,9 +52,9 @@ export function completionRecord(atMs: number, result: unknown): string {
   )
 }
 
-function attempt(format: () => string): string | undefined {
+function attempt<Result>(convert: () => Result): Result | undefined {
   try {
-    return format()
+    return convert()
   } catch {
     return undefined
   }

@@ -65,10 +65,6 @@ export function checkQueueOptions(options: JobQueueOptions): void {
   if (typeof group !== 'string') throw new UsageError('group must be a string')
 }
 
-function policyOf(options: JobQueueOptions): Partial<GroupOptions & StreamOptions> {
-  return Object.fromEntries(Object.entries(options).filter(([name]) => Object.hasOwn(POLICY_OPTIONS, name)))
-}
-
 /** Reads what `XCFGSET key QUEUE` would reply. Undefined unless the queue exists, and has these options already. */
 async function lookUp(connection: Connection, name: string, options: JobQueueOptions): Promise<string[] | undefined> {
   const ofRecords = await connection.textWithKey<string[] | null>('XJOBINFO', name)
@@ -88,7 +84,8 @@ async function lookUp(connection: Connection, name: string, options: JobQueueOpt
 }
 
 async function sendSetUp(connection: Connection, name: string, options: JobQueueOptions): Promise<string[]> {
-  const args = policyArguments(POLICY_OPTIONS, policyOf(options))
+  const policy = Object.entries(options).filter(([option]) => Object.hasOwn(POLICY_OPTIONS, option))
+  const args = policyArguments(POLICY_OPTIONS, Object.fromEntries(policy))
   if (options.group !== undefined) args.push('GROUP', options.group)
   if (options.keepMs !== undefined) args.push('KEEP', options.keepMs)
   if (options.keepDeadMs !== undefined) args.push('KEEPDEAD', options.keepDeadMs ?? 'NONE')
