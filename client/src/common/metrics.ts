@@ -38,10 +38,9 @@ export class Metrics<Name extends string> {
 
   #sample(name: Name, labels: Labels): { labels: Labels; value: number } {
     const samples = this.#samples.getOrInsertComputed(name, () => new Map())
-    return samples.getOrInsertComputed(JSON.stringify(labels), () => ({
-      labels: { ...this.base, ...labels },
-      value: 0,
-    }))
+    const key = JSON.stringify(labels)
+    if (!samples.has(key)) samples.set(key, { labels: { ...this.base, ...labels }, value: 0 })
+    return samples.get(key)!
   }
 }
 

@@ -4,7 +4,7 @@
 // lives, its mailbox_seq where it stands.
 
 import { isUint8Array } from 'node:util/types'
-import { BadGroup, Malformed } from './mailbox-error.js'
+import { BadGroup } from './mailbox-error.js'
 import { isWholeUpTo } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
 
@@ -72,14 +72,6 @@ function badGroup({ shard, seq, user }: EventGroup, reason: string): BadGroup {
 /** A copy that shares no bytes with the original, whose buffer the caller may reuse. */
 export function copyOfEvent<Event extends { readonly payload: Buffer }>(event: Event): Event {
   return { ...event, payload: Buffer.from(event.payload) }
-}
-
-/** Returns at least two days: expiry counts from the start of an event's day, and every event must stay for a day. */
-export function checkedRetention(retentionS: number): number {
-  if (!Number.isSafeInteger(retentionS) || retentionS < DAY_S || retentionS > RETENTION_S_MAX) {
-    throw new Malformed(`retentionS must be ${DAY_S} to ${RETENTION_S_MAX}, since events expire a whole day at a time`)
-  }
-  return Math.max(retentionS, 2 * DAY_S)
 }
 
 /** The start of the first day that has not expired. */

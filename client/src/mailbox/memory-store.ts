@@ -3,15 +3,7 @@
 
 import { eraseUser } from './erase-user.js'
 import type { TrimMark } from './erase-user.js'
-import {
-  checkedEvents,
-  checkedRetention,
-  copyOfEvent,
-  DAY_S,
-  expiredBeforeMs,
-  FUTURE_DAYS_MAX,
-  SPAN_DAYS_MAX,
-} from './event-group.js'
+import { checkedEvents, copyOfEvent, DAY_S, expiredBeforeMs, FUTURE_DAYS_MAX, SPAN_DAYS_MAX } from './event-group.js'
 import type { EventGroup, MailboxEvent } from './event-group.js'
 import { isSameLane } from './lane.js'
 import type { MemoryMailboxOptions } from './mailbox-backend.js'
@@ -44,6 +36,7 @@ import type {
 import { MemoryRegistry } from './memory-registry.js'
 import type { MemoryShards } from './memory-shards.js'
 import { MemoryWatermarks } from './memory-watermarks.js'
+import { checkedRetention } from './options.js'
 
 const FORMAT = 4
 

@@ -188,8 +188,9 @@ export abstract class ScriptStore extends ServerStore implements MailboxStore {
       this.layout,
     ]
     for (const event of events) words.push(...this.eventWords(group.seq, event))
-    const [meta, days, index] = this.#identityKeys(place)
-    return { ownKeys: [meta, days, index, this.eventsKey(place, day)], words }
+    const ownKeys = this.#identityKeys(place)
+    if (!isStream) ownKeys.push(this.eventsKey(place, day))
+    return { ownKeys, words }
   }
 
   #identityKeys({ shard, epoch, user }: MailboxPlace): string[] {

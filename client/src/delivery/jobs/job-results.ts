@@ -157,9 +157,8 @@ export class JobResults<Result> {
   /** Every record is read after the cursor was taken, so no end falls between the two. */
   async #follow(): Promise<void> {
     this.#isFollowing = true
-    const feed = (this.#feed ??= new RenewedConnection(this.calls.route.source, undefined, BLOCK_MS, {
-      key: this.calls.key,
-    }))
+    const { route, key } = this.calls
+    const feed = (this.#feed ??= new RenewedConnection(route.source, undefined, BLOCK_MS, { key }))
     // One more round follows the last wait, because its caller often has the next job.
     for (let recheckMs = 0, lingers = false; lingers || this.#waiters.size > 0;) {
       const cursor = this.#cursor
@@ -167,9 +166,7 @@ export class JobResults<Result> {
       this.#round++
       try {
         const args = cursor === undefined ? ['$'] : [cursor, 'BLOCK', BLOCK_MS, 'RESULTS', ANNOUNCED_BYTES_MAX]
-        const [next, ids, results] = await feed.request(node =>
-          node.textWithKey<Announcement>('XJOBENDED', this.calls.key, args),
-        )
+        const [next, ids, results] = await feed.request(node => node.textWithKey<Announcement>('XJOBENDED', key, args))
         lingers = this.#waiters.size > 0
         this.#cursor = next
         for (const [i, id] of ids.entries()) this.#announced(id, results![i])

@@ -25,10 +25,8 @@ export class QueueChanges {
   constructor(private readonly calls: QueueCalls) {}
 
   async cancel(id: string): Promise<boolean> {
-    return (
-      (await this.calls.write(token => node => node.textWithKey('XJOBCANCEL', this.calls.key, id, token.words), id)) !==
-      0
-    )
+    const { calls } = this
+    return (await calls.write(token => node => node.textWithKey('XJOBCANCEL', calls.key, id, token.words), id)) !== 0
   }
 
   byId(action: Action, id: string, ...options: string[]): Promise<boolean> {
