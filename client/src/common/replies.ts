@@ -34,6 +34,6 @@ export function objectOf<Fields = Record<string, unknown>>(flat: readonly unknow
 /** As objectOf(), decoding names and values as UTF-8. Of a name that comes twice the last value counts. */
 export function decodeFields(words: readonly Buffer[]): Record<string, string> {
   const pairs: [string, string][] = []
-  for (let i = 0; i < words.length; i += 2) pairs.push([words[i].toString(), words[i + 1].toString()])
+  for (let i = 0; i + 1 < words.length; i += 2) pairs.push([words[i].toString(), words[i + 1].toString()])
   return Object.fromEntries(pairs)
 }
