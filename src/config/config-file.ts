@@ -80,14 +80,8 @@ function readQuoted(line: string, at: number): { word: string; end: number } | u
 /** `word` as it must stand in a file to be read back. */
 export function quoteWord(word: string): string {
   if (/^[\x21\x24-\x26\x28-\x5b\x5d-\x7e]+$/.test(word)) return word
-  let out = '"'
-  for (const c of word) {
-    const code = c.charCodeAt(0)
-    if (c === '"' || c === '\\') out += `\\${c}`
-    else if (code < 0x20 || code > 0x7e) out += `\\x${code.toString(16).padStart(2, '0')}`
-    else out += c
-  }
-  return `${out}"`
+  const inHex = (c: string): string => `\\x${c.charCodeAt(0).toString(16).padStart(2, '0')}`
+  return `"${word.replace(/["\\]/g, '\\$&').replace(/[^ -~]/gu, inHex)}"`
 }
 
 /** Lines end in LF, CRLF or CR. In a line that ends in LF, a CR between quotes belongs to the word. */

@@ -4,7 +4,7 @@
 import { INT32_MAX, count, integer, memory, oneOf, text, yesNo } from './config-types.js'
 import { NEWER_INERT } from './config-newer.js'
 import { oomScores, savePoints, titleFault } from './config-special.js'
-import { option, FIXED, LONG_MAX, MIB, PORT_MAX } from './option.js'
+import { option, FIXED, MIB, PORT_MAX } from './option.js'
 import type { Option } from './option.js'
 
 const int = (initial: number, why: string, min = 0, max = INT32_MAX) => option(integer(min, max), initial, why)
@@ -48,7 +48,7 @@ const persistence = {
   'aof-timestamp-enabled': flag(false, AOF),
   'aof-use-rdb-preamble': flag(true, AOF),
   'aof-disable-auto-gc': flag(false, AOF),
-  'auto-aof-rewrite-min-size': option(memory(0, LONG_MAX), 64 * MIB, AOF),
+  'auto-aof-rewrite-min-size': option(memory(), 64 * MIB, AOF),
   'auto-aof-rewrite-percentage': int(100, AOF),
   'no-appendfsync-on-rewrite': flag(false, AOF),
 }
@@ -77,7 +77,7 @@ const cluster = {
   'cluster-allow-replica-migration': flag(true, CLUSTER),
   'cluster-announce-bus-port': int(0, CLUSTER, 0, PORT_MAX),
   'cluster-migration-barrier': int(1, CLUSTER),
-  'cluster-replica-validity-factor': option(integer(0, INT32_MAX), 10, CLUSTER, {
+  'cluster-replica-validity-factor': option(integer(0), 10, CLUSTER, {
     aliases: ['cluster-slave-validity-factor'],
   }),
   'cluster-require-full-coverage': flag(true, CLUSTER),
@@ -94,7 +94,7 @@ const memoryRows = {
   }),
   'active-defrag-cycle-max': int(25, ALLOCATOR, 1, 99),
   'active-defrag-cycle-min': int(1, ALLOCATOR, 1, 99),
-  'active-defrag-ignore-bytes': option(memory(1, LONG_MAX), 100 * MIB, ALLOCATOR),
+  'active-defrag-ignore-bytes': option(memory(1), 100 * MIB, ALLOCATOR),
   'active-defrag-max-scan-fields': option(count(1), 1000, ALLOCATOR),
   'active-defrag-threshold-lower': int(10, ALLOCATOR, 0, 1000),
   'active-defrag-threshold-upper': int(100, ALLOCATOR, 0, 1000),

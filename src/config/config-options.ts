@@ -20,7 +20,7 @@ import {
   yesNo,
 } from './config-types.js'
 import { eventLetters, outputLimits, percentiles, releaseVersion } from './config-special.js'
-import { budgetedSize, FIXED, INERT, KIB, LONG_MAX, MIB, option, PORT_MAX } from './option.js'
+import { AT_STARTUP, budgetedSize, FIXED, INERT, KIB, MIB, option, PORT_MAX } from './option.js'
 import type { Option } from './option.js'
 import { archive, cluster, durability, replication } from './storage-options.js'
 
@@ -46,19 +46,15 @@ const network = {
   ),
   unixsocket: option(path(), '', 'Path of a Unix socket to listen on as well.', FIXED),
   unixsocketperm: option(octal(0o777), 0, 'Permissions of the Unix socket; 0 leaves those of the umask.', FIXED),
-  unixsocketgroup: option(text(), '', 'Group that owns the Unix socket.', { ...FIXED, hidden: true, documented: true }),
-  'tcp-backlog': option(integer(0, INT32_MAX), 511, 'Length of the queue of connections not yet accepted.', FIXED),
-  'tcp-keepalive': option(integer(0, INT32_MAX), 300, 'Idle time in seconds before TCP probes a client; 0 for never.'),
-  timeout: option(
-    integer(0, INT32_MAX),
-    0,
-    'Close clients that are idle for this many seconds; 0 disables the timeout.',
-  ),
+  unixsocketgroup: option(text(), '', 'Group that owns the Unix socket.', AT_STARTUP),
+  'tcp-backlog': option(integer(0), 511, 'Length of the queue of connections not yet accepted.', FIXED),
+  'tcp-keepalive': option(integer(0), 300, 'Idle time in seconds before TCP probes a client; 0 for never.'),
+  timeout: option(integer(0), 0, 'Close clients that are idle for this many seconds; 0 disables the timeout.'),
   maxclients: option(integer(1, 4294967295), 10000, 'Connections above this number are refused.'),
   requirepass: option(text(), '', 'Password of the default user; empty for none.'),
-  'proto-max-bulk-len': option(memory(MIB, LONG_MAX), 512 * MIB, 'Maximum size of one argument.'),
+  'proto-max-bulk-len': option(memory(MIB), 512 * MIB, 'Maximum size of one argument.'),
   'client-query-buffer-limit': option(
-    memory(MIB, LONG_MAX),
+    memory(MIB),
     1024 * MIB,
     'Close a client whose unprocessed input exceeds this size.',
   ),
@@ -75,7 +71,6 @@ const network = {
 
 /** The capacity of the health index. */
 export const HTTP_GROUPS_MAX = 5000
-const AT_STARTUP = { ...FIXED, hidden: true, documented: true } as const
 
 const http = {
   'http-port': option(
@@ -97,7 +92,7 @@ const http = {
     AT_STARTUP,
   ),
   'http-tls': option(yesNo(), false, 'Whether `http-port` uses HTTPS, as set by the `tls-` directives.', AT_STARTUP),
-  'http-stuck-seconds': option(integer(1, INT32_MAX), 60, 'How long entries may wait before their group is reported.'),
+  'http-stuck-seconds': option(integer(1), 60, 'How long entries may wait before their group is reported.'),
   'http-health-streams': option(list('glob patterns', 64), ['*'], 'Streams whose groups are ranked and get metrics.'),
   'http-metrics-max-groups': option(integer(0, HTTP_GROUPS_MAX), 1000, 'Groups in one scrape, worst first.'),
 }
@@ -132,9 +127,9 @@ const tls = {
   'tls-prefer-server-ciphers': option(yesNo(), false, "Whether the server's cipher order wins over the client's."),
   'tls-dh-params-file': option(path(), '', 'Parameters for DHE ciphers; empty chooses them automatically.'),
   'tls-session-caching': option(yesNo(), true, 'Whether clients may resume sessions.'),
-  'tls-session-cache-size': option(integer(0, INT32_MAX), 20480, 'Sessions cached by ID; 0 for no limit.'),
-  'tls-session-cache-timeout': option(integer(0, INT32_MAX), 300, 'Seconds for which a session can be resumed.'),
-  'tls-auto-reload-interval': option(integer(0, INT32_MAX), 0, 'Seconds between checks for new files; 0 for never.'),
+  'tls-session-cache-size': option(integer(0), 20480, 'Sessions cached by ID; 0 for no limit.'),
+  'tls-session-cache-timeout': option(integer(0), 300, 'Seconds for which a session can be resumed.'),
+  'tls-auto-reload-interval': option(integer(0), 0, 'Seconds between checks for new files; 0 for never.'),
 }
 
 const memoryOptions = {
@@ -158,7 +153,7 @@ const memoryOptions = {
     'Which keys to evict when dropping clean pages is not enough. `noeviction` returns OOM errors instead.',
   ),
   'maxmemory-samples': option(
-    integer(1, INT32_MAX),
+    integer(1),
     5,
     'Keys sampled per database for each eviction; more samples are more accurate.',
   ),
@@ -177,15 +172,15 @@ const memoryOptions = {
     0,
     'Limit on the total memory of clients, above which the largest are closed; 0 for none.',
   ),
-  'lfu-log-factor': option(integer(0, INT32_MAX), 10, 'How slowly LFU counters grow with accesses.'),
-  'lfu-decay-time': option(integer(0, INT32_MAX), 1, 'Idle minutes per decrement of an LFU counter; 0 disables decay.'),
+  'lfu-log-factor': option(integer(0), 10, 'How slowly LFU counters grow with accesses.'),
+  'lfu-decay-time': option(integer(0), 1, 'Idle minutes per decrement of an LFU counter; 0 disables decay.'),
   'lazyfree-lazy-eviction': option(
     yesNo(),
     false,
     'Journal evictions as UNLINK instead of DEL. Space is reclaimed in the background either way.',
   ),
   'memory-budget': option(
-    memory(MEMORY_BUDGET_MIN, LONG_MAX),
+    memory(MEMORY_BUDGET_MIN),
     defaultMemoryBudget(memoryLimit()),
     'The [memory](../operations/memory-and-disk.md) to stay within, apart from the key directory; at least 256mb.',
     { defaultText: "1 GiB, or half of the container's or machine's memory if that is less" },
@@ -205,19 +200,19 @@ const memoryOptions = {
     yesNo(),
     true,
     'Whether the allocator and background threads are [tuned](../internals/execution.md#runtime) for the server.',
-    { ...FIXED, hidden: true, documented: true },
+    AT_STARTUP,
   ),
 }
 
 const dataTypes = {
-  databases: option(integer(1, INT32_MAX), 16, 'Number of databases.', FIXED),
+  databases: option(integer(1), 16, 'Number of databases.', FIXED),
   'packed-max-bytes': option(
     memory(0, 48 * KIB),
     32 * KIB,
     'The longest packed record; 0 packs none. A stream keeps its older entries outside the record. At most 48kb.',
   ),
   'string-row-max-bytes': option(
-    memory(64, LONG_MAX),
+    memory(64),
     256 * KIB,
     'Longer strings are stored in chunks, so that an update rewrites only the affected chunks.',
   ),
@@ -227,7 +222,7 @@ const dataTypes = {
     'Maximum entries in a new stream node, the unit that `XTRIM ~` removes; 0 for no limit.',
   ),
   'stream-node-max-bytes': option(
-    memory(0, LONG_MAX),
+    memory(),
     4096,
     'Maximum size of a new stream node, the unit that `XTRIM ~` removes; 0 for no limit.',
   ),
@@ -296,7 +291,7 @@ const users = {
 
 const execution = {
   hz: option(
-    { ...integer(0, INT32_MAX), parse: ([word], was) => clamp(integer(0, INT32_MAX).parse([word], was), 1, 500) },
+    { ...integer(0), parse: ([word], was) => clamp(integer(0).parse([word], was), 1, 500) },
     10,
     'Background cycles (expiry, timeouts) per second, clamped to between 1 and 500.',
   ),

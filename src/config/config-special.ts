@@ -85,7 +85,6 @@ const EVENT_LETTERS = `${ALL_EVENTS}nocKEmSTIV`
 /** The value is the set of letters with 'A' written out, so that users test it by includes(letter). */
 export const eventLetters: OptionType<string> = {
   description: 'letters of Ag$lshzxeKEtmdnocaSTIV, or an empty text',
-  words: false,
   parse([letters]) {
     let all = ''
     for (const letter of letters) {
@@ -103,7 +102,6 @@ export const eventLetters: OptionType<string> = {
 
 export const releaseVersion: OptionType<string> = {
   description: 'major.minor.patch',
-  words: false,
   parse([version]) {
     const parts = version.split('.')
     if (parts.length === 3 && parts.every(part => /^(0|[1-9]\d{0,2})$/.test(part) && Number(part) < 256)) return version

@@ -14,7 +14,7 @@ export interface OptionType<V> {
   /** For documentation and messages: 'yes or no', 'integer between 0 and 65535' … */
   readonly description: string
   /** Takes several words, split at spaces when they come as one; others take exactly one. */
-  readonly words: boolean
+  readonly words?: boolean
   /** The largest value of an integer or a size. */
   readonly max?: number
   /**
@@ -36,6 +36,10 @@ function printWhole(value: number): string {
   return String([UINT64_MAX, INT64_MAX].find(limit => value >= Number(limit)) ?? BigInt(value))
 }
 
+function refuse(why: string): never {
+  throw new OptionError(why)
+}
+
 function parseDecimal(text: string): number | undefined {
   if (!/^-?(0|[1-9]\d{0,18})$/.test(text) || text === '-0') return undefined
   const exact = BigInt(text)
@@ -45,7 +49,6 @@ function parseDecimal(text: string): number | undefined {
 export function yesNo(): OptionType<boolean> {
   return {
     description: 'yes or no',
-    words: false,
     parse([text]) {
       const word = text.toLowerCase()
       if (word !== 'yes' && word !== 'no') throw new OptionError("argument must be 'yes' or 'no'")
@@ -55,16 +58,11 @@ export function yesNo(): OptionType<boolean> {
   }
 }
 
-export function integer(min: number, max: number): OptionType<number> {
+export function integer(min: number, max = INT32_MAX): OptionType<number> {
   return {
     description: `integer from ${printWhole(min)} to ${printWhole(max)}`,
-    words: false,
     max,
-    parse([text]) {
-      const value = parseDecimal(text)
-      if (value === undefined) throw new OptionError("argument couldn't be parsed into an integer")
-      return within(value, min, max)
-    },
+    parse: ([text]) => within(parseDecimal(text) ?? refuse("argument couldn't be parsed into an integer"), min, max),
     format: printWhole,
   }
 }
@@ -84,13 +82,8 @@ function within(value: number, min: number, max: number): number {
 export function memory(min = 0, max = Number(INT64_MAX)): OptionType<number> {
   return {
     description: 'bytes, or a number with kb, mb, gb (k, m, g count in thousands)',
-    words: false,
     max,
-    parse([text]) {
-      const value = parseMemory(text)
-      if (value === undefined) throw new OptionError('argument must be a memory value')
-      return within(value, min, max)
-    },
+    parse: ([text]) => within(parseMemory(text) ?? refuse('argument must be a memory value'), min, max),
     format: printWhole,
   }
 }
@@ -99,7 +92,6 @@ export function memory(min = 0, max = Number(INT64_MAX)): OptionType<number> {
 export function memoryOrPercent(): OptionType<number> {
   return {
     description: 'bytes as above, or a percentage of maxmemory such as 5%',
-    words: false,
     max: Number(UINT64_MAX),
     parse([text]) {
       if (/^\d+%$/.test(text)) {
@@ -107,9 +99,7 @@ export function memoryOrPercent(): OptionType<number> {
         if (percent > 100) throw new OptionError('percentage argument must be less or equal to 100')
         return percent === 0 ? 0 : -percent
       }
-      const value = parseMemory(text)
-      if (value === undefined) throw new OptionError('argument must be a memory or percent value')
-      return value
+      return parseMemory(text) ?? refuse('argument must be a memory or percent value')
     },
     format: value => (value < 0 ? `${-value}%` : printWhole(value)),
   }
@@ -118,12 +108,7 @@ export function memoryOrPercent(): OptionType<number> {
 export function oneOf<const W extends string>(...choices: readonly W[]): OptionType<W> {
   return {
     description: `one of ${choices.join(', ')}`,
-    words: false,
-    parse([text]) {
-      const found = choices.find(choice => choice.toLowerCase() === text.toLowerCase())
-      if (found === undefined) throw notOneOf(choices)
-      return found
-    },
+    parse: ([text]) => choices.find(choice => choice.toLowerCase() === text.toLowerCase()) ?? refuse(notOneOf(choices)),
     format: value => value,
   }
 }
@@ -134,24 +119,23 @@ export function someOf<const W extends string>(...choices: readonly W[]): Option
     description: `${choices[0]}, or several of ${choices.slice(1).join(', ')}`,
     words: true,
     parse(words) {
-      if (words.length === 0) throw notOneOf(choices)
+      if (words.length === 0) refuse(notOneOf(choices))
       const lower = words.map(word => word.toLowerCase())
-      if (!lower.every(word => choices.some(choice => choice === word))) throw notOneOf(choices)
+      if (!lower.every(word => choices.some(choice => choice === word))) refuse(notOneOf(choices))
       return choices.filter((choice, i) => i > 0 && lower.includes(choice))
     },
     format: value => (value.length === 0 ? choices[0] : value.join(' ')),
   }
 }
 
-function notOneOf(choices: readonly string[]): OptionError {
-  return new OptionError(`argument(s) must be one of the following: ${choices.join(', ')}`)
+function notOneOf(choices: readonly string[]): string {
+  return `argument(s) must be one of the following: ${choices.join(', ')}`
 }
 
 /** Any text. `check` returns why it is refused. */
 export function text(check?: (value: string) => string | undefined): OptionType<string> {
   return {
     description: 'text',
-    words: false,
     parse([value]) {
       const refusal = check?.(value)
       if (refusal !== undefined) throw new OptionError(refusal)
@@ -164,7 +148,6 @@ export function text(check?: (value: string) => string | undefined): OptionType<
 export function octal(max: number): OptionType<number> {
   return {
     description: 'octal number',
-    words: false,
     parse([value]) {
       if (!/^[0-7]{1,8}$/.test(value)) throw new OptionError("argument couldn't be parsed as an octal number")
       return within(parseInt(value, 8), 0, max)
@@ -190,7 +173,6 @@ export function list(description: string, max: number): OptionType<readonly stri
 export function path(): OptionType<string> {
   return {
     description: 'path',
-    words: false,
     parse: ([word]) => Buffer.from(word, 'latin1').toString(),
     format: value => Buffer.from(value).toString('latin1'),
   }

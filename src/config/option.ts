@@ -47,13 +47,13 @@ export function option<V>(type: OptionType<V>, initial: V, words: string, traits
 }
 
 export const FIXED = { immutable: true } as const
+export const AT_STARTUP = { ...FIXED, hidden: true, documented: true } as const
 export const INERT = { inert: () => true } as const
 export const KIB = 1024
 export const MIB = 1024 * KIB
-export const LONG_MAX = 2 ** 63
 export const PORT_MAX = 65535
 /** A size of at least 1 MiB, or 0 to leave it to memory-budget. */
 export function budgetedSize(): OptionType<number> {
-  const size = memory(MIB, LONG_MAX)
+  const size = memory(MIB)
   return { ...size, parse: (words, previous) => (words[0] === '0' ? 0 : size.parse(words, previous)) }
 }

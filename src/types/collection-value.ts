@@ -98,8 +98,6 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
   abstract get encoding(): string
   abstract salvaged(step: () => void): KeyValue | undefined
   abstract digest(feed: (bytes: Uint8Array) => void): void
-  /** Another value of this type, for asNew(). */
-  protected abstract blank(): CollectionValue<C>
   /** @param bytes what encode() gave; they are copied. @throws CorruptionError */
   protected abstract decode(form: number, bytes: Buffer, what: string): C
   /** As decode(), of a record that is known to be well formed. */
@@ -198,18 +196,23 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
     const { contents } = this
     if (contents.trees !== undefined) return undefined
     const record = recordOf(contents.form, contents.encode())
-    return record.length > packedBytesMax(this.rows) ? undefined : this.blank().asPacked(record)
+    return record.length > packedBytesMax(this.rows) ? undefined : this.#blank().asPacked(record)
+  }
+
+  /** Another value of this type, for asNew(), asPacked() or asStored(). */
+  #blank(): this {
+    return new (this.constructor as new (rows: Rows) => this)(this.rows)
   }
 
   copy(): this {
     const source = this.contents
-    const twin = this.blank()
-    if (source.trees === undefined) return twin.asNew(this.cursorOver(recordOf(source.form, source.encode()))) as this
+    const twin = this.#blank()
+    if (source.trees === undefined) return twin.asNew(this.cursorOver(recordOf(source.form, source.encode())))
     const make = (): this => {
       twin.asStored(this.rows.newId())
       this.rows.markNew(twin)
       twin.didChange(this.treesLike(source, twin.parent))
-      return twin as this
+      return twin
     }
     return filledOrDropped(this.rows, make, copy => copy.contents.trees!.fillFrom(source))
   }

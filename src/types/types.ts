@@ -1,7 +1,7 @@
 // The types a key can have, by name and by the code in directory rows.
 
 import { assert } from '../base/assert.js'
-import type { KeyValue, TypeName, TypeSpec } from './key-value.js'
+import type { KeyValue, TypeSpec } from './key-value.js'
 import { hashType } from './hash/hash-value.js'
 import { listType } from './list/list-value.js'
 import { policyExtensions } from './queue/extension-type.js'
@@ -29,12 +29,8 @@ export function specOf(value: KeyValue): TypeSpec {
   return spec
 }
 
+const BY_NAME = new Map(SPECS.map(spec => [spec.name, spec]))
 const BY_CODE: TypeSpec[] = []
-const BY_NAME = new Map<TypeName, TypeSpec>()
-for (const spec of SPECS) {
-  BY_CODE[spec.code] = spec
-  BY_NAME.set(spec.name, spec)
-}
-for (const spec of FORMS) BY_CODE[spec.code] = spec
+for (const spec of [...SPECS, ...FORMS]) BY_CODE[spec.code] = spec
 
 registerExtensionType(policyExtensions)

@@ -46,13 +46,6 @@ const OPEN_ENDED = /^(?:[^\\[]|\\[^]|\[(?:[^\\\]]|\\[^])*[^-\\\]]\])*\*$/
 const READ = 1
 const WRITE = 2
 
-/** What GETUSER tells of a selector. */
-export interface SelectorTexts {
-  readonly commands: string
-  readonly keys: string
-  readonly channels: string
-}
-
 export class AclSelector {
   allCommands = false
   allKeys = false
@@ -96,46 +89,37 @@ export class AclSelector {
 
   /** @throws AclFault */
   apply(rule: string): void {
-    switch (rule.toLowerCase()) {
+    const word = rule.toLowerCase()
+    switch (word) {
       case 'allkeys':
       case '~*':
-        this.allKeys = true
-        this.#keys.clear()
-        return
       case 'resetkeys':
-        this.allKeys = false
-        this.#keys.clear()
-        return
+        this.allKeys = word !== 'resetkeys'
+        return this.#keys.clear()
       case 'allchannels':
       case '&*':
-        this.allChannels = true
-        this.#channels.clear()
-        return
       case 'resetchannels':
-        this.allChannels = false
-        this.#channels.clear()
-        return
+        this.allChannels = word !== 'resetchannels'
+        return this.#channels.clear()
       // Valkey writes this for every user without a database restriction.
       case 'alldbs':
         return
       case 'allcommands':
       case '+@all':
-        this.#everyCommand(true)
-        return
+        return this.#everyCommand(true)
       case 'nocommands':
       case '-@all':
-        this.#everyCommand(false)
-        return
+        return this.#everyCommand(false)
     }
     const sign = rule[0]
     if (sign === '~' || sign === '%') this.#addKeys(rule)
     else if (sign === '&') this.#addChannel(rule.slice(1))
-    else if ((sign === '+' || sign === '-') && this.#isForeign(rule.slice(1)))
-      this.#foreign(rule.slice(1), sign === '+')
-    else if ((sign === '+' || sign === '-') && rule[1] === '@') this.#category(rule.slice(2), sign === '+')
+    else if (sign !== '+' && sign !== '-') throw new AclFault(aclFaults.syntax)
+    // Kept for ACL SAVE, so that the rule holds wherever the command exists.
+    else if (this.#isForeign(word.slice(1))) this.#note(word.slice(1), sign === '+')
+    else if (rule[1] === '@') this.#category(rule.slice(2), sign === '+')
     else if (sign === '+') this.#allow(rule.slice(1))
-    else if (sign === '-') this.#deny(rule.slice(1))
-    else throw new AclFault(aclFaults.syntax)
+    else this.#deny(rule.slice(1))
   }
 
   /** Why the request is denied; undefined when it is allowed. */
@@ -177,7 +161,8 @@ export class AclSelector {
     return this.allKeys || ((this.#keys.get('*') ?? 0) & READ) !== 0
   }
 
-  describe(): SelectorTexts {
+  /** What GETUSER tells of it. */
+  describe() {
     return {
       commands: this.#commandRules().join(' '),
       keys: this.#keyRules().join(' '),
@@ -250,17 +235,11 @@ export class AclSelector {
     this.#rules.clear()
   }
 
-  #isForeign(name: string): boolean {
-    const lower = name.toLowerCase()
+  #isForeign(lower: string): boolean {
     if (lower.startsWith('@')) return isForeignCategory(lower.slice(1)) && !this.#catalog.category(lower.slice(1))
     if (!isForeignCommand(lower) || this.#catalog.row(lower) !== undefined) return false
     const command = this.#catalog.row(lower.split('|')[0])
     return command === undefined || command.children !== undefined
-  }
-
-  /** Kept for ACL SAVE, so that the rule holds wherever the command exists. */
-  #foreign(name: string, allow: boolean): void {
-    this.#note(name.toLowerCase(), allow)
   }
 
   #category(name: string, allow: boolean): void {

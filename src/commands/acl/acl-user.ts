@@ -120,46 +120,32 @@ export class AclUser {
 
   #apply(rule: string): void {
     if (rule === '') return
-    switch (rule.toLowerCase()) {
+    const word = rule.toLowerCase()
+    switch (word) {
       case 'on':
-        this.enabled = true
-        return
       case 'off':
-        this.enabled = false
+        this.enabled = word === 'on'
         return
       case 'nopass':
-        this.nopass = true
-        this.#passwords.clear()
-        return
       case 'resetpass':
-        this.nopass = false
+        this.nopass = word === 'nopass'
         this.#passwords.clear()
         return
       case 'sanitize-payload':
       case 'skip-sanitize-payload':
-        this.#sanitize = rule.toLowerCase() as 'sanitize-payload' | 'skip-sanitize-payload'
+        this.#sanitize = word
         return
       case 'clearselectors':
         this.#more = []
         this.#moreUnrestricted = false
         return
       case 'reset':
-        this.#reset()
+        this.become(new AclUser(this.name, this.#catalog, this.#channelsAtFirst))
         return
     }
     if ('><#!'.includes(rule[0])) this.#password(rule[0], rule.slice(1))
     else if (rule[0] === '(' && rule.endsWith(')')) this.#addSelector(rule.slice(1, -1))
     else this.#root.apply(unquoteRule(rule))
-  }
-
-  #reset(): void {
-    this.enabled = false
-    this.nopass = false
-    this.#passwords.clear()
-    this.#sanitize = 'sanitize-payload'
-    this.#root = new AclSelector(this.#catalog, this.#channelsAtFirst())
-    this.#more = []
-    this.#moreUnrestricted = false
   }
 
   #password(sign: string, text: string): void {

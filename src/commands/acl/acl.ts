@@ -3,13 +3,11 @@
 // are closed.
 
 import { describeDenial } from '../shared/denial-text.js'
-import { writeField, writeValue } from '../shared/reply-fields.js'
+import { writeField, writeMap, writeValue } from '../shared/reply-fields.js'
 import { randomBytes } from 'node:crypto'
 import { ReplyError, quoting, replyErrors } from '../../base/errors.js'
 import { WorkingMemory } from '../../base/working-memory.js'
-import type { Reply } from '../../resp/reply.js'
 import { AclFault, Denied } from './acl-selector.js'
-import type { SelectorTexts } from './acl-selector.js'
 import { joinSelectors } from './acl-user.js'
 import type { AclUser } from './acl-user.js'
 import { AclFileFault, isUserName } from './acl-users.js'
@@ -26,7 +24,7 @@ import { subcommandSyntax } from '../stream/arguments.js'
 const ALL_NODES = ['request_policy:all_nodes', 'response_policy:all_succeeded']
 const OPEN = Flag.NoScript | Flag.Loading | Flag.Stale
 const ADMIN = OPEN | Flag.Admin
-const defineAclCommand = withDefaults({ flags: ADMIN, group: 'server', since: '6.0.0' })
+const defineAclCommand = withDefaults({ flags: ADMIN, group: 'server', since: '6.0.0', complexity: 'O(1)' })
 
 const NO_FILE =
   'ERR This Redis instance is not configured to use an ACL file. You may want to specify users via the ACL SETUSER ' +
@@ -115,19 +113,10 @@ function getUser({ reply, server }: CommandContext, name: string): void {
   reply.set(user.flags.length)
   for (const flag of user.flags) reply.latin1(flag)
   writeField(reply, 'passwords', user.passwords)
-  writeSelector(reply, root.describe())
+  for (const [field, text] of Object.entries(root.describe())) writeField(reply, field, text)
   reply.latin1('selectors')
   reply.array(more.length)
-  for (const selector of more) {
-    reply.map(3)
-    writeSelector(reply, selector.describe())
-  }
-}
-
-function writeSelector(reply: Reply, { commands, keys, channels }: SelectorTexts): void {
-  writeField(reply, 'commands', commands)
-  writeField(reply, 'keys', keys)
-  writeField(reply, 'channels', channels)
+  for (const selector of more) writeMap(reply, selector.describe())
 }
 
 // --- files
@@ -259,7 +248,6 @@ const subcommands: readonly CommandSpec<never>[] = [
     arity: -2,
     flags: OPEN,
     summary: 'A password drawn at random, in hexadecimal.',
-    complexity: 'O(1)',
     parse(args) {
       if (args.remaining > 1) throw subcommandSyntax('ACL', args)
       const bits = args.remaining === 1 ? args.integer() : BITS_DEFAULT
@@ -334,7 +322,6 @@ const subcommands: readonly CommandSpec<never>[] = [
     arity: 2,
     flags: OPEN,
     summary: 'The user of this connection.',
-    complexity: 'O(1)',
     run: ({ reply, session }) => reply.latin1(session.account.name),
   }),
 ]
@@ -344,7 +331,6 @@ export const aclCommand = defineContainer({
   group: 'server',
   since: '6.0.0',
   summary: 'Users and what they may do.',
-  complexity: 'Depends on the subcommand',
   subcommands,
   help: [
     ['CAT [<category>]', 'The categories of commands, or the commands of one.'],

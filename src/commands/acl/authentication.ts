@@ -8,7 +8,7 @@ import { clientLine } from '../connection/client-line.js'
 import type { CommandContext } from '../table/context.js'
 import type { Server } from '../table/server.js'
 import type { Session } from '../table/session.js'
-import { defineConnectionCommand, Flag } from '../table/spec.js'
+import { defineConnectionCommand, Flag, thenOk } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { writeMap } from '../shared/reply-fields.js'
 
@@ -69,31 +69,23 @@ export function checkName(name: string, what = 'Client names'): void {
   }
 }
 
-interface Hello {
-  readonly protocol: 2 | 3 | undefined
-  readonly credentials: Credentials | undefined
-  readonly name: string | undefined
-}
-
-function parseHello(args: Args): Hello {
+function parseHello(args: Args) {
   if (args.remaining === 0) return { protocol: undefined, credentials: undefined, name: undefined }
   const protocol = args.integer('ERR Protocol version is not an integer or out of range')
   if (protocol !== 2 && protocol !== 3) throw new ReplyError('NOPROTO unsupported protocol version')
   let credentials: Credentials | undefined
   let name: string | undefined
   while (args.remaining > 0) {
-    if (args.peekIs('AUTH') && args.remaining >= 3) {
-      args.text()
+    if (args.remaining >= 3 && args.take('AUTH')) {
       credentials = { user: args.text(), password: args.text() }
-    } else if (args.peekIs('SETNAME') && args.remaining >= 2) {
-      args.text()
+    } else if (args.remaining >= 2 && args.take('SETNAME')) {
       name = args.text()
       checkName(name)
     } else {
       throw new ReplyError(quoting`ERR Syntax error in HELLO option '${args.text()}'`)
     }
   }
-  return { protocol, credentials, name }
+  return { protocol: protocol as 2 | 3, credentials, name }
 }
 
 /** User and password behind AUTH. */
@@ -102,7 +94,7 @@ function helloSecrets(request: Request): readonly number[] {
   return []
 }
 
-function hello(ctx: CommandContext, { protocol, credentials, name }: Hello): void {
+function hello(ctx: CommandContext, { protocol, credentials, name }: ReturnType<typeof parseHello>): void {
   const { session, reply } = ctx
   if (credentials !== undefined) authenticate(ctx, credentials)
   if (!session.authenticated) throw new ReplyError(HELLO_NOAUTH)
@@ -115,10 +107,9 @@ function hello(ctx: CommandContext, { protocol, credentials, name }: Hello): voi
     id: session.id,
     mode: ctx.server.cluster === undefined ? 'standalone' : 'cluster',
     role: ctx.server.replication.isReplica ? 'replica' : 'master',
+    modules: [],
   }
-  writeMap(reply, fields, 1)
-  reply.latin1('modules')
-  reply.array(0)
+  writeMap(reply, fields)
 }
 
 export const authenticationCommands: readonly CommandSpec<never>[] = [
@@ -127,7 +118,6 @@ export const authenticationCommands: readonly CommandSpec<never>[] = [
     arity: -2,
     flags: FLAGS,
     summary: 'Authenticates the connection.',
-    complexity: 'O(1)',
     parse(args): Credentials {
       if (args.remaining > 2) throw new ReplyError(replyErrors.syntax)
       return args.remaining === 1
@@ -135,10 +125,7 @@ export const authenticationCommands: readonly CommandSpec<never>[] = [
         : { user: args.text(), password: args.text() }
     },
     secrets: request => Array.from({ length: request.argc - 1 }, (_, i) => i + 1),
-    run(ctx, credentials) {
-      authenticate(ctx, credentials)
-      ctx.reply.ok()
-    },
+    run: thenOk((ctx, credentials) => authenticate(ctx, credentials)),
   }),
   defineConnectionCommand({
     name: 'hello',
@@ -146,7 +133,6 @@ export const authenticationCommands: readonly CommandSpec<never>[] = [
     flags: FLAGS,
     since: '6.0.0',
     summary: 'Chooses the protocol and describes the server; may authenticate and name the connection as well.',
-    complexity: 'O(1)',
     parse: parseHello,
     secrets: helloSecrets,
     run: hello,
@@ -157,7 +143,6 @@ export const authenticationCommands: readonly CommandSpec<never>[] = [
     flags: FLAGS,
     since: '6.2.0',
     summary: 'Brings the connection back to the state of a new one.',
-    complexity: 'O(1)',
     run(ctx) {
       ctx.session.reset()
       ctx.reply.status('RESET')

@@ -6,7 +6,7 @@ import { writeHelp } from '../shared/help.js'
 import type { Args } from '../table/args.js'
 import type { Cluster } from '../table/cluster.js'
 import type { CommandContext } from '../table/context.js'
-import { defineCommand, Flag } from '../table/spec.js'
+import { defineCommand, Flag, thenOk } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { replyKeyCount, replyKeys } from './slot-keys.js'
 import {
@@ -60,13 +60,13 @@ function replaced(name: string, arity: number, tool: string, details?: Details):
 
 function failover({ server, session }: CommandContext, cluster: Cluster, args: Args): void {
   const force = args.take('FORCE') || args.take('TAKEOVER')
-  if (args.remaining > 0) throw new ReplyError(replyErrors.syntax)
+  args.end()
   server.later(session, cluster.failover(force), reply => reply.ok())
 }
 
 function evidence({ reply }: CommandContext, cluster: Cluster, args: Args): void {
   const forgets = args.take('FORGET')
-  if (args.remaining > 0) throw new ReplyError(replyErrors.syntax)
+  args.end()
   if (!forgets) return reply.bulk(Buffer.from(JSON.stringify(cluster.account())))
   cluster.forgetEvidence()
   reply.ok()
@@ -80,10 +80,7 @@ function receive({ server: { pubsub }, reply }: CommandContext, { relay }: Clust
 }
 
 function setReplicaReads(allowed: boolean): Handler {
-  return ({ session, reply }) => {
-    session.readsFromReplica = allowed
-    reply.ok()
-  }
+  return thenOk(({ session }) => (session.readsFromReplica = allowed))
 }
 
 const keySlot: Handler = ({ reply }, _, args) => reply.integer(hashSlot(args.text()))

@@ -4,7 +4,7 @@ import { SLOT_COUNT } from 'millrace-client/shared/hash-slot'
 import { quoting, ReplyError } from '../../base/errors.js'
 import type { Cluster, NodeView, ShardView } from '../table/cluster.js'
 import type { CommandContext } from '../table/context.js'
-import { writeMap } from '../shared/reply-fields.js'
+import { writeField, writeMap } from '../shared/reply-fields.js'
 import { endpointOf, portFor } from './endpoints.js'
 
 function nodesOf({ primary, replicas }: ShardView): NodeView[] {
@@ -45,12 +45,8 @@ export function replyShards({ reply, server }: CommandContext, cluster: Cluster)
   reply.array(shards.length)
   for (const shard of shards) {
     reply.map(2)
-    reply.latin1('slots')
-    reply.array(2 * shard.ranges.length)
-    for (const { from, to } of shard.ranges) {
-      reply.integer(from)
-      reply.integer(to)
-    }
+    const slots = shard.ranges.flatMap(({ from, to }) => [from, to])
+    writeField(reply, 'slots', slots)
     reply.latin1('nodes')
     reply.array(1 + shard.replicas.length)
     for (const { id, ip, hostname, port, tlsPort, offset, health } of nodesOf(shard)) {

@@ -2,7 +2,7 @@
 
 import { ReplyError, quoting, replyErrors } from '../../base/errors.js'
 import type { Args } from '../table/args.js'
-import { clientTypeOf, typeOfSession } from './client-line.js'
+import { takeClientType, typeOfSession } from './client-line.js'
 import type { ClientType } from './client-line.js'
 import type { CommandContext } from '../table/context.js'
 import type { Session } from '../table/session.js'
@@ -31,9 +31,7 @@ export function parseKill(args: Args): KillFilter {
       filter.maxAge = args.integer('ERR maxage is not an integer or out of range')
       if (filter.maxAge < 1) throw new ReplyError('ERR maxage should be greater than 0')
     } else if (args.take('TYPE')) {
-      const word = args.text()
-      filter.type = clientTypeOf(word)
-      if (filter.type === undefined) throw new ReplyError(quoting`ERR Unknown client type '${word}'`)
+      filter.type = takeClientType(args)
     } else if (args.take('ADDR')) {
       filter.address = args.text()
     } else if (args.take('LADDR')) {
@@ -41,9 +39,7 @@ export function parseKill(args: Args): KillFilter {
     } else if (args.take('USER')) {
       filter.user = args.text()
     } else if (args.take('SKIPME')) {
-      if (args.take('YES')) filter.skipMe = true
-      else if (args.take('NO')) filter.skipMe = false
-      else throw new ReplyError(replyErrors.syntax)
+      filter.skipMe = args.choice({ YES: true, NO: false })
     } else {
       throw new ReplyError(replyErrors.syntax)
     }

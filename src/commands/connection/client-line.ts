@@ -1,5 +1,7 @@
 // One line of CLIENT LIST, and the kinds of clients that CLIENT LIST and CLIENT KILL select by.
 
+import { quoting } from '../../base/errors.js'
+import type { Args } from '../table/args.js'
 import { redirectionOf } from './client-tracking.js'
 import type { Server } from '../table/server.js'
 import type { Session, TrackingState, Traffic } from '../table/session.js'
@@ -11,11 +13,10 @@ const NO_TRAFFIC: Traffic = { inputBytes: 0, outputBytes: 0, reads: 0, requests:
 
 export type ClientType = 'normal' | 'master' | 'replica' | 'pubsub'
 
-/** The type a word means, in any case; undefined when it is none. */
-export function clientTypeOf(word: string): ClientType | undefined {
-  const lower = word.toLowerCase()
-  if (lower === 'slave') return 'replica'
-  return lower === 'normal' || lower === 'master' || lower === 'replica' || lower === 'pubsub' ? lower : undefined
+/** The next argument as a type. @throws ReplyError */
+export function takeClientType(args: Args): ClientType {
+  const types = { NORMAL: 'normal', MASTER: 'master', REPLICA: 'replica', SLAVE: 'replica', PUBSUB: 'pubsub' } as const
+  return args.choice(types, quoting`ERR Unknown client type '${args.request.text(args.at)}'`)
 }
 
 export function typeOfSession(session: Session): ClientType {

@@ -6,7 +6,7 @@ import { takeTimeoutMs } from '../stream/read/options.js'
 import type { Args } from '../table/args.js'
 import { checkName } from '../acl/authentication.js'
 import { kill, parseKill } from './client-kill.js'
-import { clientLine, clientTypeOf, typeOfSession } from './client-line.js'
+import { clientLine, takeClientType, typeOfSession } from './client-line.js'
 import type { ClientType } from './client-line.js'
 import { ADMIN, clientRow } from './client-row.js'
 import { clientTrackingRows } from './client-tracking.js'
@@ -14,14 +14,11 @@ import type { CommandContext } from '../table/context.js'
 import { defineContainer } from '../shared/container.js'
 import type { CommandSpec } from '../table/spec.js'
 import { subcommandSyntax } from '../stream/arguments.js'
+import { thenOk } from '../table/spec.js'
 
 const ALL_NODES = ['request_policy:all_nodes', 'response_policy:all_succeeded']
 
-function onOff(args: Args): boolean {
-  if (args.take('ON')) return true
-  if (args.take('OFF')) return false
-  throw new ReplyError(replyErrors.syntax)
-}
+const onOff = (args: Args): boolean => args.choice({ ON: true, OFF: false })
 
 interface ListFilter {
   readonly type?: ClientType
@@ -30,12 +27,7 @@ interface ListFilter {
 
 function parseList(args: Args): ListFilter {
   if (args.remaining === 0) return {}
-  if (args.remaining === 2 && args.take('TYPE')) {
-    const word = args.text()
-    const type = clientTypeOf(word)
-    if (type === undefined) throw new ReplyError(quoting`ERR Unknown client type '${word}'`)
-    return { type }
-  }
+  if (args.remaining === 2 && args.take('TYPE')) return { type: takeClientType(args) }
   if (args.remaining < 2 || !args.take('ID')) throw new ReplyError(replyErrors.syntax)
   const ids: number[] = []
   while (args.remaining > 0) ids.push(args.integer('ERR Invalid client ID'))
@@ -81,13 +73,6 @@ function parseSetInfo(args: Args): { library: 'lib-name' | 'lib-ver'; value: str
   const value = args.text()
   checkName(value, library)
   return { library, value }
-}
-
-function parseReply(args: Args): 'on' | 'off' | 'skip' {
-  if (args.take('ON')) return 'on'
-  if (args.take('OFF')) return 'off'
-  if (args.take('SKIP')) return 'skip'
-  throw new ReplyError(replyErrors.syntax)
 }
 
 /** OFF and SKIP have no reply of their own. */
@@ -144,15 +129,12 @@ const rows: readonly CommandSpec<never>[] = [
     since: '2.6.9',
     summary: 'Names the connection; an empty name clears it.',
     tips: ALL_NODES,
-    parse(args) {
+    parse(args: Args) {
       const name = args.text()
       checkName(name)
       return name
     },
-    run({ reply, session }, name) {
-      session.name = name
-      reply.ok()
-    },
+    run: thenOk(({ session }, name) => (session.name = name)),
   }),
   clientRow('setinfo', {
     arity: 4,
@@ -172,26 +154,20 @@ const rows: readonly CommandSpec<never>[] = [
     flags: ADMIN,
     summary: 'Whether maxmemory-clients may close this connection.',
     parse: onOff,
-    run({ reply, session }, on) {
-      session.noEvict = on
-      reply.ok()
-    },
+    run: thenOk(({ session }, on) => (session.noEvict = on)),
   }),
   clientRow('no-touch', {
     arity: 3,
     since: '7.2.0',
     summary: 'Whether commands of this connection leave access times of keys alone.',
     parse: onOff,
-    run({ reply, session }, on) {
-      session.noTouch = on
-      reply.ok()
-    },
+    run: thenOk(({ session }, on) => (session.noTouch = on)),
   }),
   clientRow('reply', {
     arity: 3,
     since: '3.2.0',
     summary: 'Switches replies off, on, or off for the next command.',
-    parse: parseReply,
+    parse: args => args.choice({ ON: 'on', OFF: 'off', SKIP: 'skip' }),
     run: setReplyMode,
   }),
   clientRow('pause', {
@@ -200,10 +176,7 @@ const rows: readonly CommandSpec<never>[] = [
     flags: ADMIN,
     summary: 'Suspends the commands of all clients, or their writes, for some milliseconds.',
     parse: parsePause,
-    run({ reply, server }, { timeoutMs, mode }) {
-      server.pause(server.clock.nowMs() + timeoutMs, mode)
-      reply.ok()
-    },
+    run: thenOk(({ server }, { timeoutMs, mode }) => server.pause(server.clock.nowMs() + timeoutMs, mode)),
   }),
   clientRow('unpause', {
     arity: 2,
@@ -211,10 +184,7 @@ const rows: readonly CommandSpec<never>[] = [
     flags: ADMIN,
     summary: 'Ends CLIENT PAUSE.',
     complexity: 'O(N) in the number of paused connections',
-    run({ reply, server }) {
-      server.unpause()
-      reply.ok()
-    },
+    run: thenOk(({ server }) => server.unpause()),
   }),
   clientRow('unblock', {
     arity: -3,
@@ -232,7 +202,6 @@ export const clientCommand = defineContainer({
   group: 'connection',
   since: '2.4.0',
   summary: 'Everything about client connections.',
-  complexity: 'Depends on the subcommand',
   subcommands: rows,
   help: [
     ['CACHING (YES|NO)', 'Whether the next command is tracked, in the modes OPTIN and OPTOUT.'],

@@ -14,7 +14,6 @@ const ping = defineConnectionCommand({
   arity: -1,
   flags: Flag.Fast,
   summary: 'Returns PONG, or the given text.',
-  complexity: 'O(1)',
   tips: ['request_policy:all_shards', 'response_policy:all_succeeded'],
   parse(args) {
     if (args.remaining > 1) throw new ReplyError(replyErrors.wrongArity('ping'))
@@ -40,7 +39,6 @@ const echo = defineConnectionCommand({
   arity: 2,
   flags: Flag.Loading | Flag.Stale | Flag.Fast,
   summary: 'Returns the given text.',
-  complexity: 'O(1)',
   parse: args => args.bytes(),
   run: ({ reply }, text) => reply.bulk(text),
 })
@@ -50,7 +48,6 @@ const select = defineConnectionCommand({
   arity: 2,
   flags: Flag.Loading | Flag.Stale | Flag.Fast,
   summary: 'Selects the database of the connection.',
-  complexity: 'O(1)',
   parse: parseInt32,
   run(ctx, index) {
     if (index !== 0) forbidInCluster(ctx, 'SELECT')
@@ -65,7 +62,6 @@ const quit = defineConnectionCommand({
   arity: -1,
   flags: Flag.NoScript | Flag.Loading | Flag.Stale | Flag.Fast | Flag.NoAuth | Flag.AllowBusy,
   summary: 'Closes the connection after the replies to all earlier commands.',
-  complexity: 'O(1)',
   run({ session, reply }) {
     reply.ok()
     session.close('after-reply')

@@ -8,7 +8,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineContainer } from '../shared/container.js'
 import type { SubscriptionKind } from '../table/session.js'
-import { defineCommand, Flag, withDefaults } from '../table/spec.js'
+import { defineCommand, Flag, keysAt, withDefaults } from '../table/spec.js'
 import type { CommandSpec, KeySpec } from '../table/spec.js'
 import { subcommandSyntax } from '../stream/arguments.js'
 
@@ -16,27 +16,27 @@ const COMMON = Flag.PubSub | Flag.Loading | Flag.Stale
 
 /** In a cluster shard channels are placed like keys, though they are none. */
 function shardNames(last: number): KeySpec[] {
-  return [{ flags: ['not_key'], begin: { index: 1 }, find: { lastKey: last, step: 1, limit: 0 } }]
-}
-
-interface Row {
-  readonly kind: SubscriptionKind
-  readonly since: string
-  readonly summary: string
-  readonly complexity: string
+  return keysAt(['not_key'], 1, last)
 }
 
 const NO_WAITING = "ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client"
 
-function subscribing(name: string, { kind, ...row }: Row): CommandSpec<never> {
-  return defineCommand({
-    ...row,
-    name,
-    arity: -2,
+const sinceOf = (kind: SubscriptionKind): string => (kind === 'shard' ? '7.0.0' : '2.0.0')
+
+/** SUBSCRIBE and UNSUBSCRIBE of one kind. `joins` and `leaves` are what their summaries call its names. */
+function subscriptions(kind: SubscriptionKind, prefix: string, joins: string, leaves: string): CommandSpec<never>[] {
+  const define = withDefaults({
     flags: COMMON | Flag.NoScript,
     keys: kind === 'shard' ? shardNames(-1) : [],
-    channels: { first: 1, last: -1, pattern: kind === 'pattern' },
     group: 'pubsub',
+    since: sinceOf(kind),
+    complexity: `O(1) for every ${kind === 'pattern' ? 'pattern' : 'channel'}`,
+  })
+  const subscribe = define({
+    name: `${prefix}subscribe`,
+    arity: -2,
+    channels: { first: 1, last: -1, pattern: kind === 'pattern' },
+    summary: `Subscribes to ${joins}.`,
     parse: (args: Args) => args.texts(),
     run(ctx, wanted) {
       // Redis lets the older two into transactions for the sake of what was written before it knew better.
@@ -45,33 +45,33 @@ function subscribing(name: string, { kind, ...row }: Row): CommandSpec<never> {
       for (const one of wanted) ctx.server.pubsub.subscribe(ctx.session, kind, one)
     },
   })
-}
-
-function leaving(name: string, { kind, ...row }: Row): CommandSpec<never> {
-  return defineCommand({
-    ...row,
-    name,
+  const unsubscribe = define({
+    name: `${prefix}unsubscribe`,
     arity: -1,
-    flags: COMMON | Flag.NoScript,
-    keys: kind === 'shard' ? shardNames(-1) : [],
-    group: 'pubsub',
+    summary: `Unsubscribes from ${leaves}, or all of them.`,
     parse: (args: Args) => args.texts(),
     run({ server: { pubsub }, session }, left) {
       if (left.length === 0) pubsub.unsubscribeAll(session, kind)
       for (const one of left) pubsub.unsubscribe(session, kind, one)
     },
   })
+  return [subscribe, unsubscribe]
 }
 
-function publishing(name: string, { kind, ...row }: Row): CommandSpec<never> {
+function publishing(
+  name: string,
+  kind: SubscriptionKind,
+  row: { summary: string; complexity: string },
+): CommandSpec<never> {
   return defineCommand({
     ...row,
     name,
     arity: 3,
     flags: COMMON | Flag.Fast | Flag.MayReplicate,
-    keys: kind === 'shard' ? shardNames(0) : [],
+    keys: kind === 'shard' ? shardNames(1) : [],
     channels: { first: 1, last: 1, pattern: false },
     group: 'pubsub',
+    since: sinceOf(kind),
     parse: args => ({ channel: args.text(), message: args.bytes() }),
     run({ server: { pubsub, replication, cluster }, reply, db, request }, { channel, message }) {
       if (cluster === undefined) replication.published(db.index, request)
@@ -163,51 +163,14 @@ const questions: readonly CommandSpec<never>[] = [
 ]
 
 export const pubsubCommands: readonly CommandSpec<never>[] = [
-  subscribing('subscribe', {
-    kind: 'channel',
-    since: '2.0.0',
-    summary: 'Subscribes to channels.',
-    complexity: 'O(1) for every channel',
-  }),
-  leaving('unsubscribe', {
-    kind: 'channel',
-    since: '2.0.0',
-    summary: 'Unsubscribes from channels, or all of them.',
-    complexity: 'O(1) for every channel',
-  }),
-  subscribing('psubscribe', {
-    kind: 'pattern',
-    since: '2.0.0',
-    summary: 'Subscribes to all channels that match glob-like patterns.',
-    complexity: 'O(1) for every pattern',
-  }),
-  leaving('punsubscribe', {
-    kind: 'pattern',
-    since: '2.0.0',
-    summary: 'Unsubscribes from patterns, or all of them.',
-    complexity: 'O(1) for every pattern',
-  }),
-  subscribing('ssubscribe', {
-    kind: 'shard',
-    since: '7.0.0',
-    summary: 'Subscribes to shard channels.',
-    complexity: 'O(1) for every channel',
-  }),
-  leaving('sunsubscribe', {
-    kind: 'shard',
-    since: '7.0.0',
-    summary: 'Unsubscribes from shard channels, or all of them.',
-    complexity: 'O(1) for every channel',
-  }),
-  publishing('publish', {
-    kind: 'channel',
-    since: '2.0.0',
+  ...subscriptions('channel', '', 'channels', 'channels'),
+  ...subscriptions('pattern', 'p', 'all channels that match glob-like patterns', 'patterns'),
+  ...subscriptions('shard', 's', 'shard channels', 'shard channels'),
+  publishing('publish', 'channel', {
     summary: 'Sends a message to the subscribers of a channel, and says how many there were.',
     complexity: 'O(N+M): N subscribers of the channel, M patterns of all clients',
   }),
-  publishing('spublish', {
-    kind: 'shard',
-    since: '7.0.0',
+  publishing('spublish', 'shard', {
     summary: 'Sends a message to the subscribers of a shard channel, and says how many there were.',
     complexity: 'O(N) in the number of its subscribers',
   }),
@@ -216,7 +179,6 @@ export const pubsubCommands: readonly CommandSpec<never>[] = [
     group: 'pubsub',
     since: '2.8.0',
     summary: 'Who subscribed to what.',
-    complexity: 'Depends on the subcommand',
     subcommands: questions,
     help: [
       ['CHANNELS [<pattern>]', 'Channels with a subscriber, all or those that fit the pattern.'],

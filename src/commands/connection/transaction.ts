@@ -1,11 +1,11 @@
 // MULTI, EXEC, DISCARD, WATCH and UNWATCH. The rows only; the queue and the watched keys are exec/'s.
 
 import type { Args } from '../table/args.js'
-import { Flag, keysAt, withDefaults } from '../table/spec.js'
+import { Flag, keysAt, thenOk, withDefaults } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
 const FLAGS = Flag.NoScript | Flag.Loading | Flag.Stale | Flag.Fast | Flag.AllowBusy
-const defineTransactionCommand = withDefaults({ flags: FLAGS, group: 'transactions' })
+const defineTransactionCommand = withDefaults({ flags: FLAGS, group: 'transactions', complexity: 'O(1)' })
 
 export const transactionCommands: readonly CommandSpec<never>[] = [
   defineTransactionCommand({
@@ -13,11 +13,7 @@ export const transactionCommands: readonly CommandSpec<never>[] = [
     arity: 1,
     since: '1.2.0',
     summary: 'Starts a transaction: what follows is queued until EXEC.',
-    complexity: 'O(1)',
-    run(ctx) {
-      ctx.transaction.begin()
-      ctx.reply.ok()
-    },
+    run: thenOk(ctx => ctx.transaction.begin()),
   }),
   defineTransactionCommand({
     name: 'exec',
@@ -34,10 +30,7 @@ export const transactionCommands: readonly CommandSpec<never>[] = [
     since: '2.0.0',
     summary: 'Clears all queued commands and watched keys.',
     complexity: 'O(N) in the number of queued commands',
-    run(ctx) {
-      ctx.transaction.discard()
-      ctx.reply.ok()
-    },
+    run: thenOk(ctx => ctx.transaction.discard()),
   }),
   defineTransactionCommand({
     name: 'watch',
@@ -47,20 +40,13 @@ export const transactionCommands: readonly CommandSpec<never>[] = [
     summary: 'Makes the next EXEC run nothing if one of the keys changes before it.',
     complexity: 'O(1) for every key',
     parse: (args: Args) => args.texts(),
-    run(ctx, keys) {
-      ctx.transaction.watch(keys)
-      ctx.reply.ok()
-    },
+    run: thenOk((ctx, keys) => ctx.transaction.watch(keys)),
   }),
   defineTransactionCommand({
     name: 'unwatch',
     arity: 1,
     since: '2.2.0',
     summary: 'Clears all watched keys.',
-    complexity: 'O(1)',
-    run(ctx) {
-      ctx.transaction.unwatch()
-      ctx.reply.ok()
-    },
+    run: thenOk(ctx => ctx.transaction.unwatch()),
   }),
 ]

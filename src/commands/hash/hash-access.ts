@@ -10,18 +10,15 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { Flag, keysAt, withDefaults } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
-import { fieldExpiryMs, parseAccess, parseFields } from './hash-field-options.js'
+import { fieldExpiryMs, parseAccess, parseKeyAndFields } from './hash-field-options.js'
 import { createHash, hashToWrite, listpackLimits } from './hash-store.js'
 import { requireEntries } from '../../base/working-memory.js'
+import { isPast } from '../shared/expire-time.js'
+import { announce } from '../shared/key-events.js'
 
 const defineAccessCommand = withDefaults({ group: 'hash', since: '8.0.0', complexity: 'O(log N) for each field' })
 /** An HPEXPIREAT effect, apart from its key and fields. */
 const EXPIRY_EFFECT_BYTES = 128
-
-/** At replay a past time is stored, because the removal follows in the journal. */
-function isPast(ctx: CommandContext, atMs: number): boolean {
-  return atMs <= ctx.nowMs && !ctx.replaying
-}
 
 /** Replies with the values and returns the fields that exist. If `removing`, a repeated field is null. */
 function replyValues(
@@ -65,8 +62,7 @@ function expireFields(
   for (const field of fields) hash.setExpiry(field, atMs)
   ctx.db.expirer.noteFieldExpiry(ctx.db.peek(key)!, atMs)
   ctx.effect('HPEXPIREAT', key, atMs, 'FIELDS', fields.length, fields)
-  ctx.signalModified(key)
-  ctx.notify('h', 'hexpire', key, ctx.db, fields)
+  announce(ctx, 'h', 'hexpire', key, fields)
 }
 
 const hgetdel = defineAccessCommand({
@@ -75,8 +71,8 @@ const hgetdel = defineAccessCommand({
   flags: Flag.Write | Flag.Fast | Flag.Frees,
   keys: keysAt(['RW', 'access', 'delete'], 1),
   summary: 'Returns the values of fields of a hash and deletes the fields.',
-  parse: (args: Args) => ({ key: args.key(), fields: tryParse(args, parseFields) }),
-  run(ctx, { key, fields }) {
+  parse: parseKeyAndFields,
+  run(ctx, { key, rest: fields }) {
     const hash = hashToWrite(ctx, key)
     hash?.readMembers(unwrap(fields))
     const found = replyValues(ctx, hash, unwrap(fields), true)
@@ -103,8 +99,7 @@ const hgetex = defineAccessCommand({
     const persisted = found.filter(field => hash.persist(field))
     if (persisted.length === 0) return
     ctx.effect('HPERSIST', key, 'FIELDS', persisted.length, persisted)
-    ctx.signalModified(key)
-    ctx.notify('h', 'hpersist', key, ctx.db, persisted)
+    announce(ctx, 'h', 'hpersist', key, persisted)
   },
 })
 
@@ -136,8 +131,7 @@ const hsetex = defineAccessCommand({
     }
     ctx.effect(effect)
     for (const field of expiring) ctx.effect('HPEXPIREAT', key, hash.expiryOf(field), 'FIELDS', 1, field)
-    ctx.signalModified(key)
-    ctx.notify('h', 'hset', key, ctx.db, fields)
+    announce(ctx, 'h', 'hset', key, fields)
     if (atMs !== undefined) expireFields(ctx, key, hash, fields, atMs)
     ctx.reply.integer(1)
   },

@@ -6,11 +6,13 @@ import { counterText, int64Of } from '../../base/numbers.js'
 import { BorrowedBytes } from '../../types/compact-record.js'
 import { TEXT_BYTES_MAX } from '../../types/string/string-row.js'
 import type { Content } from '../../types/hashed/fields.js'
+import { removalRow } from '../shared/collection-rows.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { preloadMembers, readMembersFirst, settleRemoval } from '../shared/fields-store.js'
+import { preloadMembers, readMembersFirst } from '../shared/fields-store.js'
+import { announce } from '../shared/key-events.js'
 import { createHash, hashToWrite, listpackLimits } from './hash-store.js'
-import { defineHashCommand, Flag, keysAt } from '../table/spec.js'
+import { defineHashCommand, Flag, keysAt, withDefaults } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { addInt64 } from '../string/string-change.js'
 import { contentOf } from '../string/string-store.js'
@@ -52,30 +54,33 @@ function setFields(ctx: CommandContext, { key, fields, values }: SetOptions): nu
   let added = 0
   for (let i = 0; i < fields.length; i++) if (hash.set(fields[i], values[i], limits)) added++
   ctx.changed(fields.length)
-  ctx.signalModified(key)
-  ctx.notify('h', 'hset', key, ctx.db, fields)
+  announce(ctx, 'h', 'hset', key, fields)
   return added
 }
 
-const hset = defineHashCommand({
-  name: 'hset',
-  arity: -4,
+const defineFieldCommand = withDefaults({
+  arity: 4,
   flags: Flag.Write | Flag.DenyOom | Flag.Fast,
-  keys: keysAt(['RW', 'update'], 1),
+  keys: keysAt(['RW', 'access', 'update'], 1),
+  group: 'hash',
+  since: '2.0.0',
+  complexity: 'O(log N)',
+})
+const MANY_FIELDS = { arity: -4, keys: keysAt(['RW', 'update'], 1), complexity: 'O(log N) for each field' }
+
+const hset = defineFieldCommand({
+  ...MANY_FIELDS,
+  name: 'hset',
   summary: 'Sets fields of a hash, which is created if needed, and returns how many were new.',
-  complexity: 'O(log N) for each field',
   parse: (args: Args) => parseSet(args, 'hset'),
   preload: (db, { key, fields }) => preloadMembers(db, key, fields),
   run: (ctx, options) => ctx.reply.integer(setFields(ctx, options)),
 })
 
-const hmset = defineHashCommand({
+const hmset = defineFieldCommand({
+  ...MANY_FIELDS,
   name: 'hmset',
-  arity: -4,
-  flags: Flag.Write | Flag.DenyOom | Flag.Fast,
-  keys: keysAt(['RW', 'update'], 1),
   summary: 'Sets fields of a hash; HSET with another reply.',
-  complexity: 'O(log N) for each field',
   parse: (args: Args) => parseSet(args, 'hmset'),
   run(ctx, options) {
     setFields(ctx, options)
@@ -83,13 +88,10 @@ const hmset = defineHashCommand({
   },
 })
 
-const hsetnx = defineHashCommand({
+const hsetnx = defineFieldCommand({
   name: 'hsetnx',
-  arity: 4,
-  flags: Flag.Write | Flag.DenyOom | Flag.Fast,
   keys: keysAt(['RW', 'insert'], 1),
   summary: 'Sets a field of a hash unless the hash has it.',
-  complexity: 'O(log N)',
   parse: (args: Args) => ({ key: args.key(), field: args.text(), value: contentOf(args) }),
   run(ctx, { key, field, value }) {
     const found = hashToWrite(ctx, key)
@@ -97,44 +99,22 @@ const hsetnx = defineHashCommand({
     const hash = found ?? createHash(ctx, key)
     hash.set(field, value, listpackLimits(ctx))
     ctx.changed()
-    ctx.signalModified(key)
-    ctx.notify('h', 'hset', key, ctx.db, [field])
+    announce(ctx, 'h', 'hset', key, [field])
     ctx.reply.integer(1)
   },
 })
 
-const hdel = defineHashCommand({
-  name: 'hdel',
-  arity: -3,
-  flags: Flag.Write | Flag.Fast | Flag.Frees,
-  keys: keysAt(['RW', 'delete'], 1),
-  summary: 'Removes fields from a hash and returns how many there were.',
-  complexity: 'O(log N) for each field',
-  parse: (args: Args) => ({ key: args.key(), fields: args.texts() }),
-  preload: (db, { key, fields }) => preloadMembers(db, key, fields),
-  run(ctx, { key, fields }) {
-    const hash = hashToWrite(ctx, key)
-    if (hash === undefined) return ctx.reply.integer(0)
-    readMembersFirst(hash, fields)
-    const removed = fields.filter(field => hash.remove(field))
-    ctx.reply.integer(removed.length)
-    if (removed.length === 0) return
-    ctx.changed(removed.length)
-    settleRemoval(ctx, key, hash, 'h', 'hdel', removed)
-  },
-})
+const hdel = defineHashCommand(
+  removalRow('hdel', 'hash', 'Removes fields from a hash and returns how many there were.'),
+)
 
 function textOf(content: Content): string {
   return typeof content === 'string' ? content : content.latin1Slice()
 }
 
-const hincrby = defineHashCommand({
+const hincrby = defineFieldCommand({
   name: 'hincrby',
-  arity: 4,
-  flags: Flag.Write | Flag.DenyOom | Flag.Fast,
-  keys: keysAt(['RW', 'access', 'update'], 1),
   summary: 'Adds to the integer that a field of a hash holds.',
-  complexity: 'O(log N)',
   parse: (args: Args) => ({ key: args.key(), field: args.text(), delta: args.int64() }),
   run(ctx, { key, field, delta }) {
     const found = hashToWrite(ctx, key)
@@ -145,20 +125,15 @@ const hincrby = defineHashCommand({
     const hash = found ?? createHash(ctx, key)
     hash.set(field, counterText(sum), listpackLimits(ctx), true)
     ctx.changed()
-    ctx.signalModified(key)
-    ctx.notify('h', 'hincrby', key, ctx.db, [field])
+    announce(ctx, 'h', 'hincrby', key, [field])
     ctx.reply.integer(sum)
   },
 })
 
-const hincrbyfloat = defineHashCommand({
+const hincrbyfloat = defineFieldCommand({
   name: 'hincrbyfloat',
-  arity: 4,
-  flags: Flag.Write | Flag.DenyOom | Flag.Fast,
-  keys: keysAt(['RW', 'access', 'update'], 1),
   since: '2.6.0',
   summary: 'Adds a decimal number to the one that a field of a hash holds.',
-  complexity: 'O(log N)',
   parse(args: Args) {
     const key = args.key()
     const field = args.text()
@@ -180,8 +155,7 @@ const hincrbyfloat = defineHashCommand({
     ctx.effect('HSET', key, field, text)
     const expireAtMs = hash.expiryOf(field)
     if (expireAtMs !== 0) ctx.effect('HPEXPIREAT', key, expireAtMs, 'FIELDS', 1, field)
-    ctx.signalModified(key)
-    ctx.notify('h', 'hincrbyfloat', key, ctx.db, [field])
+    announce(ctx, 'h', 'hincrbyfloat', key, [field])
     ctx.reply.latin1(text)
   },
 })

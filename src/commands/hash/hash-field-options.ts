@@ -4,6 +4,7 @@ import { quoting, ReplyError, replyErrors } from '../../base/errors.js'
 import type { Content } from '../../types/hashed/fields.js'
 import { invalidExpireTime } from '../shared/expire-time.js'
 import type { ExpireTime } from '../shared/expire-time.js'
+import { tryParse } from '../stream/arguments.js'
 import { EXPIRE_WORDS } from '../string/string-options.js'
 import { contentOf } from '../string/string-store.js'
 import type { Args } from '../table/args.js'
@@ -49,8 +50,12 @@ function unknownArgument(args: Args): ReplyError {
   return new ReplyError(quoting`ERR unknown argument: ${args.text()}`)
 }
 
-/** For the commands without options. */
-export function parseFields(args: Args): string[] {
+/** For the commands without options. Redis looks at the key before it complains about the rest. */
+export function parseKeyAndFields(args: Args): { key: string; rest: string[] | ReplyError } {
+  return { key: args.key(), rest: tryParse(args, parseFields) }
+}
+
+function parseFields(args: Args): string[] {
   if (!args.take('FIELDS'))
     throw new ReplyError('ERR Mandatory argument FIELDS is missing or not at the right position')
   if (args.integerIn(1, Infinity, 'ERR Number of fields must be a positive integer') !== args.remaining) {

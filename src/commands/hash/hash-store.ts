@@ -4,6 +4,7 @@ import { HashValue } from '../../types/hash/hash-value.js'
 import type { ListpackLimits } from '../../types/hash/hash-value.js'
 import { unexpired } from '../../types/hash/unexpired-hash.js'
 import type { ReadableHash } from '../../types/hash/unexpired-hash.js'
+import { lookupsOf } from '../shared/fields-store.js'
 import type { CommandContext } from '../table/context.js'
 
 /** The hash of a key, looked up as Redis' reading commands do. @throws ReplyError WRONGTYPE */
@@ -12,17 +13,7 @@ export function hashAt(ctx: CommandContext, key: string): ReadableHash | undefin
   return hash !== undefined && ctx.keyspace.expiryHeld ? unexpired(hash, ctx.nowMs) : hash
 }
 
-/** As hashAt(), for commands that Redis counts as neither hit nor miss. */
-export function hashToWrite(ctx: CommandContext, key: string): HashValue | undefined {
-  return ctx.db.valueToWrite<HashValue>(key, 'hash')
-}
-
-/** A new, empty hash behind the key; the caller adds to it at once. */
-export function createHash(ctx: CommandContext, key: string): HashValue {
-  const hash = HashValue.create(ctx.keyspace.rows)
-  ctx.db.put(key, hash)
-  return hash
-}
+export const { toWrite: hashToWrite, create: createHash } = lookupsOf('hash', HashValue.create)
 
 const limits: ListpackLimits = { entriesMax: 0, valueBytesMax: 0 }
 

@@ -1,6 +1,6 @@
 // FLUSHDB, FLUSHALL and SWAPDB: whole databases at once, in a time that does not depend on their keys.
 
-import { ReplyError, replyErrors } from '../../base/errors.js'
+import { ReplyError } from '../../base/errors.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import { queuesOf } from '../queue/queues-of.js'
 import type { Follow } from '../stream/follow/follow-set.js'
@@ -13,10 +13,9 @@ import type { CommandSpec } from '../table/spec.js'
 import { forbidInCluster } from '../cluster/restrictions.js'
 
 /** ASYNC and SYNC are the same here: the keys are gone at once, their space comes back in slices. */
-function parseFlush(args: Args): undefined {
-  if (args.remaining > 1) throw new ReplyError(replyErrors.syntax)
-  if (args.remaining === 1 && !args.take('ASYNC') && !args.take('SYNC')) throw new ReplyError(replyErrors.syntax)
-  return undefined
+function parseFlush(args: Args): void {
+  if (!args.take('ASYNC')) args.take('SYNC')
+  args.end()
 }
 
 /** Finds out which followers will lose entries, in steps that change no data. If true, the command must return. */
@@ -30,13 +29,8 @@ function takesStep(ctx: CommandContext, databases: readonly number[]): boolean {
 }
 
 function flush(ctx: CommandContext, databases: readonly Database[]): void {
-  if (
-    takesStep(
-      ctx,
-      databases.map(({ index }) => index),
-    )
-  )
-    return
+  const indexes = databases.map(({ index }) => index)
+  if (takesStep(ctx, indexes)) return
   let removed = 0
   for (const db of databases) {
     const count = db.flush()
@@ -51,31 +45,22 @@ function flush(ctx: CommandContext, databases: readonly Database[]): void {
   ctx.reply.ok()
 }
 
-const TIPS = ['request_policy:all_shards', 'response_policy:all_succeeded'] as const
+function flushCommand(name: string, summary: string, databasesOf: (ctx: CommandContext) => readonly Database[]) {
+  return defineServerCommand({
+    name,
+    arity: -1,
+    flags: Flag.Write | Flag.Frees,
+    categories: ['keyspace', 'dangerous'],
+    summary,
+    complexity: 'O(1); space is reclaimed in the background',
+    tips: ['request_policy:all_shards', 'response_policy:all_succeeded'],
+    parse: parseFlush,
+    run: ctx => flush(ctx, databasesOf(ctx)),
+  })
+}
 
-const flushdb = defineServerCommand({
-  name: 'flushdb',
-  arity: -1,
-  flags: Flag.Write | Flag.Frees,
-  categories: ['keyspace', 'dangerous'],
-  summary: 'Removes all keys of the selected database.',
-  complexity: 'O(1); space is reclaimed in the background',
-  tips: TIPS,
-  parse: parseFlush,
-  run: ctx => flush(ctx, [ctx.db]),
-})
-
-const flushall = defineServerCommand({
-  name: 'flushall',
-  arity: -1,
-  flags: Flag.Write | Flag.Frees,
-  categories: ['keyspace', 'dangerous'],
-  summary: 'Removes all keys of all databases.',
-  complexity: 'O(1); space is reclaimed in the background',
-  tips: TIPS,
-  parse: parseFlush,
-  run: ctx => flush(ctx, [...ctx.keyspace.allDatabases()]),
-})
+const flushdb = flushCommand('flushdb', 'Removes all keys of the selected database.', ctx => [ctx.db])
+const flushall = flushCommand('flushall', 'Removes all keys of all databases.', ctx => [...ctx.keyspace.allDatabases()])
 
 function parseIndex(args: Args, which: 'first' | 'second'): number {
   return args.integerIn(-(2 ** 31), 2 ** 31 - 1, `ERR invalid ${which} DB index`)

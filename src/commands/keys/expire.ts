@@ -5,22 +5,15 @@ import { ReplyError, quoting } from '../../base/errors.js'
 import type { KeyEntry } from '../../keyspace/keyspace.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { expireAtMsOf, wholeMs } from '../shared/expire-time.js'
-import type { ExpireTime } from '../shared/expire-time.js'
+import { expireAtMsOf, isPast, wholeMs } from '../shared/expire-time.js'
+import { announce, commitChange } from '../shared/key-events.js'
 import { defineKeyCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { removeKey } from './keys.js'
 
-interface ExpireOptions {
-  readonly key: string
-  readonly time: ExpireTime
-  readonly nx: boolean
-  readonly xx: boolean
-  readonly gt: boolean
-  readonly lt: boolean
-}
+type ExpireOptions = ReturnType<typeof parseExpire>
 
-function parseExpire(args: Args, unit: 's' | 'ms', absolute: boolean): ExpireOptions {
+function parseExpire(args: Args, unit: 's' | 'ms', absolute: boolean) {
   const key = args.key()
   // The options are judged before the time, so the time is read last.
   const timeAt = args.at++
@@ -54,12 +47,10 @@ function runExpire(ctx: CommandContext, name: string, options: ExpireOptions): v
 
 /** Sets the expiry, or removes the key if that time has passed; journals and notifies. */
 export function expireKey(ctx: CommandContext, key: string, entry: KeyEntry, atMs: number): void {
-  // At replay a past time is kept: the removal of the key follows in the journal.
-  if (atMs <= ctx.nowMs && !ctx.replaying) return removeKey(ctx, key)
+  if (isPast(ctx, atMs)) return removeKey(ctx, key)
   ctx.db.setExpiry(entry, atMs)
   ctx.effect('PEXPIREAT', key, wholeMs(atMs))
-  ctx.signalModified(key)
-  ctx.notify('g', 'expire', key)
+  announce(ctx, 'g', 'expire', key)
 }
 
 /** A key without expiry counts as one that never expires. */
@@ -103,7 +94,6 @@ function ttlCommand(name: string, since: string, summary: string, read: Reading)
     keys: keysAt(['RO', 'access'], 1),
     since,
     summary,
-    complexity: 'O(1)',
     ...(name.endsWith('ttl') ? { tips: ['nondeterministic_output'] } : {}),
     parse: (args: Args) => args.key(),
     run(ctx, key) {
@@ -128,9 +118,7 @@ const persist = defineKeyCommand({
     const entry = ctx.db.findToWrite(key)
     if (entry === undefined || entry.expireAtMs === 0) return ctx.reply.integer(0)
     ctx.db.setExpiry(entry, 0)
-    ctx.changed()
-    ctx.signalModified(key)
-    ctx.notify('g', 'persist', key)
+    commitChange(ctx, 'g', 'persist', key)
     ctx.reply.integer(1)
   },
 })

@@ -10,11 +10,11 @@ import { requireKeyAccess } from '../acl/implied-access.js'
 import { noteRenamedQueue } from '../queue/jobs/renamed-queues.js'
 import { queuesOf } from '../queue/queues-of.js'
 import type { Args } from '../table/args.js'
-import { notifyOverwrite } from '../shared/overwrite-events.js'
 import type { CommandContext } from '../table/context.js'
 import { defineKeyCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { forbidInCluster } from '../cluster/restrictions.js'
+import { notifyOverwrite } from '../shared/key-events.js'
 
 const SAME_OBJECTS = 'ERR source and destination objects are the same'
 export const DATABASE_OUT_OF_RANGE = 'ERR DB index is out of range'
@@ -63,7 +63,6 @@ const renameRow = defineKeyCommand({
   flags: Flag.Write,
   keys: [...keysAt(['RW', 'access', 'delete'], 1), ...keysAt(['OW', 'update'], 2)],
   summary: 'Gives a key another name; a key of that name is replaced.',
-  complexity: 'O(1)',
   parse: parseTwoKeys,
   run(ctx, { from, to }) {
     if (ctx.db.findToWrite(from) === undefined) throw new ReplyError(replyErrors.noSuchKey)
@@ -78,7 +77,6 @@ const renamenx = defineKeyCommand({
   flags: Flag.Write | Flag.Fast,
   keys: [...keysAt(['RW', 'access', 'delete'], 1), ...keysAt(['OW', 'insert'], 2)],
   summary: 'Gives a key another name if no key has it.',
-  complexity: 'O(1)',
   parse: parseTwoKeys,
   run(ctx, { from, to }) {
     if (ctx.db.findToWrite(from) === undefined) throw new ReplyError(replyErrors.noSuchKey)
@@ -101,7 +99,6 @@ const move = defineKeyCommand({
   flags: Flag.Write | Flag.Fast,
   keys: keysAt(['RW', 'access', 'update'], 1),
   summary: 'Moves a key to another database if that has no key of its name, or with REPLACE in any case.',
-  complexity: 'O(1)',
   parse: parseMove,
   run(ctx, { key, database, replace }) {
     forbidInCluster(ctx, 'MOVE')

@@ -9,6 +9,7 @@ import type { CommandContext } from '../table/context.js'
 import { defineKeyCommand, defineServerCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { visibleKeyCount } from '../cluster/slot-keys.js'
+import { announce } from '../shared/key-events.js'
 
 const RANDOM_RANGE = 2 ** 47
 
@@ -34,8 +35,7 @@ function removeKeys(ctx: CommandContext, args: Args): void {
     // The look-up first: a key that has expired goes as an expired one and is not counted. A corrupt one can go too.
     if (key === undefined || !unlessCorrupt(() => ctx.db.peek(key) !== undefined, true)) continue
     ctx.db.remove(key)
-    ctx.signalModified(key)
-    ctx.notify('g', 'del', key)
+    announce(ctx, 'g', 'del', key)
     removed++
   }
   if (removed > 0) ctx.changed(removed)
@@ -46,35 +46,28 @@ function removeKeys(ctx: CommandContext, args: Args): void {
 export function removeKey(ctx: CommandContext, key: string): void {
   ctx.db.remove(key)
   ctx.effect('DEL', key)
-  ctx.signalModified(key)
-  ctx.notify('g', 'del', key)
+  announce(ctx, 'g', 'del', key)
 }
 
 const SHARDED = ['request_policy:multi_shard', 'response_policy:agg_sum'] as const
 
-const del = defineKeyCommand({
-  name: 'del',
+const REMOVAL = {
   arity: -2,
-  flags: Flag.Write | Flag.Frees,
   keys: keysAt(['RM', 'delete'], 1, -1),
-  summary: 'Removes keys.',
   complexity: 'O(1) for each key; space is reclaimed in the background',
   tips: SHARDED,
   parse: (args: Args) => args,
   run: removeKeys,
-})
+}
+
+const del = defineKeyCommand({ ...REMOVAL, name: 'del', flags: Flag.Write | Flag.Frees, summary: 'Removes keys.' })
 
 const unlink = defineKeyCommand({
+  ...REMOVAL,
   name: 'unlink',
-  arity: -2,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
-  keys: keysAt(['RM', 'delete'], 1, -1),
   since: '4.0.0',
   summary: 'Removes keys; the same as DEL, which never waits for space either.',
-  complexity: 'O(1) for each key; space is reclaimed in the background',
-  tips: SHARDED,
-  parse: (args: Args) => args,
-  run: removeKeys,
 })
 
 const exists = defineKeyCommand({
@@ -99,7 +92,6 @@ const type = defineKeyCommand({
   flags: Flag.ReadOnly | Flag.Fast,
   keys: keysAt(['RO'], 1),
   summary: 'Names the type of the value of a key.',
-  complexity: 'O(1)',
   parse: (args: Args) => args.key(),
   run: (ctx, key) => ctx.reply.status(ctx.db.findToInspect(key)?.type ?? 'none'),
 })
@@ -133,7 +125,6 @@ const dbsize = defineServerCommand({
   flags: Flag.ReadOnly | Flag.Fast,
   categories: ['keyspace'],
   summary: 'Number of keys in the selected database.',
-  complexity: 'O(1)',
   tips: ['request_policy:all_shards', 'response_policy:agg_sum'],
   run: ctx => ctx.reply.integer(visibleKeyCount(ctx.db, ctx.server.cluster)),
 })
@@ -143,7 +134,6 @@ const randomkey = defineKeyCommand({
   arity: 1,
   flags: Flag.ReadOnly,
   summary: 'A key of the selected database, each with the same chance.',
-  complexity: 'O(1)',
   tips: ['request_policy:all_shards', 'response_policy:special', 'nondeterministic_output'],
   run(ctx) {
     const entry = ctx.db.scanner.random(() => randomInt(RANDOM_RANGE) / RANDOM_RANGE)

@@ -9,6 +9,7 @@ import { dumpFor } from '../../rdb/dump-payload.js'
 import { lossesOf } from '../../rdb/losses.js'
 import { backLengthsFor, backLengthsOfServer, LOSSLESS, OWN_DIALECT } from '../../rdb/rdb-dialect.js'
 import type { BackLengths } from '../../rdb/rdb-dialect.js'
+import { announce } from '../shared/key-events.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineKeyCommand, Flag, keysAt } from '../table/spec.js'
@@ -28,18 +29,7 @@ const FAILURES: Record<NonNullable<ExchangeResult['failed']>, string> = {
   reading: 'IOERR error or timeout reading to target instance',
 }
 
-interface MigrateOptions {
-  readonly host: string
-  readonly port: number
-  readonly database: number
-  readonly timeoutMs: number
-  readonly copy: boolean
-  readonly replace: boolean
-  readonly allowsLoss: boolean
-  /** Arguments of AUTH: a password, or a user and a password. */
-  readonly auth: readonly string[]
-  readonly keys: readonly string[]
-}
+type MigrateOptions = ReturnType<typeof parseMigrate>
 
 /** Where the keys behind KEYS begin; 0 when there are none. Passwords may look like options. */
 function keysFrom(request: Request): number {
@@ -71,7 +61,7 @@ function secretPositions(request: Request): number[] {
   return []
 }
 
-function parseMigrate(args: Args): MigrateOptions {
+function parseMigrate(args: Args) {
   const host = args.text()
   // As atoi() reads it: what is no number is port 0, where nobody listens.
   const port = Number.parseInt(args.text(), 10) || 0
@@ -80,6 +70,7 @@ function parseMigrate(args: Args): MigrateOptions {
   let copy = false
   let replace = false
   let allowsLoss = false
+  /** Arguments of AUTH: a password, or a user and a password. */
   let auth: string[] = []
   let keys: string[] | undefined
   while (args.remaining > 0 && keys === undefined) {
@@ -150,13 +141,6 @@ function leavingKeys(ctx: CommandContext, options: MigrateOptions): Leaving[] {
   return leaving
 }
 
-/** The lines of the other server's replies, each without its end; the last one only if it is whole. */
-function linesOf(reply: Buffer): string[] {
-  const lines = reply.toString('latin1').split('\r\n')
-  lines.pop()
-  return lines
-}
-
 function runMigrate(ctx: CommandContext, options: MigrateOptions): void {
   const leaving = leavingKeys(ctx, options)
   if (leaving.length === 0) return ctx.reply.status('NOKEY')
@@ -166,7 +150,8 @@ function runMigrate(ctx: CommandContext, options: MigrateOptions): void {
   // A retry would send the keys twice.
   ctx.keyspace.rows.misses.disarm()
   const { failed, reply } = ctx.server.exchange(host, port, timeoutMs, request, before.length + leaving.length)
-  const lines = linesOf(reply)
+  // The last line counts only if it is whole.
+  const lines = reply.toString('latin1').split('\r\n').slice(0, -1)
   const heads = lines.slice(0, before.length)
   const answers = lines.slice(before.length)
   const refusal = [...heads, ...answers].find(line => line.startsWith('-'))
@@ -182,16 +167,12 @@ function runMigrate(ctx: CommandContext, options: MigrateOptions): void {
 }
 
 function leave(ctx: CommandContext, moved: readonly Leaving[]): void {
-  if (moved.length === 0) return
-  for (const { key } of moved) {
+  const keys = moved.map(({ key }) => key)
+  for (const key of keys) {
     ctx.db.remove(key)
-    ctx.signalModified(key)
-    ctx.notify('g', 'del', key)
+    announce(ctx, 'g', 'del', key)
   }
-  ctx.effect(
-    'DEL',
-    moved.map(({ key }) => key),
-  )
+  if (keys.length > 0) ctx.effect('DEL', keys)
 }
 
 const migrate = defineKeyCommand({

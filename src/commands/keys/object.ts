@@ -51,7 +51,6 @@ function about(
     keys: keysAt(['RO'], 2),
     since,
     summary,
-    complexity: 'O(1)',
     tips: ['nondeterministic_output'],
     parse: (args: Args) => args.key(),
     run(ctx, key) {
@@ -78,7 +77,6 @@ const help = defineKeyCommand({
   flags: Flag.Loading | Flag.Stale,
   since: '6.2.0',
   summary: 'Lists the subcommands of OBJECT.',
-  complexity: 'O(1)',
   run(ctx) {
     ctx.reply.array(HELP.length)
     for (const line of HELP) ctx.reply.status(line)
@@ -90,7 +88,6 @@ export const objectCommand = defineContainer({
   group: 'generic',
   since: '2.2.3',
   summary: 'Tells how the value of a key is kept.',
-  complexity: 'Depends on the subcommand',
   subcommands: [
     about('encoding', '2.2.3', 'Names the encoding of the value of a key.', (ctx, entry) =>
       ctx.reply.latin1(entry.value.encoding),

@@ -11,15 +11,15 @@ import type { KeyValue } from '../../types/key-value.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import { admitPolicies } from '../queue/policy/restored.js'
 import type { Args } from '../table/args.js'
-import { notifyOverwrite } from '../shared/overwrite-events.js'
+import { announce, notifyOverwrite } from '../shared/key-events.js'
 import { reserveValue } from '../shared/room.js'
 import type { CommandContext } from '../table/context.js'
-import { wholeMs } from '../shared/expire-time.js'
+import { isPast, wholeMs } from '../shared/expire-time.js'
 import { listpackLimits } from '../hash/hash-store.js'
 import { integersMax } from '../set/set-store.js'
 import { defineKeyCommand, Flag, keysAt } from '../table/spec.js'
 import { zsetLimits } from '../zset/zset-store.js'
-import { tryParse } from '../stream/arguments.js'
+import { tryParse, unwrap } from '../stream/arguments.js'
 
 const BUSY_KEY = 'BUSYKEY Target key name already exists.'
 const INVALID_TTL = 'ERR Invalid TTL value, must be >= 0'
@@ -34,18 +34,9 @@ const FREQUENCY_MAX = 255
 /** A payload may unpack to this many times the longest string that may be sent. */
 const UNPACKED_RATIO = 4
 
-interface RestoreOptions {
-  readonly key: string
-  /** Judged after a look at the key, as in Redis. */
-  readonly ttl: number | bigint | ReplyError
-  readonly replace: boolean
-  readonly absolute: boolean
-  readonly idleS: number
-  readonly frequency: number | undefined
-}
-
-function parseRestore(args: Args): RestoreOptions {
+function parseRestore(args: Args) {
   const key = args.key()
+  // Judged after a look at the key, as in Redis.
   const ttl = tryParse(args, parseTtl)
   args.at = PAYLOAD_AT + 1
   let replace = false
@@ -135,11 +126,9 @@ export const restore = defineKeyCommand({
   parse: parseRestore,
   run(ctx, { key, ttl, replace, absolute, idleS, frequency }) {
     if (!replace && ctx.db.findToWrite(key) !== undefined) throw new ReplyError(BUSY_KEY)
-    if (ttl instanceof ReplyError) throw ttl
     const given = ctx.request.bytes(PAYLOAD_AT)
-    const expireAtMs = expireAtMsOf(ttl, absolute, ctx.nowMs)
-    // At replay a past time is kept: the removal of the key follows in the journal.
-    const hasExpired = expireAtMs !== 0 && expireAtMs <= ctx.nowMs && !ctx.replaying
+    const expireAtMs = expireAtMsOf(unwrap(ttl), absolute, ctx.nowMs)
+    const hasExpired = expireAtMs !== 0 && isPast(ctx, expireAtMs)
     const { value, payload } = admitted(ctx, key, given, hasExpired)
     const before = ctx.db.findEvenExpired(key)?.type
     const removed = ctx.db.remove(key)
@@ -147,8 +136,7 @@ export const restore = defineKeyCommand({
     if (hasExpired) {
       if (!removed) return
       ctx.effect('DEL', key)
-      ctx.signalModified(key)
-      ctx.notify('g', 'del', key)
+      announce(ctx, 'g', 'del', key)
       return
     }
     const entry = ctx.db.put(key, value)
@@ -158,8 +146,7 @@ export const restore = defineKeyCommand({
     else if (frequency !== undefined) frequencies.set(entry, frequency, ctx.nowMs)
     if (absolute && payload === given) ctx.changed()
     else ctx.effect('RESTORE', key, wholeMs(expireAtMs), payload, ...(replace ? ['REPLACE'] : []), 'ABSTTL')
-    ctx.signalModified(key)
-    ctx.notify('g', 'restore', key)
+    announce(ctx, 'g', 'restore', key)
     notifyOverwrite(ctx, key, before, entry.type)
     // It is packed later, if it is small.
     if (hasPolicies(value)) ctx.keyspace.drained.note(ctx.db.index, key, ctx.nowMs)

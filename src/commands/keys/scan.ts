@@ -21,22 +21,15 @@ export function parseCursor(text: string): bigint {
   return BigInt(digits)
 }
 
-export interface ScanOptions {
-  readonly count: number
-  /** Undefined when every name matches. */
-  readonly pattern: string | undefined
-  /** Lower case. SCAN only. */
-  readonly type: string | undefined
-  /** NOVALUES. HSCAN only. */
-  readonly fieldsOnly: boolean
-}
+export type ScanOptions = ReturnType<typeof parseScanOptions>
 
 /** What only one of the scans knows. */
 type OwnOption = 'TYPE' | 'NOVALUES'
 
 /** `[MATCH pattern] [COUNT count] [<own>]` to the end. @param own elsewhere an error */
-export function parseScanOptions(args: Args, own?: OwnOption): ScanOptions {
+export function parseScanOptions(args: Args, own?: OwnOption) {
   let count = COUNT_DEFAULT
+  /** Undefined when every name matches. */
   let pattern: string | undefined
   let type: string | undefined
   let fieldsOnly = false

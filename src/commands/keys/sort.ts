@@ -14,45 +14,35 @@ import type { ListValue } from '../../types/list/list-value.js'
 import type { SetValue } from '../../types/set/set-value.js'
 import type { ZsetValue } from '../../types/zset/zset-value.js'
 import type { Args } from '../table/args.js'
-import { notifyOverwrite } from '../shared/overwrite-events.js'
+import { notifyOverwrite } from '../shared/key-events.js'
 import type { CommandContext } from '../table/context.js'
 import { createList } from '../list/list-store.js'
 import { Flag, keysAt, withDefaults } from '../table/spec.js'
 import type { CommandSpec, KeySpec } from '../table/spec.js'
 import { stringOf } from '../string/string-store.js'
 import { checkSortPattern } from '../cluster/restrictions.js'
+import { ARGUMENTS_PER_EFFECT, inBatches } from '../shared/move-effects.js'
+import { writeValue } from '../shared/reply-fields.js'
 import { removeKey } from './keys.js'
 
 const NO_SCORE = "ERR One or more scores can't be converted into double"
-/** Elements of one RPUSH in the journal. */
-const EFFECT_ELEMENTS_MAX = 1024
 
-interface SortOptions {
-  readonly key: string
-  alpha: boolean
-  descending: boolean
-  offset: number
-  /** Negative: all. */
-  limit: number
-  /** BY: the pattern of keys whose values are the weights. */
-  by: string | undefined
-  /** BY a pattern without a star: the elements stay as they come. */
-  unsorted: boolean
-  readonly get: string[]
-  store: string | undefined
-}
+type SortOptions = ReturnType<typeof parseSort>
 
-function parseSort(args: Args, mayStore: boolean): SortOptions {
-  const options: SortOptions = {
+function parseSort(args: Args, mayStore: boolean) {
+  const options = {
     key: args.key(),
     alpha: false,
     descending: false,
     offset: 0,
+    /** Negative: all. */
     limit: -1,
-    by: undefined,
+    /** BY: the pattern of keys whose values are the weights. */
+    by: undefined as string | undefined,
+    /** BY a pattern without a star: the elements stay as they come. */
     unsorted: false,
-    get: [],
-    store: undefined,
+    get: [] as string[],
+    store: undefined as string | undefined,
   }
   while (args.remaining > 0) {
     if (args.take('ASC')) options.descending = false
@@ -102,10 +92,7 @@ function elementsOf(entry: KeyEntry, from: number, to: number, descending: boole
   if (entry.type === 'list') {
     const list = entry.value as ListValue
     const [first, last] = descending ? [list.count - to, list.count - from] : [from, to]
-    list.visit(first, last, false, (page, pageFrom, pageTo) => {
-      for (let i = pageFrom; i < pageTo; i++) take(textOf(page.at(i)))
-      return false
-    })
+    list.each(element => take(textOf(element)), first, last)
     if (descending) elements.reverse()
   } else if (entry.type === 'zset') {
     const zset = entry.value as ZsetValue
@@ -213,16 +200,14 @@ function store(ctx: CommandContext, key: string, values: readonly string[]): voi
     if (existed) removeKey(ctx, key)
     return
   }
-  const headerBytes = Math.ceil(values.length / EFFECT_ELEMENTS_MAX + 1) * (key.length + 64)
+  const headerBytes = Math.ceil(values.length / ARGUMENTS_PER_EFFECT + 1) * (key.length + 64)
   const bytes = values.reduce((sum, value) => sum + value.length + 16, headerBytes)
   ctx.reserveEffects(bytes)
   ctx.reserveOutput(bytes)
   const list = createList(ctx, key)
   for (const value of values) list.pushLast(Buffer.from(value, 'latin1'))
   if (existed) ctx.effect('DEL', key)
-  for (let at = 0; at < values.length; at += EFFECT_ELEMENTS_MAX) {
-    ctx.effect('RPUSH', key, values.slice(at, at + EFFECT_ELEMENTS_MAX))
-  }
+  for (const effect of inBatches('RPUSH', key, values)) ctx.effect(...effect)
   ctx.signalModified(key)
   notifyOverwrite(ctx, key, before, 'list')
   ctx.notify('l', 'sortstore', key)
@@ -255,13 +240,7 @@ function run(ctx: CommandContext, options: SortOptions): void {
     )
     return ctx.reply.integer(values.length)
   }
-  ctx.reply.array(values.length)
-  replyBeforeChange(ctx.reply, () => {
-    for (const value of values) {
-      if (value === undefined) ctx.reply.nullBulk()
-      else ctx.reply.latin1(value)
-    }
-  })
+  replyBeforeChange(ctx.reply, () => writeValue(ctx.reply, values))
 }
 
 /** The key behind the last STORE that is an option, not the argument of one. */

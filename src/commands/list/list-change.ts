@@ -1,8 +1,10 @@
 // LSET, LTRIM, LREM, LINSERT.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
+import { removeRanks, settleRemoval } from '../shared/fields-store.js'
+import { commitChange } from '../shared/key-events.js'
 import type { Args } from '../table/args.js'
-import { absolute, listToWrite, removeElements, settleRemoval } from './list-store.js'
+import { absolute, listToWrite } from './list-store.js'
 import { takeIndex } from './list-read.js'
 import { defineListCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
@@ -23,9 +25,7 @@ const lset = defineListCommand({
     const at = absolute(unwrap(index), list.count)
     if (at < 0 || at >= list.count) throw new ReplyError(replyErrors.outOfRange)
     list.replace(at, ctx.request.bytes(LSET_VALUE))
-    ctx.changed()
-    ctx.signalModified(key)
-    ctx.notify('l', 'lset', key)
+    commitChange(ctx, 'l', 'lset', key)
     ctx.reply.ok()
   },
 })
@@ -49,10 +49,10 @@ const ltrim = defineListCommand({
     const to = Math.min(absolute(stop, count) + 1, count)
     const kept = Math.max(to - from, 0)
     if (kept === 0) {
-      removeElements(ctx, key, list, 0, count, 'ltrim')
+      removeRanks(ctx, key, list, 0, count, 'ltrim')
     } else {
       list.removeRange(to, count)
-      removeElements(ctx, key, list, 0, from, 'ltrim')
+      removeRanks(ctx, key, list, 0, from, 'ltrim')
     }
     if (kept < count) ctx.changed(count - kept)
   },
@@ -76,7 +76,7 @@ const lrem = defineListCommand({
     ctx.reply.integer(removed)
     if (removed === 0) return
     ctx.changed(removed)
-    settleRemoval(ctx, key, list, 'lrem')
+    settleRemoval(ctx, key, list, 'l', 'lrem')
   },
 })
 
@@ -88,21 +88,14 @@ const linsert = defineListCommand({
   since: '2.2.0',
   summary: 'Inserts an element before or after the first one that has a given value.',
   complexity: 'O(N) for N elements before the one looked for',
-  parse(args: Args) {
-    const key = args.key()
-    const after = args.take('AFTER')
-    if (!after && !args.take('BEFORE')) throw new ReplyError(replyErrors.syntax)
-    return { key, after, pivot: args.bytes() }
-  },
+  parse: args => ({ key: args.key(), after: args.choice({ AFTER: true, BEFORE: false }), pivot: args.bytes() }),
   run(ctx, { key, after, pivot }) {
     const list = listToWrite(ctx, key)
     if (list === undefined) return ctx.reply.integer(0)
     const index = list.indexOf(pivot)
     if (index === -1) return ctx.reply.integer(-1)
     list.insert(after ? index + 1 : index, ctx.request.bytes(LINSERT_VALUE))
-    ctx.changed()
-    ctx.signalModified(key)
-    ctx.notify('l', 'linsert', key)
+    commitChange(ctx, 'l', 'linsert', key)
     ctx.reply.integer(list.count)
   },
 })

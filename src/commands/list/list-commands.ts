@@ -1,10 +1,9 @@
 // All rows of the list family.
 
-import { listWaiters } from './list-blocking.js'
 import { listChangers } from './list-change.js'
-import { listMovers } from './list-move.js'
+import { blockingMovers, listMovers } from './list-move.js'
 import { listManyMovers } from './list-move-many.js'
-import { listPoppers } from './list-pop.js'
+import { blockingPoppers, listPoppers } from './list-pop.js'
 import { listPushers } from './list-push.js'
 import { listReaders } from './list-read.js'
 import type { CommandSpec } from '../table/spec.js'
@@ -15,6 +14,7 @@ export const listCommands: readonly CommandSpec<never>[] = [
   ...listReaders,
   ...listChangers,
   ...listMovers,
-  ...listWaiters,
+  ...blockingPoppers,
+  ...blockingMovers,
   ...listManyMovers,
 ]

@@ -10,14 +10,15 @@ import { takeTimeout } from '../shared/blocking-timeout.js'
 import { inBatches, reserveMove } from '../shared/move-effects.js'
 import type { Effects } from '../shared/move-effects.js'
 import { CollectionWait } from '../shared/collection-wait.js'
+import { removeRanks, settleRemoval } from '../shared/fields-store.js'
+import { announce } from '../shared/key-events.js'
 import { takePositive } from '../shared/pop-arguments.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { defineListCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
-import { MOVE_KEYS, takeMove } from './list-move.js'
+import { BLOCKING_MOVE_FLAGS, defineListMove, takeMove } from './list-move.js'
 import type { Move } from './list-move.js'
-import { createList, popEvent, push, removeElements, settleRemoval } from './list-store.js'
+import { createList, popEvent, push } from './list-store.js'
 import type { End } from './list-store.js'
 
 /** What an element takes on the heap beside its bytes, about. */
@@ -35,11 +36,9 @@ interface ManyMove extends Move {
 function takeAmount(args: Args, move: Move): ManyMove {
   if (args.remaining === 0) return { ...move, countMin: 1, countMax: 1, oneByOne: false }
   if (args.remaining !== 3) throw new ReplyError(replyErrors.syntax)
-  const isExact = args.take('EXACTLY')
-  if (!isExact && !args.take('COUNT')) throw new ReplyError(replyErrors.syntax)
+  const isExact = args.choice({ EXACTLY: true, COUNT: false })
   const count = takePositive(args, 'count')
-  const oneByOne = args.take('OBO')
-  if (!oneByOne && !args.take('BULK')) throw new ReplyError(replyErrors.syntax)
+  const oneByOne = args.choice({ OBO: true, BULK: false })
   return { ...move, countMin: isExact ? count : 1, countMax: count, oneByOne }
 }
 
@@ -47,25 +46,14 @@ function parseManyMove(args: Args): ManyMove {
   return takeAmount(args, takeMove(args))
 }
 
-interface Plan {
-  readonly source: ListValue
-  readonly target: ListValue | undefined
-  /** As they will stand in the destination, from left to right. */
-  readonly elements: readonly Buffer[]
-  readonly pushEnd: End
-  /** The same in the order in which they are pushed. */
-  readonly pushed: readonly Buffer[]
-  readonly popsFirst: boolean
-  readonly effects: Effects
-}
-
 /** Changes nothing. Undefined when there is too little to move. @throws ReplyError WRONGTYPE, OOM */
-function planMove(db: Database, move: ManyMove, replaying: boolean): Plan | undefined {
+function planMove(db: Database, move: ManyMove, replaying: boolean) {
   const { from, to, fromEnd, toEnd } = move
   const source = db.valueToWrite<ListValue>(from, 'list')
   if (source === undefined || source.count < move.countMin) return undefined
   const target = db.valueToWrite<ListValue>(to, 'list')
   const count = Math.min(move.countMax, source.count)
+  /** As they will stand in the destination, from left to right. */
   const elements = copyOfEnd(source, fromEnd, count, new WorkingMemory(replaying))
   if (move.oneByOne && fromEnd === toEnd) elements.reverse()
 
@@ -93,14 +81,11 @@ function rangeAt(list: ListValue, end: End, count: number): [from: number, to: n
 function copyOfEnd(list: ListValue, end: End, count: number, memory: WorkingMemory): Buffer[] {
   memory.charge(ELEMENT_BYTES, count)
   const elements: Buffer[] = []
-  list.visit(...rangeAt(list, end, count), false, (page, from, to) => {
-    for (let i = from; i < to; i++) {
-      const element = page.at(i)
-      memory.charge(element.length)
-      elements.push(Buffer.from(element))
-    }
-    return false
-  })
+  const copy = (element: Buffer): void => {
+    memory.charge(element.length)
+    elements.push(Buffer.from(element))
+  }
+  list.each(copy, ...rangeAt(list, end, count))
   return elements
 }
 
@@ -121,19 +106,16 @@ function tryMove(ctx: CommandContext, move: ManyMove): boolean {
   if (popsFirst) source.removeRange(...rangeAt(source, fromEnd, elements.length))
   const target = plan.target ?? createList(ctx, to)
   for (const element of plan.pushed) push(target, plan.pushEnd, element)
-  ctx.signalModified(to)
-  ctx.notify('l', toEnd === 'left' ? 'lpush' : 'rpush', to)
-  if (popsFirst) settleRemoval(ctx, from, source, popEvent(fromEnd))
-  else removeElements(ctx, from, source, ...rangeAt(source, fromEnd, elements.length), popEvent(fromEnd))
+  announce(ctx, 'l', toEnd === 'left' ? 'lpush' : 'rpush', to)
+  if (popsFirst) settleRemoval(ctx, from, source, 'l', popEvent(fromEnd))
+  else removeRanks(ctx, from, source, ...rangeAt(source, fromEnd, elements.length), popEvent(fromEnd))
   for (const effect of effects) ctx.effect(...effect)
   return true
 }
 
-const lmovem = defineListCommand({
+const lmovem = defineListMove({
   name: 'lmovem',
   arity: -5,
-  flags: Flag.Write | Flag.DenyOom | Flag.UsesReserve,
-  keys: MOVE_KEYS,
   since: '8.10.0',
   summary: 'Moves up to, or exactly, a number of elements from one list to another, and returns them.',
   complexity: 'O(N) in the elements moved',
@@ -143,11 +125,10 @@ const lmovem = defineListCommand({
   },
 })
 
-const blmovem = defineListCommand({
+const blmovem = defineListMove({
   name: 'blmovem',
   arity: -6,
-  flags: Flag.Write | Flag.DenyOom | Flag.Blocking | Flag.UsesReserve,
-  keys: MOVE_KEYS,
+  flags: BLOCKING_MOVE_FLAGS,
   since: '8.10.0',
   summary: 'As LMOVEM, and waits until the source has an element, or with EXACTLY all of them.',
   complexity: 'O(N) in the elements moved',

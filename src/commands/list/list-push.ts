@@ -1,31 +1,21 @@
 // LPUSH, RPUSH, LPUSHX, RPUSHX. Elements go from the request into the list's page without a copy between.
 
-import type { Args } from '../table/args.js'
+import { commitChange } from '../shared/key-events.js'
 import type { CommandContext } from '../table/context.js'
 import { createList, listToWrite, push } from './list-store.js'
 import type { End } from './list-store.js'
 import { defineListCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
-interface PushOptions {
-  readonly key: string
-  /** The argument that is the first element. */
-  readonly from: number
-}
+const FIRST_ELEMENT = 2
 
-function parsePush(args: Args): PushOptions {
-  return { key: args.key(), from: args.at }
-}
-
-function runPush(ctx: CommandContext, { key, from }: PushOptions, end: End, create: boolean): void {
+function runPush(ctx: CommandContext, key: string, end: End, create: boolean): void {
   const found = listToWrite(ctx, key)
   if (found === undefined && !create) return ctx.reply.integer(0)
   const list = found ?? createList(ctx, key)
   const { request } = ctx
-  for (let i = from; i < request.argc; i++) push(list, end, request.bytes(i))
-  ctx.changed(request.argc - from)
-  ctx.signalModified(key)
-  ctx.notify('l', end === 'left' ? 'lpush' : 'rpush', key)
+  for (let i = FIRST_ELEMENT; i < request.argc; i++) push(list, end, request.bytes(i))
+  commitChange(ctx, 'l', end === 'left' ? 'lpush' : 'rpush', key, request.argc - FIRST_ELEMENT)
   ctx.reply.integer(list.count)
 }
 
@@ -38,8 +28,8 @@ function pushCommand(name: string, since: string, summary: string, end: End, cre
     since,
     summary,
     complexity: 'O(1) for each element',
-    parse: parsePush,
-    run: (ctx, options: PushOptions) => runPush(ctx, options, end, create),
+    parse: args => args.key(),
+    run: (ctx, key) => runPush(ctx, key, end, create),
   })
 }
 

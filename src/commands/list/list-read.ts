@@ -3,24 +3,16 @@
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { WorkingMemory, NUMBER_BYTES } from '../../base/working-memory.js'
 import type { ListValue } from '../../types/list/list-value.js'
+import { countRow } from '../shared/collection-rows.js'
 import type { Args } from '../table/args.js'
 import { absolute, listAt } from './list-store.js'
-import { writeRange } from './list-pop.js'
 import { LONG_REPLY_BYTES, ReadReply } from '../shared/long-reply.js'
+import { writeValue } from '../shared/reply-fields.js'
 import { defineListCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { tryParse, unwrap } from '../stream/arguments.js'
 
-const llen = defineListCommand({
-  name: 'llen',
-  arity: 2,
-  flags: Flag.ReadOnly | Flag.Fast,
-  keys: keysAt(['RO'], 1),
-  summary: 'Number of elements in a list.',
-  complexity: 'O(1)',
-  parse: (args: Args) => args.key(),
-  run: (ctx, key) => ctx.reply.integer(listAt(ctx, key)?.count ?? 0),
-})
+const llen = defineListCommand(countRow('llen', 'Number of elements in a list.', listAt))
 
 const lindex = defineListCommand({
   name: 'lindex',
@@ -64,7 +56,7 @@ const lrange = defineListCommand({
     const isLong = length * (list.contentBytes / count) > LONG_REPLY_BYTES && ctx.mayStream
     const read = isLong ? list.longRead(from, to) : undefined
     if (read !== undefined) ctx.stream(new ReadReply(read, reply => value => reply.bulk(value)))
-    else writeRange(ctx.reply, list, from, to, false)
+    else list.each(value => ctx.reply.bulk(value), from, to)
   },
 })
 
@@ -75,25 +67,18 @@ const COUNT_NEGATIVE = "ERR COUNT can't be negative"
 const MAXLEN_NEGATIVE = "ERR MAXLEN can't be negative"
 const RANK_MIN = -(2n ** 63n)
 
-interface PositionOptions {
-  readonly key: string
-  readonly value: Buffer
-  /** Matches passed over, and whether the search begins at the tail. */
-  skip: number
-  backwards: boolean
-  /** Matches wanted; undefined for the first alone, as a number and not an array. */
-  count: number | undefined
-  /** Elements looked at. */
-  lengthMax: number
-}
+type PositionOptions = ReturnType<typeof parsePosition>
 
-function parsePosition(args: Args): PositionOptions {
-  const options: PositionOptions = {
+function parsePosition(args: Args) {
+  const options = {
     key: args.key(),
     value: args.bytes(),
+    /** Matches passed over, and whether the search begins at the tail. */
     skip: 0,
     backwards: false,
-    count: undefined,
+    /** Matches wanted; undefined for the first alone, as a number and not an array. */
+    count: undefined as number | undefined,
+    /** Elements looked at. */
     lengthMax: Infinity,
   }
   while (args.remaining > 1) {
@@ -122,23 +107,12 @@ function positionsIn(list: ListValue, { value, skip, backwards, count, lengthMax
   const from = backwards ? Math.max(length - lengthMax, 0) : 0
   const to = backwards ? length : Math.min(lengthMax, length)
   const found: number[] = []
-  let before = backwards ? to : from
   let toSkip = skip
   const budget = new WorkingMemory()
-  list.visit(from, to, backwards, (page, first, end) => {
-    const chunks = end - first
-    if (backwards) before -= chunks
-    for (let k = 0; k < chunks && found.length < wanted; k++) {
-      const i = backwards ? chunks - 1 - k : k
-      if (!page.is(first + i, value)) continue
-      if (toSkip > 0) toSkip--
-      else {
-        budget.charge(NUMBER_BYTES)
-        found.push(before + i)
-      }
-    }
-    if (!backwards) before += chunks
-    return found.length >= wanted
+  list.eachEqual(value, from, to, backwards, index => {
+    if (toSkip-- > 0) return false
+    budget.charge(NUMBER_BYTES)
+    return found.push(index) >= wanted
   })
   return found
 }
@@ -155,14 +129,7 @@ const lpos = defineListCommand<PositionOptions>({
   run(ctx, options) {
     const list = listAt(ctx, options.key)
     const found = list === undefined ? [] : positionsIn(list, options)
-    if (options.count !== undefined) {
-      ctx.reply.array(found.length)
-      for (const index of found) ctx.reply.integer(index)
-    } else if (found.length > 0) {
-      ctx.reply.integer(found[0])
-    } else {
-      ctx.reply.nullBulk()
-    }
+    writeValue(ctx.reply, options.count === undefined ? found.at(0) : found)
   },
 })
 

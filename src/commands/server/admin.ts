@@ -15,23 +15,11 @@ import { slowlogCommand } from './slowlog.js'
 import { defineServerCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
-interface Shutdown {
-  readonly save: boolean
-  readonly now: boolean
-  readonly force: boolean
-  readonly abort: boolean
-}
+const SHUTDOWN_WORDS = { SAVE: 'save', NOSAVE: 'nosave', NOW: 'now', FORCE: 'force', ABORT: 'abort' } as const
 
-function parseShutdown(args: Args): Shutdown {
+function parseShutdown(args: Args) {
   const given = { save: false, nosave: false, now: false, force: false, abort: false }
-  while (args.remaining > 0) {
-    if (args.take('SAVE')) given.save = true
-    else if (args.take('NOSAVE')) given.nosave = true
-    else if (args.take('NOW')) given.now = true
-    else if (args.take('FORCE')) given.force = true
-    else if (args.take('ABORT')) given.abort = true
-    else throw new ReplyError(replyErrors.syntax)
-  }
+  while (args.remaining > 0) given[args.choice(SHUTDOWN_WORDS)] = true
   const others = given.save || given.nosave || given.now || given.force
   if ((given.save && given.nosave) || (given.abort && others)) throw new ReplyError(replyErrors.syntax)
   return { save: !given.nosave, now: given.now, force: given.force, abort: given.abort }
@@ -65,7 +53,6 @@ export const serverCommands: readonly CommandSpec<never>[] = [
     flags: Flag.Loading | Flag.Stale | Flag.Fast,
     since: '2.6.0',
     summary: "The server's clock: Unix seconds, then microseconds of the second.",
-    complexity: 'O(1)',
     tips: ['nondeterministic_output'],
     run({ reply, server }) {
       const us = server.clock.nowUs()
@@ -80,7 +67,6 @@ export const serverCommands: readonly CommandSpec<never>[] = [
     flags: Flag.ReadOnly | Flag.Fast,
     since: '5.0.0',
     summary: 'The versions.',
-    complexity: 'O(1)',
     run: ({ reply, server }) =>
       reply.verbatim('txt', `Millrace ${MILLRACE_VERSION}. Redis ver. ${server.config.values.reportedRedisVersion}\n`),
   }),

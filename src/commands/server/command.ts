@@ -2,14 +2,12 @@
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { globMatch } from '../../base/glob.js'
-import type { Request } from '../../resp/request.js'
 import type { Args } from '../table/args.js'
-import { categoriesOf, writeDocs, writeInfo } from '../table/command-info.js'
+import { categoriesOf, writeDocs, writeInfo, writeWords } from '../table/command-info.js'
 import type { CommandContext } from '../table/context.js'
 import { helpRow } from '../shared/help.js'
 import { innerRequest } from '../shared/inner-request.js'
 import { flagsIn, keyPlaces } from '../table/key-access.js'
-import type { KeyPlace } from '../table/key-access.js'
 import { Flag, withDefaults } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import type { CommandTable } from '../table/table.js'
@@ -24,46 +22,33 @@ function visible(table: CommandTable): CommandSpec<never>[] {
   return table.commands.flatMap(spec => [spec, ...(spec.subcommands ?? [])])
 }
 
-type Filter = { by: 'aclcat' | 'pattern' | 'module'; word: string } | undefined
+type Filter = (spec: CommandSpec<never>) => boolean
 
 function parseFilter(args: Args): Filter {
-  if (args.remaining === 0) return undefined
+  if (args.remaining === 0) return () => true
   if (args.remaining !== 3 || !args.take('FILTERBY')) throw new ReplyError(replyErrors.syntax)
-  for (const by of ['aclcat', 'pattern', 'module'] as const) {
-    if (args.take(by.toUpperCase())) return { by, word: args.text() }
-  }
-  throw new ReplyError(replyErrors.syntax)
+  const [by, word] = [args.choice({ ACLCAT: 'category', PATTERN: 'pattern', MODULE: 'module' }), args.text()]
+  if (by === 'category') return spec => categoriesOf(spec).includes(word.toLowerCase())
+  return spec => by === 'pattern' && globMatch(word, spec.name, true)
 }
 
-function passes(spec: CommandSpec<never>, filter: Filter): boolean {
-  if (filter === undefined) return true
-  if (filter.by === 'aclcat') return categoriesOf(spec).includes(filter.word.toLowerCase())
-  return filter.by === 'pattern' && globMatch(filter.word, spec.name, true)
-}
-
-interface Inner {
-  readonly spec: CommandSpec<never>
-  readonly request: Request
-}
-
-/** The command that follows COMMAND GETKEYS, as a request of its own. */
-function innerCommand(ctx: CommandContext): Inner {
-  const request = innerRequest(ctx.request, 2, ctx.server.table.renames)
-  const command = ctx.server.table.lookup(request)
+/** The keys of the command that follows COMMAND GETKEYS. @throws ReplyError when it has none although it needs one */
+function replyKeys({ reply, server, request: outer }: CommandContext, withFlags: boolean): void {
+  const request = innerRequest(outer, 2, server.table.renames)
+  const command = server.table.lookup(request)
   if (command === undefined || command.flags & Flag.Internal) throw new ReplyError('ERR Invalid command specified')
-  const spec = command.spec as unknown as CommandSpec<never>
-  if (spec.keys.length === 0) throw new ReplyError('ERR The command has no key arguments')
+  if (command.spec.keys.length === 0) throw new ReplyError('ERR The command has no key arguments')
   if (!command.takes(request.argc)) throw new ReplyError('ERR Invalid number of arguments specified for command')
-  return { spec, request }
-}
-
-/** The keys of the inner command. @throws ReplyError when it has none although it needs one */
-function placesOf({ spec, request }: Inner): KeyPlace[] {
-  const places = keyPlaces(spec, request)
-  if (places.length === 0 && !(spec.flags & Flag.NoMandatoryKeys)) {
+  const places = keyPlaces(command.spec, request)
+  if (places.length === 0 && !(command.flags & Flag.NoMandatoryKeys)) {
     throw new ReplyError('ERR Invalid arguments specified for command')
   }
-  return places
+  reply.array(places.length)
+  for (const { at, key } of places) {
+    if (withFlags) reply.array(2)
+    reply.bulk(request.bytes(at))
+    if (withFlags) writeWords(reply, flagsIn(key, request))
+  }
 }
 
 const subcommands: readonly CommandSpec<never>[] = [
@@ -83,7 +68,7 @@ const subcommands: readonly CommandSpec<never>[] = [
     tips: TIPS,
     parse: parseFilter,
     run({ reply, server }, filter) {
-      const chosen = visible(server.table).filter(spec => passes(spec, filter))
+      const chosen = visible(server.table).filter(filter)
       reply.array(chosen.length)
       for (const spec of chosen) reply.latin1(spec.name)
     },
@@ -118,12 +103,7 @@ const subcommands: readonly CommandSpec<never>[] = [
     arity: -3,
     summary: 'The keys of a whole command.',
     complexity: 'O(N) in the number of arguments',
-    run(ctx) {
-      const inner = innerCommand(ctx)
-      const places = placesOf(inner)
-      ctx.reply.array(places.length)
-      for (const { at } of places) ctx.reply.bulk(inner.request.bytes(at))
-    },
+    run: ctx => replyKeys(ctx, false),
   }),
   defineIntrospectionCommand({
     name: 'command|getkeysandflags',
@@ -131,18 +111,7 @@ const subcommands: readonly CommandSpec<never>[] = [
     since: '7.0.0',
     summary: 'The keys of a whole command with what it does to each.',
     complexity: 'O(N) in the number of arguments',
-    run(ctx) {
-      const inner = innerCommand(ctx)
-      const places = placesOf(inner)
-      ctx.reply.array(places.length)
-      for (const { at, key } of places) {
-        const flags = flagsIn(key, inner.request)
-        ctx.reply.array(2)
-        ctx.reply.bulk(inner.request.bytes(at))
-        ctx.reply.set(flags.length)
-        for (const flag of flags) ctx.reply.status(flag)
-      }
-    },
+    run: ctx => replyKeys(ctx, true),
   }),
   helpRow('command', 'connection', [
     ['(no subcommand)', 'As COMMAND INFO without names.'],

@@ -10,11 +10,11 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { isLocal } from '../shared/local-client.js'
 import { defineContainer } from '../shared/container.js'
-import { Flag, withDefaults } from '../table/spec.js'
+import { Flag, thenOk, withDefaults } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
 const FLAGS = Flag.Admin | Flag.NoScript | Flag.Loading | Flag.Stale
-const defineConfigCommand = withDefaults({ flags: FLAGS, group: 'server', since: '2.0.0' })
+const defineConfigCommand = withDefaults({ flags: FLAGS, group: 'server', since: '2.0.0', complexity: 'O(1)' })
 
 /** Directives whose change opens sockets, with the words of a failure. */
 const LISTENING = new Map([
@@ -110,7 +110,6 @@ const subcommands: readonly CommandSpec<never>[] = [
     name: 'config|resetstat',
     arity: 2,
     summary: 'Clears the counters of INFO.',
-    complexity: 'O(1)',
     tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
     run({ reply, server }) {
       server.stats.reset()
@@ -125,12 +124,8 @@ const subcommands: readonly CommandSpec<never>[] = [
     arity: 2,
     since: '2.8.0',
     summary: 'Writes the present values into the configuration file.',
-    complexity: 'O(1)',
     tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
-    run({ reply, server }) {
-      server.config.rewrite()
-      reply.ok()
-    },
+    run: thenOk(({ server }) => server.config.rewrite()),
   }),
 ]
 
@@ -139,7 +134,6 @@ export const configCommand = defineContainer({
   group: 'server',
   since: '2.0.0',
   summary: 'Reads and changes the configuration.',
-  complexity: 'Depends on the subcommand',
   subcommands,
   help: [
     ['GET <pattern>', 'Directives that fit the glob-like pattern, with their values.'],

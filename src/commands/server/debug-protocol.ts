@@ -2,6 +2,7 @@
 
 import { ReplyError } from '../../base/errors.js'
 import type { Reply } from '../../resp/reply.js'
+import { writeField, writeValue } from '../shared/reply-fields.js'
 
 const KINDS: Record<string, (reply: Reply) => void> = {
   string: reply => reply.latin1('Hello World'),
@@ -9,10 +10,7 @@ const KINDS: Record<string, (reply: Reply) => void> = {
   double: reply => reply.double(3.141),
   bignum: reply => reply.bigNumber(1234567999999999999999999999999999999n),
   null: reply => reply.nullBulk(),
-  array(reply) {
-    reply.array(3)
-    for (let i = 0; i < 3; i++) reply.integer(i)
-  },
+  array: reply => writeValue(reply, [0, 1, 2]),
   set(reply) {
     reply.set(3)
     for (let i = 0; i < 3; i++) reply.integer(i)
@@ -27,10 +25,7 @@ const KINDS: Record<string, (reply: Reply) => void> = {
   attrib(reply) {
     if (reply.protocol > 2) {
       reply.attribute(1)
-      reply.latin1('key-popularity')
-      reply.array(2)
-      reply.latin1('key:123')
-      reply.integer(90)
+      writeField(reply, 'key-popularity', ['key:123', 90])
     }
     reply.latin1('Some real reply following the attribute')
   },
@@ -49,10 +44,8 @@ const KINDS: Record<string, (reply: Reply) => void> = {
 export function writeSample(reply: Reply, kind: string): void {
   const write = Object.hasOwn(KINDS, kind) ? KINDS[kind] : undefined
   if (write === undefined) {
-    throw new ReplyError(
-      'ERR Wrong protocol type name. Please use one of the following: ' +
-        'string|integer|double|bignum|null|array|set|map|attrib|push|verbatim|true|false',
-    )
+    const kinds = Object.keys(KINDS).join('|')
+    throw new ReplyError(`ERR Wrong protocol type name. Please use one of the following: ${kinds}`)
   }
   write(reply)
 }

@@ -11,7 +11,7 @@ import { answerWhenDone } from './durability.js'
 import { writeHelp } from '../shared/help.js'
 import type { HelpEntries } from '../shared/help.js'
 import { isLocal } from '../shared/local-client.js'
-import { defineServerCommand, Flag } from '../table/spec.js'
+import { defineServerCommand, Flag, thenOk } from '../table/spec.js'
 
 const NOT_ALLOWED =
   'ERR DEBUG command not allowed. If the enable-debug-command option is set to "local", you can run it from a local ' +
@@ -31,28 +31,16 @@ const HANDLERS: Record<string, Handler> = {
   help: { words: [0, 0], run: ({ reply }) => writeHelp(reply, 'debug', HELP) },
   sleep: {
     words: [1, 1],
-    run({ server, reply }, [seconds]) {
-      server.sleepSync(Math.max(0, Number.parseFloat(seconds) || 0))
-      reply.ok()
-    },
+    run: thenOk(({ server }, [seconds]) => server.sleepSync(Math.max(0, Number.parseFloat(seconds) || 0))),
   },
   'set-active-expire': {
     words: [1, 1],
-    run({ server, reply }, [on]) {
-      server.activeExpire = Number.parseInt(on, 10) > 0
-      reply.ok()
-    },
+    run: thenOk(({ server }, [on]) => (server.activeExpire = Number.parseInt(on, 10) > 0)),
   },
   reload: { words: [0, 3], run: reload },
   loadaof: { words: [0, 0], run: ctx => reloadFrom(ctx, false) },
   object: { words: [1, 2], run: describeObject },
-  log: {
-    words: [1, 1],
-    run({ server, reply }, [message]) {
-      server.log?.notice(`DEBUG LOG: ${message}`)
-      reply.ok()
-    },
-  },
+  log: { words: [1, 1], run: thenOk(({ server }, [message]) => server.log?.notice(`DEBUG LOG: ${message}`)) },
   error: { words: [1, 1], run: ({ reply }, [text]) => reply.error(text) },
   protocol: { words: [1, 1], run: ({ reply }, [kind]) => writeSample(reply, kind.toLowerCase()) },
   digest: { words: [0, 0], run: ({ reply, keyspace }) => reply.status(digestOfAll(keyspace)) },
@@ -65,13 +53,7 @@ const HANDLERS: Record<string, Handler> = {
     },
   },
   populate: { words: [1, 3], run: populate },
-  'config-rewrite-force-all': {
-    words: [0, 0],
-    run({ server, reply }) {
-      server.config.rewrite(true)
-      reply.ok()
-    },
-  },
+  'config-rewrite-force-all': { words: [0, 0], run: thenOk(({ server }) => server.config.rewrite(true)) },
   'quicklist-packed-threshold': {
     words: [1, 1],
     run({ reply }, [size]) {
@@ -93,10 +75,7 @@ const HANDLERS: Record<string, Handler> = {
   'change-repl-id': { words: [0, 0], run: ok },
   'set-disable-deny-scripts': {
     words: [1, 1],
-    run({ server, reply }, [word]) {
-      server.scripts.mayCallAll = Number(word) !== 0
-      reply.ok()
-    },
+    run: thenOk(({ server }, [word]) => (server.scripts.mayCallAll = Number(word) !== 0)),
   },
   'set-skip-checksum-validation': { words: [1, 1], run: ok },
   'pause-cron': { words: [1, 1], run: ok },

@@ -1,7 +1,7 @@
 // SAVE, BGSAVE, BGREWRITEAOF, SCRUB, VACUUM, LASTSAVE, WAIT, WAITAOF: what is on the device, and making it so. A
 // checkpoint takes the place of Redis' dump and of its rewritten append-only file.
 
-import { ReplyError, replyErrors } from '../../base/errors.js'
+import { ReplyError } from '../../base/errors.js'
 import { takeTimeoutMs } from '../stream/read/options.js'
 import type { CommandContext } from '../table/context.js'
 import type { WaitRequest } from '../table/replication.js'
@@ -34,14 +34,12 @@ function startCheckpoint(server: Server): void {
   checkpointOfNow(server).catch(() => undefined)
 }
 
-const NOT_ON_REPLICAS = {
-  wait: 'ERR WAIT cannot be used with replica instances. Writes to a replica are local and are not propagated.',
-  waitaof: 'ERR WAITAOF cannot be used with replica instances. Writes to a replica are local and are not propagated.',
-}
+const NOT_ON_REPLICAS = 'cannot be used with replica instances. Writes to a replica are local and are not propagated.'
 
 function wait(ctx: CommandContext, request: WaitRequest): void {
   const { replication } = ctx.server
-  if (replication.isReplica) throw new ReplyError(NOT_ON_REPLICAS[request.local === undefined ? 'wait' : 'waitaof'])
+  const name = request.local === undefined ? 'WAIT' : 'WAITAOF'
+  if (replication.isReplica) throw new ReplyError(`ERR ${name} ${NOT_ON_REPLICAS}`)
   replication.wait(ctx, request)
 }
 
@@ -59,13 +57,12 @@ export const durabilityCommands: readonly CommandSpec<never>[] = [
     arity: -1,
     flags: ADMIN,
     summary: 'Starts a checkpoint and returns at once.',
-    complexity: 'O(1)',
     parse(args) {
-      if (args.remaining === 0) return { schedule: false }
-      if (args.remaining > 1 || !args.take('SCHEDULE')) throw new ReplyError(replyErrors.syntax)
-      return { schedule: true }
+      const schedule = args.take('SCHEDULE')
+      args.end()
+      return schedule
     },
-    run({ reply, server }, { schedule }) {
+    run({ reply, server }, schedule) {
       const running = server.durability.checkpoints.running
       if (running && !schedule) throw new ReplyError('ERR Background save already in progress')
       startCheckpoint(server)
@@ -77,7 +74,6 @@ export const durabilityCommands: readonly CommandSpec<never>[] = [
     arity: 1,
     flags: ADMIN,
     summary: 'Starts a checkpoint, after which the older journal segments are deleted.',
-    complexity: 'O(1)',
     run({ reply, server }) {
       startCheckpoint(server)
       reply.status('Background append only file rewriting started')
@@ -89,7 +85,6 @@ export const durabilityCommands: readonly CommandSpec<never>[] = [
     flags: ADMIN | Flag.Stale,
     since: '7.0.0',
     summary: 'Starts a fast background check of the store for corruption. INFO storage shows the result.',
-    complexity: 'O(1)',
     run({ reply, server }) {
       server.integrity?.requestScrub()
       reply.status('Background scrub started')
@@ -114,7 +109,6 @@ export const durabilityCommands: readonly CommandSpec<never>[] = [
     flags: Flag.Loading | Flag.Stale | Flag.Fast,
     categories: ['admin', 'dangerous'],
     summary: 'Unix time of the last checkpoint.',
-    complexity: 'O(1)',
     tips: ['nondeterministic_output'],
     run: ({ reply, server }) => reply.integer(Math.floor(server.durability.checkpoints.lastMs / 1000)),
   }),
@@ -125,7 +119,6 @@ export const durabilityCommands: readonly CommandSpec<never>[] = [
     categories: ['connection'],
     since: '3.0.0',
     summary: 'Waits until a number of replicas have journaled everything executed before.',
-    complexity: 'O(1)',
     tips: ['request_policy:all_shards', 'response_policy:agg_min'],
     parse: args => ({ replicas: args.integer(), timeoutMs: takeTimeoutMs(args) }),
     run: wait,
@@ -137,7 +130,6 @@ export const durabilityCommands: readonly CommandSpec<never>[] = [
     categories: ['connection'],
     since: '7.2.0',
     summary: 'Waits until everything executed before is on the device: the count of local copies, then of replicas.',
-    complexity: 'O(1)',
     tips: ['request_policy:all_shards', 'response_policy:agg_min'],
     parse(args): WaitRequest {
       const local = args.integer()

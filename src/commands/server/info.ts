@@ -166,7 +166,6 @@ export const infoCommand = defineServerCommand({
   flags: Flag.Loading | Flag.Stale,
   categories: ['dangerous'],
   summary: 'Server information and statistics, by section.',
-  complexity: 'O(1)',
   tips: ['nondeterministic_output', 'request_policy:all_shards', 'response_policy:special'],
   parse: (args: Args) => args.texts().map(name => name.toLowerCase()),
   run({ reply, server, activity }, names) {

@@ -6,7 +6,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineContainer } from '../shared/container.js'
 import { latencyGraph } from './latency-graph.js'
-import type { LatencyMonitor, Server } from '../table/server.js'
+import type { Server } from '../table/server.js'
 import { Flag, withDefaults } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
@@ -15,6 +15,7 @@ const defineLatencyCommand = withDefaults({
   group: 'server',
   since: '2.8.13',
   tips: ['nondeterministic_output', 'request_policy:all_nodes', 'response_policy:special'],
+  complexity: 'O(1)',
 })
 
 function latest({ reply, server }: CommandContext): void {
@@ -24,10 +25,6 @@ function latest({ reply, server }: CommandContext): void {
     const last = samples[samples.length - 1]
     writeValue(reply, [name, last[0], last[1], maxMs])
   }
-}
-
-function history({ reply, server }: CommandContext, event: string): void {
-  writeValue(reply, server.latency.events.get(event)?.samples ?? [])
 }
 
 function graph({ reply, server }: CommandContext, event: string): void {
@@ -61,9 +58,8 @@ function measured(server: Server, asked: readonly string[]): string[] {
 }
 
 function histogram({ reply, server }: CommandContext, asked: readonly string[]): void {
-  const latency: LatencyMonitor = server.latency
   const found = measured(server, asked).flatMap(name => {
-    const counted = latency.histogram(name)
+    const counted = server.latency.histogram(name)
     return counted === undefined ? [] : [{ name, counted }]
   })
   reply.map(found.length)
@@ -85,22 +81,19 @@ const subcommands: readonly CommandSpec<never>[] = [
     name: 'latency|latest',
     arity: 2,
     summary: 'The last and the worst sample of each event.',
-    complexity: 'O(1)',
     run: latest,
   }),
   defineLatencyCommand({
     name: 'latency|history',
     arity: 3,
     summary: 'The samples of an event.',
-    complexity: 'O(1)',
     parse: args => args.text(),
-    run: history,
+    run: ({ reply, server }, event) => writeValue(reply, server.latency.events.get(event)?.samples ?? []),
   }),
   defineLatencyCommand({
     name: 'latency|graph',
     arity: 3,
     summary: 'The samples of an event as a drawing in text.',
-    complexity: 'O(1)',
     parse: args => args.text(),
     run: graph,
   }),
@@ -108,7 +101,6 @@ const subcommands: readonly CommandSpec<never>[] = [
     name: 'latency|reset',
     arity: -2,
     summary: 'Clears the samples of the named events, or all.',
-    complexity: 'O(1)',
     tips: ['request_policy:all_nodes', 'response_policy:agg_sum'],
     parse: (args: Args) => args.texts(),
     run: ({ reply, server }, events) => reply.integer(server.latency.reset(events)),
@@ -117,7 +109,6 @@ const subcommands: readonly CommandSpec<never>[] = [
     name: 'latency|doctor',
     arity: 2,
     summary: 'A readable report of latency events.',
-    complexity: 'O(1)',
     run: ({ reply, server }) => reply.verbatim('txt', report(server)),
   }),
   defineLatencyCommand({
@@ -136,7 +127,6 @@ export const latencyCommand = defineContainer({
   group: 'server',
   since: '2.8.13',
   summary: 'Spikes, and how long commands take.',
-  complexity: 'Depends on the subcommand',
   subcommands,
   help: [
     ['DOCTOR', 'A readable report of latency events.'],

@@ -3,30 +3,13 @@
 
 import type { Server } from '../table/server.js'
 
-export interface MemoryFigures {
-  readonly used: number
-  readonly rss: number
-  readonly peak: number
-  readonly startup: number
-  /** As MemoryParts.breakdown. */
-  readonly breakdown: Readonly<Record<string, number>>
-  /** Redis' fields of MEMORY STATS, in its order. */
-  readonly stats: Readonly<Record<string, number>>
-}
-
 /** Highest reading per server: the engine keeps none. */
 const peaks = new WeakMap<Server, { peak: number; startup: number }>()
 
-interface MemorySample extends NodeJS.MemoryUsage, Pick<MemoryFigures, 'breakdown'> {
-  /** Bytes of all clients. */
-  readonly clients: number
-  /** The part of `clients` that is unsent replies. */
-  readonly output: number
-}
-
 /** What the kernel, V8 and each client say, which takes far longer to ask than the server's own counts. */
-export function sampleMemory(server: Server): MemorySample {
+export function sampleMemory(server: Server) {
   let clients = 0
+  /** The part of `clients` that is unsent replies. */
   let output = 0
   for (const session of server.sessions()) {
     clients += session.memoryBytes
@@ -40,7 +23,7 @@ export function memoryFigures(
   server: Server,
   fields = server.infoFields?.(),
   { rss, heapUsed, heapTotal, external, clients, output, breakdown } = sampleMemory(server),
-): MemoryFigures {
+) {
   const known = fields?.get('used_memory')
   const used = typeof known === 'number' ? known : heapUsed + external
   const seen = peaks.getOrInsert(server, { peak: used, startup: used })
@@ -49,7 +32,8 @@ export function memoryFigures(
   const keys = server.keyspace.databases.reduce((sum, db) => sum + db.size, 0)
   const dataset = Math.max(0, used - Math.min(seen.startup, used) - clients)
   const resident = breakdown.used_memory_anon ?? rss
-  const stats = {
+  /** Redis' fields of MEMORY STATS, in its order. */
+  const stats: Readonly<Record<string, number>> = {
     'peak.allocated': seen.peak,
     'total.allocated': used,
     'startup.allocated': seen.startup,
@@ -91,7 +75,10 @@ export function memoryFigures(
 }
 
 /** Ours, behind those of Redis: where the data are, in memory and on the disk. */
-export function ownStats({ durability, longReplies }: Server, { breakdown }: MemoryFigures): Record<string, number> {
+export function ownStats(
+  { durability, longReplies }: Server,
+  { breakdown }: ReturnType<typeof memoryFigures>,
+): Record<string, number> {
   const figures = durability.figures()
   return {
     'pages.cached.bytes': figures.cachedBytes,

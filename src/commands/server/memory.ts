@@ -1,22 +1,18 @@
 // MEMORY. Figures are estimates of the JavaScript engine's heap and of what the store reports; names are Redis'.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import { diagnosis } from './memory-doctor.js'
-import type { DoctorFigures } from './memory-doctor.js'
+import { diagnosis, doctorFigures } from './memory-doctor.js'
 import { memoryFigures, ownStats } from './memory-figures.js'
 import { defineContainer } from '../shared/container.js'
 import { writeMap } from '../shared/reply-fields.js'
-import { Flag, keysAt, withDefaults } from '../table/spec.js'
+import { Flag, keysAt, thenOk, withDefaults } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import type { Server } from '../table/server.js'
 
-const defineMemoryCommand = withDefaults({ flags: 0, group: 'server', since: '4.0.0' })
+const defineMemoryCommand = withDefaults({ flags: 0, group: 'server', since: '4.0.0', complexity: 'O(1)' })
 const TIPS = ['nondeterministic_output', 'request_policy:all_shards', 'response_policy:special']
 
-/** Engine and code, about. */
-const BASE_BYTES = 60 * 1024 * 1024
 /** What a key costs in the directory beside its name, at most. */
 const KEY_BYTES = 64
 
@@ -51,40 +47,6 @@ function stats({ reply, server }: CommandContext): void {
   }
 }
 
-function doctorFigures(server: Server): DoctorFigures {
-  const { used, stats } = memoryFigures(server)
-  const { values } = server.config
-  const store = server.durability.figures()
-  const fields = server.infoFields?.()
-  let clients = 0
-  for (const session of server.sessions()) if (!session.closing) clients++
-  return {
-    usedBytes: used,
-    maxmemory: values.maxmemory,
-    rssBytes: stats['allocator.resident'],
-    baseBytes: BASE_BYTES,
-    clientsBytes: stats['clients.normal'],
-    clients,
-    luaBytes: stats['lua.caches'] + stats['functions.caches'],
-    cachedBytes: store.cachedBytes,
-    cacheBytesMax: store.cacheLimitBytes,
-    coldReads: store.coldReadsFetched + store.coldReadsAtOnce,
-    lookups: server.stats.keyspaceHits,
-    pinnedBytes: server.longReplies.pinnedBytes,
-    dirtyBytes: store.dirtyBytes,
-    dirtyBytesDue: values.checkpointDirtyBytes,
-    checkpointOk: server.durability.checkpoints.lastOk,
-    writeFault: server.durability.writeFault ?? server.durability.disk.refusal('growth', 0),
-    journalBytes: store.journalBytes,
-    journalBytesDue: values.journalMaxBytes,
-    retiredObjects: store.retiredObjects,
-    fileBytes: store.fileBytes,
-    reclaimableBytes: store.reclaimableBytes,
-    returnedBytes: store.storeReturnedBytes,
-    corruptRows: Number(fields?.get('damaged_pieces') ?? 0),
-  }
-}
-
 const subcommands: readonly CommandSpec<never>[] = [
   defineMemoryCommand({
     name: 'memory|usage',
@@ -100,7 +62,6 @@ const subcommands: readonly CommandSpec<never>[] = [
     name: 'memory|stats',
     arity: 2,
     summary: 'Where the memory of the server goes.',
-    complexity: 'O(1)',
     tips: TIPS,
     run: stats,
   }),
@@ -118,16 +79,12 @@ const subcommands: readonly CommandSpec<never>[] = [
     summary: 'Collects garbage and returns free memory to the system within a second or so.',
     complexity: 'O(N) in the number of keys and cached pages',
     tips: ['request_policy:all_shards', 'response_policy:all_succeeded'],
-    run({ reply, server }) {
-      server.memory?.purge()
-      reply.ok()
-    },
+    run: thenOk(({ server }) => server.memory?.purge()),
   }),
   defineMemoryCommand({
     name: 'memory|malloc-stats',
     arity: 2,
     summary: "The JavaScript engine's own figures.",
-    complexity: 'O(1)',
     tips: TIPS,
     run({ reply }) {
       const lines = Object.entries(process.memoryUsage()).map(([name, bytes]) => `${name}: ${bytes}\n`)
@@ -141,7 +98,6 @@ export const memoryCommand = defineContainer({
   group: 'server',
   since: '4.0.0',
   summary: 'Memory of keys and of the server.',
-  complexity: 'Depends on the subcommand',
   subcommands,
   help: [
     ['DOCTOR', 'What stands out about memory and disk, and what would help.'],

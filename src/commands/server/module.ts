@@ -12,7 +12,6 @@ const subcommands: readonly CommandSpec<never>[] = [
     flags: Flag.Admin | Flag.NoScript,
     since: '4.0.0',
     summary: 'The loaded modules: none.',
-    complexity: 'O(1)',
     tips: ['nondeterministic_output_order'],
     run: ctx => ctx.reply.array(0),
   }),
@@ -23,7 +22,6 @@ export const moduleCommand = defineContainer({
   group: 'server',
   since: '4.0.0',
   summary: 'Tells that no modules are loaded.',
-  complexity: 'Depends on the subcommand',
   subcommands,
   help: [['LIST', 'The loaded modules: none.']],
 })

@@ -2,7 +2,8 @@
 
 import { ReplyError } from '../../base/errors.js'
 import { defineContainer } from '../shared/container.js'
-import { Flag, withDefaults } from '../table/spec.js'
+import { writeValue } from '../shared/reply-fields.js'
+import { Flag, thenOk, withDefaults } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
 const FLAGS = Flag.Admin | Flag.Loading | Flag.Stale
@@ -26,17 +27,10 @@ const subcommands: readonly CommandSpec<never>[] = [
     run({ reply, server }, count) {
       const { entries } = server.slowlog
       const shown = count < 0 ? entries : entries.slice(0, count)
-      reply.array(shown.length)
-      for (const entry of shown) {
-        reply.array(6)
-        reply.integer(entry.id)
-        reply.integer(entry.timeS)
-        reply.integer(entry.durationUs)
-        reply.array(entry.args.length)
-        for (const arg of entry.args) reply.bulk(arg)
-        reply.latin1(entry.address)
-        reply.latin1(entry.name)
-      }
+      const rows = shown.map(({ id, timeS, durationUs, args, address, name }) => {
+        return [id, timeS, durationUs, args.map(arg => arg.latin1Slice()), address, name]
+      })
+      writeValue(reply, rows)
     },
   }),
   defineSlowlogCommand({
@@ -53,10 +47,7 @@ const subcommands: readonly CommandSpec<never>[] = [
     summary: 'Clears all entries.',
     complexity: 'O(N) in the number of entries',
     tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
-    run({ reply, server }) {
-      server.slowlog.reset()
-      reply.ok()
-    },
+    run: thenOk(({ server }) => server.slowlog.reset()),
   }),
 ]
 
@@ -65,7 +56,6 @@ export const slowlogCommand = defineContainer({
   group: 'server',
   since: '2.2.12',
   summary: 'The log of slow commands.',
-  complexity: 'Depends on the subcommand',
   subcommands,
   help: [
     [

@@ -87,7 +87,6 @@ export const syncCommands: readonly CommandSpec<never>[] = [
     flags: Flag.Admin | Flag.NoScript | Flag.Loading | Flag.Stale | Flag.AllowBusy,
     since: '3.0.0',
     summary: "A replica's options and acknowledgements.",
-    complexity: 'O(1)',
     run: replconf,
   }),
   defineServerCommand({

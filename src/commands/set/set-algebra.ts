@@ -6,19 +6,20 @@ import { LargeMap } from '../../base/large-map.js'
 import { MAP_ENTRY_BYTES, WorkingMemory, STRING_BYTES } from '../../base/working-memory.js'
 import { SetValue } from '../../types/set/set-value.js'
 import type { Args } from '../table/args.js'
-import { notifyOverwrite } from '../shared/overwrite-events.js'
-import { reserveValue } from '../shared/room.js'
 import { takePositive } from '../shared/pop-arguments.js'
 import type { CommandContext } from '../table/context.js'
 import { parseKeys } from '../keys/keys.js'
+import { storeResult } from '../shared/fields-store.js'
 import { integersMax, setAt } from './set-store.js'
 import { countedKeys, defineSetCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
 type Sets = readonly (SetValue | undefined)[]
 
-/** Gives each member of the result once, until `take` says that it wants no more. */
-type Operation = (sets: Sets, take: (member: string) => boolean) => void
+/** Returns true when it wants no more. */
+type Take = (member: string) => boolean | void
+/** Gives each member of the result once. */
+type Operation = (sets: Sets, take: Take) => void
 
 /** Members that are taken from an extra copy of the first set rather than looked up in the others, at most. */
 const COPIED_MAX = 1_000_000
@@ -29,7 +30,7 @@ function setsAt(ctx: CommandContext, keys: readonly string[]): Sets {
   return keys.map(key => setAt(ctx, key))
 }
 
-function intersect(sets: Sets, take: (member: string) => boolean): void {
+function intersect(sets: Sets, take: Take): void {
   const present = sets.filter(set => set !== undefined)
   if (present.length < sets.length) return
   // The smallest first: each of its members is looked up in the others.
@@ -40,7 +41,7 @@ function intersect(sets: Sets, take: (member: string) => boolean): void {
   })
 }
 
-function unite(sets: Sets, take: (member: string) => boolean): void {
+function unite(sets: Sets, take: Take): void {
   const seen = new LargeMap<string, true>()
   concatenate(sets, member => {
     if (seen.get(member)) return false
@@ -50,11 +51,11 @@ function unite(sets: Sets, take: (member: string) => boolean): void {
 }
 
 /** A union with repeats, for a destination that drops them itself. */
-function concatenate(sets: Sets, take: (member: string) => boolean): void {
+function concatenate(sets: Sets, take: Take): void {
   for (const set of new Set(sets)) if (set?.some(take) === true) return
 }
 
-function subtract(sets: Sets, take: (member: string) => boolean): void {
+function subtract(sets: Sets, take: Take): void {
   const first = sets[0]
   if (first === undefined) return
   const others = sets.slice(1).filter(set => set !== undefined)
@@ -91,36 +92,20 @@ function replyResult(ctx: CommandContext, operation: Operation, keys: readonly s
   operation(setsAt(ctx, keys), member => {
     budget.charge(overhead + member.length)
     members.push(member)
-    return false
   })
   ctx.reply.set(members.length)
   for (const member of members) ctx.reply.latin1(member)
 }
 
-function storeResult(ctx: CommandContext, name: string, operation: Operation, to: string, keys: readonly string[]) {
+function store(ctx: CommandContext, name: string, operation: Operation, to: string, keys: readonly string[]) {
   const sets = setsAt(ctx, keys)
   const most = operation === subtract && leavesHashtable(sets, integersMax(ctx)) ? 0 : integersMax(ctx)
   let result: SetValue | undefined
   operation(sets, member => {
     result ??= SetValue.create(ctx.keyspace.rows)
     result.add(member, most)
-    return false
   })
-  const before = ctx.db.peek(to)?.type
-  const existed = before !== undefined
-  if (result !== undefined) {
-    reserveValue(ctx, result)
-    ctx.db.put(to, result)
-    notifyOverwrite(ctx, to, before, 'set')
-    ctx.notify('s', name, to)
-  } else if (existed) {
-    ctx.db.remove(to)
-    ctx.notify('g', 'del', to)
-  }
-  ctx.reply.integer(result?.count ?? 0)
-  if (result === undefined && !existed) return
-  ctx.changed()
-  ctx.signalModified(to)
+  storeResult(ctx, to, ctx.db.peek(to)?.type, result, name)
 }
 
 function reading(name: string, summary: string, operation: Operation): CommandSpec<never> {
@@ -146,7 +131,7 @@ function storing(name: string, summary: string, operation: Operation): CommandSp
     summary,
     complexity: 'O(N log N) in the members looked at',
     parse: (args: Args) => ({ to: args.key(), keys: parseKeys(args) }),
-    run: (ctx, { to, keys }) => storeResult(ctx, name, operation, to, keys),
+    run: (ctx, { to, keys }) => store(ctx, name, operation, to, keys),
   })
 }
 

@@ -5,26 +5,16 @@ import { randomBelow, randomRanks } from '../../base/random.js'
 import { WorkingMemory, NUMBER_BYTES, STRING_BYTES } from '../../base/working-memory.js'
 import { replyBeforeChange } from '../../resp/reply.js'
 import type { SetValue } from '../../types/set/set-value.js'
+import { parseKeyAndMembers, removalRow } from '../shared/collection-rows.js'
 import { parsePop } from '../shared/pop-arguments.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { preloadMembers, readMembersFirst, settleRemoval } from '../shared/fields-store.js'
+import { announce, commitChange } from '../shared/key-events.js'
+import { ARGUMENTS_PER_EFFECT, inBatches } from '../shared/move-effects.js'
 import { createSet, integersMax, setToWrite } from './set-store.js'
 import { defineSetCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
-
-/** Members in one journaled SREM, so that no effect becomes too long to build. */
-const MEMBERS_PER_EFFECT = 1024
-
-interface KeyAndMembers {
-  readonly key: string
-  readonly members: readonly string[]
-}
-
-export function parseKeyAndMembers(args: Args): KeyAndMembers {
-  const key = args.key()
-  return { key, members: args.texts() }
-}
 
 const sadd = defineSetCommand({
   name: 'sadd',
@@ -42,34 +32,11 @@ const sadd = defineSetCommand({
     let added = 0
     for (let i = 0; i < members.length; i++) if (set.add(members[i], most)) added++
     ctx.reply.integer(added)
-    if (added === 0) return
-    ctx.changed(added)
-    ctx.signalModified(key)
-    ctx.notify('s', 'sadd', key)
+    if (added > 0) commitChange(ctx, 's', 'sadd', key, added)
   },
 })
 
-const srem = defineSetCommand({
-  name: 'srem',
-  arity: -3,
-  flags: Flag.Write | Flag.Fast | Flag.Frees,
-  keys: keysAt(['RW', 'delete'], 1),
-  summary: 'Removes members from a set and returns how many there were.',
-  complexity: 'O(log N) for each member',
-  parse: parseKeyAndMembers,
-  preload: (db, { key, members }) => preloadMembers(db, key, members),
-  run(ctx, { key, members }) {
-    const set = setToWrite(ctx, key)
-    if (set === undefined) return ctx.reply.integer(0)
-    readMembersFirst(set, members)
-    let removed = 0
-    for (let i = 0; i < members.length; i++) if (set.remove(members[i])) removed++
-    ctx.reply.integer(removed)
-    if (removed === 0) return
-    ctx.changed(removed)
-    settleRemoval(ctx, key, set, 's', 'srem')
-  },
-})
+const srem = defineSetCommand(removalRow('srem', 'set', 'Removes members from a set and returns how many there were.'))
 
 const smove = defineSetCommand({
   name: 'smove',
@@ -96,20 +63,11 @@ const smove = defineSetCommand({
     const target = found ?? createSet(ctx, to)
     ctx.changed()
     if (!isThere && target.add(member, integersMax(ctx))) {
-      ctx.changed()
-      ctx.signalModified(to)
-      ctx.notify('s', 'sadd', to)
+      commitChange(ctx, 's', 'sadd', to)
     }
     ctx.reply.integer(1)
   },
 })
-
-/** Journals what SPOP took as what it did. */
-function journalRemoval(ctx: CommandContext, key: string, members: readonly string[]): void {
-  for (let i = 0; i < members.length; i += MEMBERS_PER_EFFECT) {
-    ctx.effect('SREM', key, members.slice(i, i + MEMBERS_PER_EFFECT))
-  }
-}
 
 function popOne(ctx: CommandContext, key: string): void {
   const set = setToWrite(ctx, key)
@@ -131,19 +89,18 @@ function popSome(ctx: CommandContext, key: string, count: number): void {
     replyBeforeChange(ctx.reply, () => set.each(member => ctx.reply.latin1(member)))
     ctx.db.remove(key)
     ctx.effect('DEL', key)
-    ctx.signalModified(key)
-    ctx.notify('s', 'spop', key)
+    announce(ctx, 's', 'spop', key)
     ctx.notify('g', 'del', key)
     return
   }
   new WorkingMemory().charge(NUMBER_BYTES + STRING_BYTES + set.contentBytes / size, count)
   const members = set.atRanks(randomRanks(count, size))
-  const headerBytes = Math.ceil(count / MEMBERS_PER_EFFECT) * (key.length + 64)
+  const headerBytes = Math.ceil(count / ARGUMENTS_PER_EFFECT) * (key.length + 64)
   ctx.reserveEffects(members.reduce((bytes, member) => bytes + member.length + 16, headerBytes))
   ctx.reply.set(count)
   replyBeforeChange(ctx.reply, () => members.forEach(member => ctx.reply.latin1(member)))
   for (const member of members) set.remove(member)
-  journalRemoval(ctx, key, members)
+  for (const effect of inBatches('SREM', key, members)) ctx.effect(...effect)
   settleRemoval(ctx, key, set, 's', 'spop')
 }
 

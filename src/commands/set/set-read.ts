@@ -1,29 +1,17 @@
 // SCARD, SISMEMBER, SMISMEMBER, SMEMBERS, SRANDMEMBER, SSCAN.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import { randomBelow } from '../../base/random.js'
-import type { SetValue } from '../../types/set/set-value.js'
+import { countRow, parseKeyAndMembers, RANDOM_ROW, SCAN_ROW } from '../shared/collection-rows.js'
 import type { Args } from '../table/args.js'
-import type { CommandContext } from '../table/context.js'
 import { parseFieldsScan, replyScan } from '../shared/fields-scan.js'
 import { LONG_REPLY_BYTES, ReadReply } from '../shared/long-reply.js'
-import { parseKeyAndMembers } from './set-change.js'
 import { setAt } from './set-store.js'
 import { preloadMembers } from '../shared/fields-store.js'
 import { defineSetCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
-import { sampleRanks, parseRandomCount } from '../shared/random-sample.js'
+import { parseRandomCount, replyRandom } from '../shared/random-sample.js'
 
-const scard = defineSetCommand({
-  name: 'scard',
-  arity: 2,
-  flags: Flag.ReadOnly | Flag.Fast,
-  keys: keysAt(['RO'], 1),
-  summary: 'Number of members of a set.',
-  complexity: 'O(1)',
-  parse: (args: Args) => args.key(),
-  run: (ctx, key) => ctx.reply.integer(setAt(ctx, key)?.count ?? 0),
-})
+const scard = defineSetCommand(countRow('scard', 'Number of members of a set.', setAt))
 
 const sismember = defineSetCommand({
   name: 'sismember',
@@ -71,52 +59,29 @@ const smembers = defineSetCommand({
   },
 })
 
-function replyRandomMembers(ctx: CommandContext, set: SetValue, count: number): void {
-  const { reply } = ctx
-  const size = set.count
-  reply.array(count < 0 ? -count : Math.min(count, size))
-  if (count >= size) return set.each(member => reply.latin1(member))
-  sampleRanks(ctx, count, size, ranks => {
-    for (const member of set.atRanks(ranks)) reply.latin1(member)
-  })
-}
-
 const srandmember = defineSetCommand({
+  ...RANDOM_ROW,
   name: 'srandmember',
-  arity: -2,
-  flags: Flag.ReadOnly,
-  keys: keysAt(['RO', 'access'], 1),
   summary: 'Random members of a set, which stay in it.',
-  complexity: 'O(log N) for each member',
-  tips: ['nondeterministic_output'],
   parse(args: Args) {
     const key = args.key()
-    if (args.remaining === 0) return { key, count: undefined }
     if (args.remaining > 1) throw new ReplyError(replyErrors.syntax)
-    return { key, count: parseRandomCount(args) }
+    return { key, count: args.remaining === 0 ? undefined : parseRandomCount(args), inPairs: false }
   },
-  run(ctx, { key, count }) {
-    const set = setAt(ctx, key)
-    if (set === undefined) {
-      if (count === undefined) ctx.reply.nullBulk()
-      else ctx.reply.array(0)
-    } else if (count === undefined) {
-      ctx.reply.latin1(set.at(randomBelow(set.count)))
-    } else {
-      replyRandomMembers(ctx, set, count)
-    }
+  run(ctx, options) {
+    const set = setAt(ctx, options.key)
+    const write = (member: string): void => ctx.reply.latin1(member)
+    replyRandom(ctx, options, set?.count ?? 0, {
+      all: () => set!.each(write),
+      atRanks: ranks => set!.atRanks(ranks).forEach(write),
+    })
   },
 })
 
 const sscan = defineSetCommand({
+  ...SCAN_ROW,
   name: 'sscan',
-  arity: -3,
-  flags: Flag.ReadOnly,
-  keys: keysAt(['RO', 'access'], 1),
-  since: '2.8.0',
   summary: 'Iterates over the members of a set a few at a time.',
-  complexity: 'O(log N) for each call, O(N) for a whole pass',
-  tips: ['nondeterministic_output'],
   parse: parseFieldsScan,
   run(ctx, scan) {
     const set = setAt(ctx, scan.key)

@@ -13,6 +13,7 @@ interface Container extends Pick<CommandSpec, 'name' | 'group' | 'since' | 'summ
 
 export function defineContainer({ subcommands, help, ...row }: Container): CommandSpec<never> {
   return defineCommand({
+    complexity: 'Depends on the subcommand',
     ...row,
     arity: -2,
     flags: 0,

@@ -43,3 +43,8 @@ export function wholeMs(ms: number): number | bigint {
   if (Number.isSafeInteger(ms)) return ms
   return ms >= 2 ** 63 ? INT64_MAX : BigInt(ms)
 }
+
+/** At replay a past time is stored, because the removal follows in the journal. */
+export function isPast(ctx: { readonly nowMs: number; readonly replaying: boolean }, atMs: number): boolean {
+  return atMs <= ctx.nowMs && !ctx.replaying
+}

@@ -9,7 +9,7 @@ import type { CommandContext } from '../table/context.js'
 export type Effects = BulkValue[][]
 
 /** Even, so that a score stays with its member. */
-const ARGUMENTS_PER_EFFECT = 1024
+export const ARGUMENTS_PER_EFFECT = 1024
 const HEADER_BYTES = 32
 
 /** `name key arguments…`, in as many commands as that takes. */

@@ -2,6 +2,7 @@
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { Args } from '../table/args.js'
+import { takeTimeout } from './blocking-timeout.js'
 
 const MUST_BE_POSITIVE = 'ERR value is out of range, must be positive'
 
@@ -25,18 +26,27 @@ export function takePositive(args: Args, name: 'count' | 'numkeys'): number {
   return args.integerIn(1, Infinity, `ERR ${name} should be greater than 0`)
 }
 
-export interface ManyPop<End> {
+/** A pop from the first of several keys that exists. */
+export interface KeysPop<End> {
   readonly keys: readonly string[]
   readonly end: End
-  readonly count: number
+  /** Undefined for BLPOP, BZPOPMIN and their like, whose reply has one item in place of an array. */
+  readonly count?: number
+  /** Undefined for a command that does not wait. */
+  readonly timeoutMs?: number
+}
+
+/** `key [key ...] timeout` */
+export function parseBlockingPop<End>(args: Args, end: End): KeysPop<End> {
+  return { keys: args.keys(args.remaining - 1), end, timeoutMs: takeTimeout(args) }
 }
 
 /** `numkeys key [key ...] end [COUNT count]`, to the end. @throws ReplyError */
-export function parseManyPop<End>(args: Args, takeEnd: (args: Args) => End): ManyPop<End> {
+export function parseManyPop<End>(args: Args, ends: Readonly<Record<string, End>>): KeysPop<End> {
   const keyCount = takePositive(args, 'numkeys')
   if (keyCount >= args.remaining) throw new ReplyError(replyErrors.syntax)
   const keys = args.keys(keyCount)
-  const end = takeEnd(args)
+  const end = args.choice(ends)
   const count = args.remaining > 1 && args.take('COUNT') ? takePositive(args, 'count') : 1
   args.end()
   return { keys, end, count }

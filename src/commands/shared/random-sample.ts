@@ -1,9 +1,10 @@
-// Reads the count of SRANDMEMBER, HRANDFIELD and ZRANDMEMBER, and draws their ranks. A negative count allows repeats,
-// so the size of the collection does not bound the reply.
+// Reads the count of SRANDMEMBER, HRANDFIELD and ZRANDMEMBER, and draws their replies. A negative count allows
+// repeats, so the size of the collection does not bound the reply.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { WorkingMemory, NUMBER_BYTES } from '../../base/working-memory.js'
 import { randomBelow, randomRanks } from '../../base/random.js'
+import type { Reply } from '../../resp/reply.js'
 import type { CommandContext } from '../table/context.js'
 import type { Args } from '../table/args.js'
 
@@ -45,11 +46,27 @@ export function parseRandom(args: Args, pairsWord: 'WITHVALUES' | 'WITHSCORES'):
   return { key, count, inPairs }
 }
 
-/**
- * Calls `write` with batches of ranks below `size`: `count` distinct ones, or `-count` independent ones.
- * @throws ReplyError when the reply is too large
- */
-export function sampleRanks(ctx: CommandContext, count: number, size: number, write: (ranks: number[]) => void): void {
+/** Begins an array of members; with values or scores RESP3 makes pairs of them, RESP2 one flat list. */
+export function replyMembersHead(reply: Reply, count: number, inPairs: boolean): void {
+  reply.array(inPairs && reply.protocol === 2 ? count * 2 : count)
+}
+
+/** @param size 0 when there is no such key @throws ReplyError when the reply is too large */
+export function replyRandom(
+  ctx: CommandContext,
+  { count, inPairs }: RandomOptions,
+  size: number,
+  write: { all(): void; atRanks(ranks: number[]): void },
+): void {
+  if (size === 0) return count === undefined ? ctx.reply.nullBulk() : ctx.reply.array(0)
+  if (count === undefined) return write.atRanks([randomBelow(size)])
+  replyMembersHead(ctx.reply, count < 0 ? -count : Math.min(count, size), inPairs)
+  if (count >= size) write.all()
+  else sampleRanks(ctx, count, size, write.atRanks)
+}
+
+/** Calls `write` with batches of ranks below `size`: `count` distinct ones, or `-count` independent ones. */
+function sampleRanks(ctx: CommandContext, count: number, size: number, write: (ranks: number[]) => void): void {
   if (count > 0) new WorkingMemory().charge(NUMBER_BYTES, count)
   const distinct = count < 0 ? undefined : randomRanks(count, size)
   const total = Math.abs(count)

@@ -14,7 +14,7 @@ function eachRun(
   value: AnyString,
   from: number,
   to: number,
-  visit: (bytes: Buffer, first: number, end: number, at: number) => boolean,
+  visit: (bytes: Buffer, first: number, end: number, at: number) => boolean | void,
 ): void {
   if (from >= to) return
   if (!(value instanceof ChunkedString)) return void visit(value.bytes(), from, to, from)
@@ -47,32 +47,26 @@ function ofParts(
 
 /** Number of ones among bits [from, to). */
 export function countIn(value: AnyString, from: number, to: number): number {
-  return ofParts(value, from, to, (first, end) => countInPart(value, first, end)).reduce((sum, n) => sum + n, 0)
-}
-
-function countInPart(value: AnyString, from: number, to: number): number {
-  let count = 0
-  eachRun(value, from, to, (bytes, first, end) => {
-    count += countBits(bytes, first, end)
-    return false
+  const counts = ofParts(value, from, to, (partFrom, partTo) => {
+    let count = 0
+    eachRun(value, partFrom, partTo, (bytes, first, end) => void (count += countBits(bytes, first, end)))
+    return count
   })
-  return count
+  return counts.reduce((sum, count) => sum + count, 0)
 }
 
 /** Number of the first bit equal to `bit` among bits [from, to), or -1. */
 export function findIn(value: AnyString, bit: number, from: number, to: number): number {
-  const find = (first: number, end: number): number => findInPart(value, bit, first, end)
+  const find = (partFrom: number, partTo: number): number => {
+    let position = -1
+    eachRun(value, partFrom, partTo, (bytes, first, end, at) => {
+      const found = findBit(bytes, bit, first, end)
+      if (found >= 0) position = at - first + found
+      return found >= 0
+    })
+    return position
+  }
   return ofParts(value, from, to, find, position => position >= 0).at(-1) ?? -1
-}
-
-function findInPart(value: AnyString, bit: number, from: number, to: number): number {
-  let position = -1
-  eachRun(value, from, to, (bytes, first, end, at) => {
-    const found = findBit(bytes, bit, first, end)
-    if (found >= 0) position = at - first + found
-    return found >= 0
-  })
-  return position
 }
 
 /** All bytes of a value; of one in chunks a copy. */

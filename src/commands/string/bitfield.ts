@@ -4,12 +4,13 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import { int64Of } from '../../base/numbers.js'
 import { WorkingMemory } from '../../base/working-memory.js'
 import type { Request } from '../../resp/request.js'
+import { commitChange } from '../shared/key-events.js'
 import { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { BAD_OFFSET, checkOffset } from './bitmap.js'
-import { makeRaw, storeZeros, stringEntryToWrite, stringOf, stringToChange } from './string-store.js'
+import { makeRaw, storeZeros, stringAt, stringEntryToWrite, stringOf, stringToChange } from './string-store.js'
 import type { AnyString } from './string-store.js'
 
 const BAD_TYPE = 'ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.'
@@ -30,12 +31,7 @@ interface Operation extends Field {
   readonly operand: bigint
 }
 
-interface BitfieldOptions {
-  readonly key: string
-  readonly operations: readonly Operation[]
-  /** The length that the string needs for all writes; 0 if there are none. */
-  readonly writtenBytes: number
-}
+type BitfieldOptions = ReturnType<typeof parseBitfield>
 
 function parseField(args: Args): Field {
   const type = args.text()
@@ -49,10 +45,11 @@ function parseField(args: Args): Field {
   return { signed, bits, offset }
 }
 
-function parseBitfield(args: Args): BitfieldOptions {
+function parseBitfield(args: Args) {
   const key = args.key()
   const operations: Operation[] = []
   let overflow: Operation['overflow'] = 'WRAP'
+  /** The length that the string needs for all writes; 0 if there are none. */
   let writtenBytes = 0
   while (args.remaining > 0) {
     if (args.remaining > 1 && args.take('OVERFLOW')) {
@@ -75,10 +72,7 @@ function wrap({ signed, bits }: Field, integer: bigint): bigint {
 }
 
 /** The whole bytes that hold a field, as a big-endian integer in which `shift` bits follow the field. */
-function readBytes(
-  value: AnyString,
-  { offset, bits }: Field,
-): { word: bigint; shift: bigint; from: number; to: number } {
+function readBytes(value: AnyString, { offset, bits }: Field) {
   const from = Math.floor(offset / 8)
   const to = Math.ceil((offset + bits) / 8)
   let word = 0n
@@ -137,9 +131,7 @@ function runWrites(ctx: CommandContext, { key, operations, writtenBytes }: Bitfi
     changes++
   }
   if (changes === 0 && !grows) return makeRaw(ctx, entry!)
-  ctx.changed(Math.max(changes, 1))
-  ctx.signalModified(key)
-  ctx.notify('$', 'setbit', key)
+  commitChange(ctx, '$', 'setbit', key, Math.max(changes, 1))
 }
 
 /** Parses here, because a journaled command must not be refused for the memory that its operations take. */
@@ -150,8 +142,7 @@ function runBitfield(ctx: CommandContext, { readOnly }: { readOnly: boolean }): 
   const { key, operations } = options
   for (const { offset } of operations) checkOffset(ctx, offset)
   if (options.writtenBytes > 0) return runWrites(ctx, options)
-  const entry = ctx.db.findToRead(key)
-  const value = entry && stringOf(entry)
+  const value = stringAt(ctx, key)
   ctx.reply.array(operations.length)
   for (const operation of operations) ctx.reply.integer(readField(value, operation))
 }

@@ -3,32 +3,38 @@
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { combineBits } from '../../types/string/bits.js'
 import type { BitOperation } from '../../types/string/bits.js'
-import type { Args } from '../table/args.js'
 import { bytesOf, combinedChunks, countIn, findIn } from './bit-values.js'
-import { notifyOverwrite } from '../shared/overwrite-events.js'
+import { commitChange, notifyOverwrite } from '../shared/key-events.js'
 import type { CommandContext } from '../table/context.js'
 import { parseKeys } from '../keys/keys.js'
+import { Args } from '../table/args.js'
 import { Flag, keysAt, withDefaults } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import {
-  isLong,
   chunkBytes,
+  isLong,
   makeRaw,
-  storeContent,
   storeChunks,
+  storeContent,
   storeZeros,
+  stringAt,
   stringEntryToWrite,
   stringOf,
   stringToChange,
 } from './string-store.js'
+import type { AnyString } from './string-store.js'
 
 export const BAD_OFFSET = 'ERR bit offset is not an integer or out of range'
 const BAD_BIT = 'ERR bit is not an integer or out of range'
 
-const defineBitmapCommand = withDefaults({ group: 'bitmap' })
+const defineBitmapCommand = withDefaults({ group: 'bitmap', complexity: 'O(1)' })
 
 export function checkOffset(ctx: CommandContext, offset: number): void {
   if (Math.floor(offset / 8) >= ctx.settings.protoMaxBulkLen) throw new ReplyError(BAD_OFFSET)
+}
+
+function bitOf(value: AnyString | undefined, offset: number): number {
+  return ((value?.byteAt(Math.floor(offset / 8)) ?? 0) >> (7 - (offset % 8))) & 1
 }
 
 const setbit = defineBitmapCommand({
@@ -38,7 +44,6 @@ const setbit = defineBitmapCommand({
   keys: keysAt(['RW', 'access', 'update'], 1),
   since: '2.2.0',
   summary: 'Sets or clears a bit of the string value of a key and returns the old bit.',
-  complexity: 'O(1)',
   parse(args: Args) {
     const key = args.key()
     const offset = args.integerIn(0, Infinity, BAD_OFFSET)
@@ -52,18 +57,13 @@ const setbit = defineBitmapCommand({
     const before = entry === undefined ? 0 : stringOf(entry).length
     const length = Math.max(before, Math.floor(offset / 8) + 1)
     if (length > before) ctx.reserveOutput(length - before)
-    if (
-      length === before &&
-      ((stringOf(entry!).byteAt(Math.floor(offset / 8)) >> (7 - (offset % 8))) & 1) === Number(bit)
-    ) {
+    if (length === before && bitOf(stringOf(entry!), offset) === Number(bit)) {
       makeRaw(ctx, entry!)
       return ctx.reply.integer(Number(bit))
     }
     const value = entry === undefined ? storeZeros(ctx, key, length) : stringToChange(ctx, entry, length)
     const old = value.setBit(offset, Number(bit))
-    ctx.changed()
-    ctx.signalModified(key)
-    ctx.notify('$', 'setbit', key)
+    commitChange(ctx, '$', 'setbit', key)
     ctx.reply.integer(old)
   },
 })
@@ -75,13 +75,10 @@ const getbit = defineBitmapCommand({
   keys: keysAt(['RO', 'access'], 1),
   since: '2.2.0',
   summary: 'A bit of the string value of a key.',
-  complexity: 'O(1)',
   parse: (args: Args) => ({ key: args.key(), offset: args.integerIn(0, Infinity, BAD_OFFSET) }),
   run(ctx, { key, offset }) {
     checkOffset(ctx, offset)
-    const entry = ctx.db.findToRead(key)
-    const byte = entry === undefined ? 0 : stringOf(entry).byteAt(Math.floor(offset / 8))
-    ctx.reply.integer((byte >> (7 - (offset % 8))) & 1)
+    ctx.reply.integer(bitOf(stringAt(ctx, key), offset))
   },
 })
 
@@ -93,9 +90,7 @@ interface BitRange {
 }
 
 function parseUnit(args: Args): 1 | 8 {
-  if (args.remaining === 0 || args.take('BYTE')) return 8
-  if (args.take('BIT')) return 1
-  throw new ReplyError(replyErrors.syntax)
+  return args.remaining === 0 ? 8 : args.choice({ BYTE: 8, BIT: 1 })
 }
 
 /** Bits [from, to) of a string of `length` bytes; empty when from >= to. */
@@ -129,9 +124,8 @@ const bitcount = defineBitmapCommand({
   complexity: 'O(N) in the bytes looked at',
   parse: (args: Args) => ({ key: args.key(), range: parseCountRange(args) }),
   run(ctx, { key, range }) {
-    const entry = ctx.db.findToRead(key)
-    if (entry === undefined) return ctx.reply.integer(0)
-    const value = stringOf(entry)
+    const value = stringAt(ctx, key)
+    if (value === undefined) return ctx.reply.integer(0)
     const { start, end = start } = range
     if (isBeforeString(start, end)) return ctx.reply.integer(0)
     const { from, to } = bitsOf(range, value.length)
@@ -142,13 +136,9 @@ const bitcount = defineBitmapCommand({
 function parsePositionRange(args: Args): BitRange {
   if (args.remaining > 3) throw new ReplyError(replyErrors.syntax)
   const start = args.remaining > 0 ? args.integer() : 0
-  const unitAt = args.at + 1
-  if (args.remaining < 2) return { start, end: args.remaining > 0 ? args.integer() : undefined, unitBits: 8 }
+  if (args.remaining === 0) return { start, end: undefined, unitBits: 8 }
   // The unit is judged before the end.
-  const endAt = args.at
-  args.at = unitAt
-  const unitBits = parseUnit(args)
-  args.at = endAt
+  const unitBits = parseUnit(new Args(args.request, args.at + 1))
   return { start, end: args.integer(), unitBits }
 }
 
@@ -167,9 +157,8 @@ const bitpos = defineBitmapCommand({
     return { key, bit, range: parsePositionRange(args) }
   },
   run(ctx, { key, bit, range }) {
-    const entry = ctx.db.findToRead(key)
-    if (entry === undefined) return ctx.reply.integer(bit === 1 ? -1 : 0)
-    const value = stringOf(entry)
+    const value = stringAt(ctx, key)
+    if (value === undefined) return ctx.reply.integer(bit === 1 ? -1 : 0)
     const { length } = value
     const { from, to } = bitsOf(range, length)
     if (from >= to) return ctx.reply.integer(-1)
@@ -203,10 +192,7 @@ const bitop = defineBitmapCommand({
     return { operation, target, sources }
   },
   run(ctx, { operation, target, sources }) {
-    const values = sources.map(key => {
-      const entry = ctx.db.findToRead(key)
-      return entry === undefined ? undefined : stringOf(entry)
-    })
+    const values = sources.map(key => stringAt(ctx, key))
     const length = values.reduce((longest, value) => Math.max(longest, value?.length ?? 0), 0)
     const entry = ctx.db.findToWrite(target)
     if (length > 0) {
@@ -222,9 +208,7 @@ const bitop = defineBitmapCommand({
       ctx.notify('$', 'set', target)
     } else if (entry !== undefined) {
       ctx.db.remove(target)
-      ctx.changed()
-      ctx.signalModified(target)
-      ctx.notify('g', 'del', target)
+      commitChange(ctx, 'g', 'del', target)
     }
     ctx.reply.integer(length)
   },

@@ -16,7 +16,7 @@ import { Flag, keysAt, withDefaults } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { storeContent, stringOf } from './string-store.js'
 
-const defineSketchCommand = withDefaults({ group: 'hyperloglog', since: '2.8.9' })
+const defineSketchCommand = withDefaults({ group: 'hyperloglog', since: '2.8.9', complexity: 'O(1)' })
 
 function sketchOf(entry: KeyEntry | undefined): HyperLogLog {
   if (entry === undefined) return HyperLogLog.empty()
@@ -146,7 +146,6 @@ const pfdebug = defineSketchCommand({
   flags: Flag.Write | Flag.DenyOom | Flag.Admin,
   keys: keysAt(['RW', 'access'], 2),
   summary: 'Inspects or converts a HyperLogLog: ENCODING, DECODE, GETREG or TODENSE.',
-  complexity: 'O(1)',
   parse: (args: Args) => ({ word: args.text(), key: args.key() }),
   run(ctx, { word, key }) {
     const entry = ctx.db.findToWrite(key)
@@ -171,7 +170,6 @@ const pfselftest = defineSketchCommand({
   arity: 1,
   flags: Flag.Admin,
   summary: 'Checks that both HyperLogLog encodings agree and estimate within six standard errors.',
-  complexity: 'O(1)',
   run(ctx) {
     const [sparse, dense] = [HyperLogLog.empty(), HyperLogLog.empty()]
     const element = Buffer.alloc(8)

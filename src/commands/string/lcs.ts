@@ -2,22 +2,14 @@
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { commonSubsequence, commonSubsequenceBytes } from '../../types/string/common-subsequence.js'
-import type { CommonRange } from '../../types/string/common-subsequence.js'
-import { writeField, writeValue } from '../shared/reply-fields.js'
+import { writeMap } from '../shared/reply-fields.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineStringCommand, Flag, keysAt } from '../table/spec.js'
 import { tryParse, unwrap } from '../stream/arguments.js'
 import { stringOf } from './string-store.js'
 
-interface LcsOptions {
-  readonly length: boolean
-  readonly index: boolean
-  readonly matchLengths: boolean
-  readonly matchLengthMin: number
-}
-
-function parseOptions(args: Args): LcsOptions {
+function parseOptions(args: Args) {
   let length = false
   let index = false
   let matchLengths = false
@@ -33,24 +25,11 @@ function parseOptions(args: Args): LcsOptions {
   return { length, index, matchLengths, matchLengthMin }
 }
 
-const EMPTY = Buffer.alloc(0)
-
 function bytesOf(ctx: CommandContext, key: string): Buffer {
   const entry = ctx.db.findToRead(key)
-  if (entry === undefined) return EMPTY
+  if (entry === undefined) return Buffer.alloc(0)
   if (entry.type !== 'string') throw new ReplyError('ERR The specified keys must contain string values')
   return stringOf(entry).bytes()
-}
-
-function replyRanges(ctx: CommandContext, ranges: readonly CommonRange[], options: LcsOptions): void {
-  const wanted = ranges.filter(range => range.aTo - range.aFrom + 1 >= options.matchLengthMin)
-  ctx.reply.array(wanted.length)
-  for (const { aFrom, aTo, bFrom, bTo } of wanted) {
-    ctx.reply.array(options.matchLengths ? 3 : 2)
-    writeValue(ctx.reply, [aFrom, aTo])
-    writeValue(ctx.reply, [bFrom, bTo])
-    if (options.matchLengths) ctx.reply.integer(aTo - aFrom + 1)
-  }
 }
 
 export const lcs = defineStringCommand({
@@ -73,9 +52,11 @@ export const lcs = defineStringCommand({
     const common = commonSubsequence(aBytes, bBytes)
     if (options.length) return ctx.reply.integer(common.bytes.length)
     if (!options.index) return ctx.reply.bulk(common.bytes)
-    ctx.reply.map(2)
-    ctx.reply.latin1('matches')
-    replyRanges(ctx, common.ranges, options)
-    writeField(ctx.reply, 'len', common.bytes.length)
+    const matches = common.ranges.flatMap(({ aFrom, aTo, bFrom, bTo }) => {
+      const length = aTo - aFrom + 1
+      const match = [[aFrom, aTo], [bFrom, bTo], ...(options.matchLengths ? [length] : [])]
+      return length < options.matchLengthMin ? [] : [match]
+    })
+    writeMap(ctx.reply, { matches, len: common.bytes.length })
   },
 })

@@ -4,6 +4,7 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import { LongDouble, NUMBER_CHARS_MAX } from '../../base/long-double.js'
 import { counterText } from '../../base/numbers.js'
 import { LargeArgument } from '../../resp/large-argument.js'
+import { announce, commitChange } from '../shared/key-events.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineStringCommand, Flag, keysAt } from '../table/spec.js'
@@ -44,9 +45,7 @@ const append = defineStringCommand({
       if (tail instanceof LargeArgument) for (const chunk of tail.chunks) value.append(chunk)
       else value.append(typeof tail === 'string' ? Buffer.from(tail, 'latin1') : tail)
     }
-    ctx.changed()
-    ctx.signalModified(key)
-    ctx.notify('$', 'append', key)
+    commitChange(ctx, '$', 'append', key)
     ctx.reply.integer(length)
   },
 })
@@ -74,9 +73,7 @@ const setrange = defineStringCommand({
     if (offset > before) ctx.reserveOutput(length - before)
     const value = entry === undefined ? storeZeros(ctx, key, length) : stringToChange(ctx, entry, length)
     value.overwrite(offset, chunk)
-    ctx.changed()
-    ctx.signalModified(key)
-    ctx.notify('$', 'setrange', key)
+    commitChange(ctx, '$', 'setrange', key)
     ctx.reply.integer(length)
   },
 })
@@ -87,9 +84,7 @@ function increment(ctx: CommandContext, key: string, delta: number | bigint): vo
   if (old === undefined) throw new ReplyError(replyErrors.notAnInteger)
   const sum = addInt64(old, delta)
   storeContent(ctx, key, entry, counterText(sum), true)
-  ctx.changed()
-  ctx.signalModified(key)
-  ctx.notify('$', 'incrby', key)
+  commitChange(ctx, '$', 'incrby', key)
   ctx.reply.integer(sum)
 }
 
@@ -108,35 +103,22 @@ export function numberIn(value: AnyString): LongDouble | undefined {
   return value.length > NUMBER_CHARS_MAX ? undefined : LongDouble.parse(value.bytes().latin1Slice())
 }
 
-interface Increment {
-  readonly key: string
-  readonly delta: number | bigint
-}
-
-function incrementCommand(
-  name: string,
-  arity: number,
-  summary: string,
-  parse: (args: Args) => Increment,
-): CommandSpec<never> {
+function incrementCommand(name: string, arity: number, summary: string, takeDelta: (args: Args) => number | bigint) {
   return defineStringCommand({
     name,
     arity,
     flags: Flag.Write | Flag.DenyOom | Flag.Fast,
     keys: keysAt(['RW', 'access', 'update'], 1),
     summary,
-    complexity: 'O(1)',
-    parse,
+    parse: args => ({ key: args.key(), delta: takeDelta(args) }),
     run: (ctx, { key, delta }) => increment(ctx, key, delta),
   })
 }
 
-function parseDecrement(args: Args): Increment {
-  const key = args.key()
+function takeDecrement(args: Args): number | bigint {
   const delta = args.int64()
-  if (typeof delta === 'number') return { key, delta: delta === 0 ? 0 : -delta }
   if (delta === INT64_MIN) throw new ReplyError('ERR decrement would overflow')
-  return { key, delta: -delta }
+  return delta === 0 ? 0 : -delta
 }
 
 const incrbyfloat = defineStringCommand({
@@ -146,7 +128,6 @@ const incrbyfloat = defineStringCommand({
   keys: keysAt(['RW', 'access', 'update'], 1),
   since: '2.6.0',
   summary: 'Adds a decimal number to the one that the string value of a key holds.',
-  complexity: 'O(1)',
   // Both numbers are read when it runs: Redis looks at the type of the key, then its number, then the argument.
   parse: (args: Args) => ({ key: args.key(), delta: args.text() }),
   run(ctx, { key, delta }) {
@@ -159,8 +140,7 @@ const incrbyfloat = defineStringCommand({
     const text = sum.format()
     storeContent(ctx, key, entry, text, true, 'text')
     ctx.effect('SET', key, text, 'KEEPTTL')
-    ctx.signalModified(key)
-    ctx.notify('$', 'incrbyfloat', key)
+    announce(ctx, '$', 'incrbyfloat', key)
     ctx.reply.latin1(text)
   },
 })
@@ -168,15 +148,9 @@ const incrbyfloat = defineStringCommand({
 export const stringChangers: readonly CommandSpec<never>[] = [
   append,
   setrange,
-  incrementCommand('incr', 2, 'Adds one to the integer that a key holds.', args => ({ key: args.key(), delta: 1 })),
-  incrementCommand('decr', 2, 'Subtracts one from the integer that a key holds.', args => ({
-    key: args.key(),
-    delta: -1,
-  })),
-  incrementCommand('incrby', 3, 'Adds to the integer that a key holds.', args => ({
-    key: args.key(),
-    delta: args.int64(),
-  })),
-  incrementCommand('decrby', 3, 'Subtracts from the integer that a key holds.', parseDecrement),
+  incrementCommand('incr', 2, 'Adds one to the integer that a key holds.', () => 1),
+  incrementCommand('decr', 2, 'Subtracts one from the integer that a key holds.', () => -1),
+  incrementCommand('incrby', 3, 'Adds to the integer that a key holds.', args => args.int64()),
+  incrementCommand('decrby', 3, 'Subtracts from the integer that a key holds.', takeDecrement),
   incrbyfloat,
 ]

@@ -19,10 +19,7 @@ export function digestOf(value: AnyString): string {
   const format = (hash: bigint): string => hash.toString(16).padStart(DIGEST_CHARS, '0')
   if (!(value instanceof ChunkedString)) return format(xxh3().xxh64(value.bytes()))
   const hasher = xxh3().Xxh3.withSeed()
-  value.visit(0, value.length, part => {
-    hasher.update(part)
-    return false
-  })
+  value.visit(0, value.length, part => void hasher.update(part))
   return format(hasher.digest())
 }
 

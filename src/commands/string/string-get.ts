@@ -5,10 +5,11 @@ import type { CommandContext } from '../table/context.js'
 import { positiveExpireAtMsOf } from '../shared/expire-time.js'
 import { parseKeys, removeKey } from '../keys/keys.js'
 import { expireKey } from '../keys/expire.js'
+import { announce } from '../shared/key-events.js'
 import { defineStringCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { parseStringOptions } from './string-options.js'
-import { replyString, streamBefore, streamRange, streamString, stringOf } from './string-store.js'
+import { replyString, streamBefore, streamRange, streamString, stringAt, stringOf } from './string-store.js'
 
 const get = defineStringCommand({
   name: 'get',
@@ -16,7 +17,6 @@ const get = defineStringCommand({
   flags: Flag.ReadOnly | Flag.Fast,
   keys: keysAt(['RO', 'access'], 1),
   summary: 'The string value of a key.',
-  complexity: 'O(1)',
   parse: (args: Args) => args.key(),
   run(ctx, key) {
     const entry = ctx.db.findToRead(key)
@@ -51,7 +51,6 @@ const getex = defineStringCommand({
   keys: keysAt(['RW', 'access', 'update'], 1),
   since: '6.2.0',
   summary: 'The string value of a key, whose expiry is set or taken away.',
-  complexity: 'O(1)',
   parse: (args: Args) => ({ key: args.key(), options: parseStringOptions(args, 'getex') }),
   run(ctx, { key, options }) {
     const entry = ctx.db.findToRead(key)
@@ -66,8 +65,7 @@ const getex = defineStringCommand({
     } else if (options.persist && entry.expireAtMs !== 0) {
       ctx.db.setExpiry(entry, 0)
       ctx.effect('PERSIST', key)
-      ctx.signalModified(key)
-      ctx.notify('g', 'persist', key)
+      announce(ctx, 'g', 'persist', key)
     }
   },
 })
@@ -79,7 +77,6 @@ const getdel = defineStringCommand({
   keys: keysAt(['RW', 'access', 'delete'], 1),
   since: '6.2.0',
   summary: 'The string value of a key, which is removed.',
-  complexity: 'O(1)',
   parse: (args: Args) => args.key(),
   run(ctx, key) {
     const entry = ctx.db.findToRead(key)
@@ -90,17 +87,10 @@ const getdel = defineStringCommand({
   },
 })
 
-interface RangeOptions {
-  readonly key: string
-  readonly start: number
-  readonly end: number
-}
-
 /** Offsets from the end are negative; what lies outside is cut off. */
-function runGetRange(ctx: CommandContext, { key, start, end }: RangeOptions): void {
-  const entry = ctx.db.findToRead(key)
-  if (entry === undefined) return ctx.reply.latin1('')
-  const value = stringOf(entry)
+function runGetRange(ctx: CommandContext, { key, start, end }: { key: string; start: number; end: number }): void {
+  const value = stringAt(ctx, key)
+  if (value === undefined) return ctx.reply.latin1('')
   const { length } = value
   if (start < 0 && end < 0 && start > end) return ctx.reply.latin1('')
   const from = Math.max(0, start < 0 ? start + length : start)
@@ -130,12 +120,8 @@ const strlen = defineStringCommand({
   keys: keysAt(['RO'], 1),
   since: '2.2.0',
   summary: 'Bytes of the string value of a key; 0 when there is none.',
-  complexity: 'O(1)',
   parse: (args: Args) => args.key(),
-  run(ctx, key) {
-    const entry = ctx.db.findToRead(key)
-    ctx.reply.integer(entry === undefined ? 0 : stringOf(entry).length)
-  },
+  run: (ctx, key) => ctx.reply.integer(stringAt(ctx, key)?.length ?? 0),
 })
 
 export const stringGetters: readonly CommandSpec<never>[] = [

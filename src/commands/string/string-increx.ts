@@ -4,12 +4,13 @@
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { LongDouble } from '../../base/long-double.js'
 import type { Reply } from '../../resp/reply.js'
-import { positiveExpireAtMsOf, wholeMs } from '../shared/expire-time.js'
+import { isPast, positiveExpireAtMsOf, wholeMs } from '../shared/expire-time.js'
 import type { ExpireTime } from '../shared/expire-time.js'
 import { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineStringCommand, Flag, keysAt } from '../table/spec.js'
 import { removeKey } from '../keys/keys.js'
+import { announce } from '../shared/key-events.js'
 import { INT64_MAX, INT64_MIN, numberIn } from './string-change.js'
 import { EXPIRE_WORDS, readTime } from './string-options.js'
 import { storeContent, stringOf } from './string-store.js'
@@ -157,7 +158,7 @@ function runIncrex<N>(ctx: CommandContext, options: IncrexOptions<N>): void {
 
   const hasExpiry = entry !== undefined && entry.expireAtMs !== 0
   const expireAtMs = hasExpiry && flags.has('ENX') ? 0 : askedAtMs
-  if (expireAtMs !== 0 && expireAtMs <= ctx.nowMs && !ctx.replaying) {
+  if (expireAtMs !== 0 && isPast(ctx, expireAtMs)) {
     if (entry !== undefined) removeKey(ctx, key)
     return
   }
@@ -168,8 +169,7 @@ function runIncrex<N>(ctx: CommandContext, options: IncrexOptions<N>): void {
   const stored = storeContent(ctx, key, entry, text, !persists, arithmetic === FLOATS ? 'text' : 'auto')
   if (expireAtMs !== 0) ctx.db.setExpiry(stored, expireAtMs)
   ctx.effect('SET', key, text, expireAtMs !== 0 ? ['PXAT', wholeMs(expireAtMs)] : persists ? [] : ['KEEPTTL'])
-  ctx.signalModified(key)
-  ctx.notify('$', arithmetic.event, key)
+  announce(ctx, '$', arithmetic.event, key)
   if (persists) ctx.notify('g', 'persist', key)
   if (expireAtMs !== 0) ctx.notify('g', 'expire', key)
 }
@@ -181,7 +181,6 @@ export const increx = defineStringCommand({
   keys: keysAt(['RW', 'access', 'update'], 1),
   since: '8.8.0',
   summary: 'Adds to the number that a key holds, within bounds, and sets or removes its expiry.',
-  complexity: 'O(1)',
   parse: parseIncrex,
   run: runIncrex,
 })

@@ -8,16 +8,20 @@ import { COMPARISONS } from './string-condition.js'
 import type { StringCondition } from './string-condition.js'
 import { givenContent } from './string-store.js'
 
-export interface StringOptions {
-  nx: boolean
-  xx: boolean
-  condition: StringCondition | undefined
-  get: boolean
-  keepTtl: boolean
-  persist: boolean
-  expire: ExpireTime | undefined
-  /** What is wrong with the number of the expiry; GETEX tells it after it has found the key. */
-  fault: ReplyError | undefined
+export type StringOptions = ReturnType<typeof noOptions>
+
+function noOptions() {
+  return {
+    nx: false,
+    xx: false,
+    condition: undefined as StringCondition | undefined,
+    get: false,
+    keepTtl: false,
+    persist: false,
+    expire: undefined as ExpireTime | undefined,
+    /** What is wrong with the number of the expiry; GETEX tells it after it has found the key. */
+    fault: undefined as ReplyError | undefined,
+  }
 }
 
 type ExpireWord = 'EX' | 'PX' | 'EXAT' | 'PXAT'
@@ -25,16 +29,7 @@ export const EXPIRE_WORDS: readonly ExpireWord[] = ['EX', 'PX', 'EXAT', 'PXAT']
 
 /** The rest of the arguments. The number of an expiry is read last: a wrong word elsewhere is the earlier error. */
 export function parseStringOptions(args: Args, of: 'set' | 'msetex' | 'getex'): StringOptions {
-  const options: StringOptions = {
-    nx: false,
-    xx: false,
-    condition: undefined,
-    get: false,
-    keepTtl: false,
-    persist: false,
-    expire: undefined,
-    fault: undefined,
-  }
+  const options = noOptions()
   let word: ExpireWord | undefined
   let timeAt = 0
   while (args.remaining > 0) {

@@ -3,7 +3,7 @@
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { Args } from '../table/args.js'
-import { notifyOverwrite } from '../shared/overwrite-events.js'
+import { announce, commitChange, notifyOverwrite } from '../shared/key-events.js'
 import type { CommandContext } from '../table/context.js'
 import { positiveExpireAtMsOf, wholeMs } from '../shared/expire-time.js'
 import type { ExpireTime } from '../shared/expire-time.js'
@@ -17,14 +17,8 @@ import { COMPARISONS, satisfies } from './string-condition.js'
 import type { Request } from '../../resp/request.js'
 import type { KeyEntry } from '../../keyspace/keyspace.js'
 
-interface SetOptions {
-  readonly key: string
-  readonly content: GivenContent
-  /** Undefined for the plain SET, which is nearly every one. */
-  readonly options: StringOptions | undefined
-}
-
-function parseSet(args: Args): SetOptions {
+/** The plain SET, which is nearly every one, has no `options`. */
+function parseSet(args: Args) {
   const key = args.key()
   const content = givenContent(args)
   return { key, content, options: args.remaining === 0 ? undefined : parseStringOptions(args, 'set') }
@@ -44,12 +38,10 @@ function overwrite(
   return stored
 }
 
-function runSet(ctx: CommandContext, { key, content, options }: SetOptions): void {
+function runSet(ctx: CommandContext, { key, content, options }: ReturnType<typeof parseSet>): void {
   if (options !== undefined) return runSetWith(ctx, key, content, options)
   overwrite(ctx, key, ctx.db.findToWrite(key), content)
-  ctx.changed()
-  ctx.signalModified(key)
-  ctx.notify('$', 'set', key)
+  commitChange(ctx, '$', 'set', key)
   ctx.reply.ok()
 }
 
@@ -82,8 +74,7 @@ function storeExpiring(
 ): void {
   const stored = overwrite(ctx, key, entry, content, keepTtl)
   if (expireAtMs !== 0) ctx.db.setExpiry(stored, expireAtMs)
-  ctx.signalModified(key)
-  ctx.notify('$', 'set', key)
+  announce(ctx, '$', 'set', key)
   if (expireAtMs !== 0) ctx.notify('g', 'expire', key)
 }
 
@@ -110,7 +101,6 @@ const set = defineStringCommand({
   takesLarge: true,
   keys: [{ ...keysAt(['RW', 'access', 'update', 'variable_flags'], 1)[0], flagsFor: setKeyFlags }],
   summary: 'Sets the string value of a key, on conditions and with an expiry if wanted.',
-  complexity: 'O(1)',
   parse: parseSet,
   run: runSet,
 })
@@ -122,14 +112,11 @@ const setnx = defineStringCommand({
   takesLarge: true,
   keys: keysAt(['OW', 'insert'], 1),
   summary: 'Sets the string value of a key that does not exist.',
-  complexity: 'O(1)',
   parse: (args: Args) => ({ key: args.key(), content: givenContent(args) }),
   run(ctx, { key, content }) {
     if (ctx.db.findToWrite(key) !== undefined) return ctx.reply.integer(0)
     storeContent(ctx, key, undefined, content)
-    ctx.changed()
-    ctx.signalModified(key)
-    ctx.notify('$', 'set', key)
+    commitChange(ctx, '$', 'set', key)
     ctx.reply.integer(1)
   },
 })
@@ -143,7 +130,6 @@ function setWithExpiry(name: string, unit: 's' | 'ms', since: string, summary: s
     keys: keysAt(['OW', 'update'], 1),
     since,
     summary,
-    complexity: 'O(1)',
     parse(args: Args) {
       const key = args.key()
       const time: ExpireTime = { value: args.int64(), unit, absolute: false }
@@ -151,11 +137,8 @@ function setWithExpiry(name: string, unit: 's' | 'ms', since: string, summary: s
     },
     run(ctx, { key, time, content }) {
       const expireAtMs = positiveExpireAtMsOf(time, ctx.nowMs, name)
-      ctx.db.setExpiry(overwrite(ctx, key, ctx.db.findToWrite(key), content), expireAtMs)
-      ctx.effect('SET', key, content, 'PXAT', wholeMs(expireAtMs))
-      ctx.signalModified(key)
-      ctx.notify('$', 'set', key)
-      ctx.notify('g', 'expire', key)
+      storeExpiring(ctx, key, ctx.db.findToWrite(key), content, expireAtMs, false)
+      journalSet(ctx, key, content, expireAtMs, false)
       ctx.reply.ok()
     },
   })
@@ -168,16 +151,13 @@ const getset = defineStringCommand({
   takesLarge: true,
   keys: keysAt(['RW', 'access', 'update'], 1),
   summary: 'Sets the string value of a key and returns the old value.',
-  complexity: 'O(1)',
   parse: (args: Args) => ({ key: args.key(), content: givenContent(args) }),
   run(ctx, { key, content }) {
     const entry = ctx.db.findToRead(key)
     if (entry === undefined) ctx.reply.nullBulk()
     else replyString(ctx, stringOf(entry))
     overwrite(ctx, key, entry, content)
-    ctx.changed()
-    ctx.signalModified(key)
-    ctx.notify('$', 'set', key)
+    commitChange(ctx, '$', 'set', key)
   },
 })
 
@@ -203,8 +183,7 @@ function takePairs(args: Args, count: number): Pairs {
 function storePairs(ctx: CommandContext, { keys, contents }: Pairs): void {
   for (let i = 0; i < keys.length; i++) {
     overwrite(ctx, keys[i], ctx.db.findToWrite(keys[i]), contents[i])
-    ctx.signalModified(keys[i])
-    ctx.notify('$', 'set', keys[i])
+    announce(ctx, '$', 'set', keys[i])
   }
   ctx.changed(keys.length)
 }

@@ -8,6 +8,7 @@ import type { Reply } from '../../resp/reply.js'
 import type { KeyEntry } from '../../keyspace/keyspace.js'
 import { PACKED_NAME_BYTES_MAX } from '../../keyspace/keyspace.js'
 import { ChunkedString } from '../../types/string/chunked-string.js'
+import { ownBytes } from '../../types/string/string-chunk.js'
 import { TEXT_BYTES_MAX } from '../../types/string/string-row.js'
 import { createString, fitsRecord, packedString, StringValue } from '../../types/string/string-value.js'
 import type { StringForm } from '../../types/string/string-value.js'
@@ -46,6 +47,11 @@ export function givenContent(args: Args): GivenContent {
   if (request.lengths[args.at] <= TEXT_BYTES_MAX) return request.text(args.at++)
   const i = args.at++
   return request.large?.get(i) ?? request.bytes(i)
+}
+
+/** The string of a key, looked up as Redis' reading commands do. @throws ReplyError WRONGTYPE */
+export function stringAt(ctx: CommandContext, key: string): AnyString | undefined {
+  return ctx.db.valueToRead<AnyString>(key, 'string')
 }
 
 /** The string value of an entry. @throws ReplyError WRONGTYPE */
@@ -158,13 +164,6 @@ export function chunkBytes(ctx: CommandContext, length: number): number {
   return Math.min(Math.ceil(Math.max(few, many) / WORD_BYTES) * WORD_BYTES, CHUNK_BYTES)
 }
 
-/** Memory of its own: a slice of a pool would keep the whole pool for as long as the value lives. */
-function ownBytes(bytes: Buffer): Buffer {
-  const copy = allocate(bytes.length)
-  copy.set(bytes)
-  return copy
-}
-
 export function replyContent(reply: Reply, content: string | Buffer): void {
   if (typeof content === 'string') reply.latin1(content)
   else reply.bulk(content)
@@ -177,7 +176,7 @@ export function replyString(ctx: CommandContext, value: AnyString): void {
 
 /** As replyString(), the last thing that a command does: what is not in memory is read while the client takes it. */
 export function streamString(ctx: CommandContext, value: AnyString): void {
-  if (value instanceof ChunkedString) return streamChunks(ctx, value, 0, value.length)
+  if (value instanceof ChunkedString) return startChunks(ctx, value, 0, value.length)()
   replyWhole(ctx.reply, value)
 }
 
@@ -191,7 +190,7 @@ function replyWhole(reply: Reply, value: StringValue): void {
 
 /** Bytes [from, to) of a value, of which there are some; as streamString(). */
 export function streamRange(ctx: CommandContext, value: AnyString, from: number, to: number): void {
-  if (value instanceof ChunkedString) return streamChunks(ctx, value, from, to)
+  if (value instanceof ChunkedString) return startChunks(ctx, value, from, to)()
   const content = value.content()
   if (typeof content === 'string') ctx.reply.latin1(content.slice(from, to))
   else ctx.reply.bulk(content.subarray(from, to))
@@ -204,10 +203,7 @@ export function streamBefore(ctx: CommandContext, value: AnyString): () => void 
   return nothing
 }
 
-function streamChunks(ctx: CommandContext, value: ChunkedString, from: number, to: number): void {
-  startChunks(ctx, value, from, to)()
-}
-
+/** What this returns is the last thing that the command calls. */
 function startChunks(ctx: CommandContext, value: ChunkedString, from: number, to: number): () => void {
   const read = ctx.mayStream && to - from >= LONG_REPLY_BYTES ? value.longRead(from, to) : undefined
   if (read === undefined) {

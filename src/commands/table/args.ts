@@ -82,6 +82,12 @@ export class Args {
     return true
   }
 
+  /** What `choices` has for the next argument, which must be one of its words (upper case) in any case. */
+  choice<const T>(choices: Readonly<Record<string, T>>, error: string = replyErrors.syntax): T {
+    for (const word in choices) if (this.take(word)) return choices[word]
+    throw new ReplyError(error)
+  }
+
   /** True when the next argument is `word`; does not take it. */
   peekIs(word: string): boolean {
     return this.at < this.request.argc && this.request.is(this.at, word)

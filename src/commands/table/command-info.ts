@@ -55,26 +55,17 @@ export const CATEGORIES = [
   'scripting',
 ] as const
 
-/** The groups that are missing here have no category. */
-const GROUP_CATEGORIES: Partial<Record<CommandGroup, readonly (typeof CATEGORIES)[number][]>> = {
+/** The category of a group is its name, if that is one, apart from these. */
+const GROUP_CATEGORIES: Partial<Record<CommandGroup, readonly string[]>> = {
   generic: ['keyspace'],
-  string: ['string'],
-  list: ['list'],
-  set: ['set'],
   'sorted-set': ['sortedset'],
-  hash: ['hash'],
   transactions: ['transaction'],
-  connection: ['connection'],
-  scripting: ['scripting'],
-  stream: ['stream'],
-  bitmap: ['bitmap'],
-  geo: ['geo'],
-  hyperloglog: ['hyperloglog'],
+  pubsub: [],
 }
 
 /** The categories of a row without '@': its own and those its flags imply, in Redis' order. */
 export function categoriesOf(spec: CommandMetadata): string[] {
-  const { flags, categories = GROUP_CATEGORIES[spec.group] } = spec
+  const { flags, categories = GROUP_CATEGORIES[spec.group] ?? [spec.group] } = spec
   const has = new Set<string>(categories)
   if (flags & Flag.Write) has.add('write')
   // Scripts read and write what they like: they belong to neither.
@@ -111,7 +102,7 @@ export function writeInfo(reply: Reply, spec: CommandMetadata): void {
   for (const sub of subcommands) writeInfo(reply, sub)
 }
 
-function writeWords(reply: Reply, words: readonly string[]): void {
+export function writeWords(reply: Reply, words: readonly string[]): void {
   reply.set(words.length)
   for (const word of words) reply.status(word)
 }

@@ -24,16 +24,24 @@ export function withDefaults<K extends keyof CommandMetadata>(
   return row => defineCommand({ ...defaults, ...row } as unknown as CommandRow<unknown>)
 }
 
-// A command that is younger than its group gives its own `since`.
-export const defineKeyCommand = withDefaults({ group: 'generic', since: '1.0.0' })
-export const defineStringCommand = withDefaults({ group: 'string', since: '1.0.0' })
+// A command that is younger than its group gives its own `since`, and one that is slower its own `complexity`.
+export const defineKeyCommand = withDefaults({ group: 'generic', since: '1.0.0', complexity: 'O(1)' })
+export const defineStringCommand = withDefaults({ group: 'string', since: '1.0.0', complexity: 'O(1)' })
 export const defineListCommand = withDefaults({ group: 'list', since: '1.0.0' })
 export const defineSetCommand = withDefaults({ group: 'set', since: '1.0.0' })
 export const defineZsetCommand = withDefaults({ group: 'sorted-set', since: '1.2.0' })
 export const defineHashCommand = withDefaults({ group: 'hash', since: '2.0.0' })
 export const defineStreamCommand = withDefaults({ group: 'stream', since: '5.0.0' })
-export const defineServerCommand = withDefaults({ group: 'server', since: '1.0.0' })
-export const defineConnectionCommand = withDefaults({ group: 'connection', since: '1.0.0' })
+export const defineServerCommand = withDefaults({ group: 'server', since: '1.0.0', complexity: 'O(1)' })
+export const defineConnectionCommand = withDefaults({ group: 'connection', since: '1.0.0', complexity: 'O(1)' })
+
+/** The `run` of a command that does something and answers OK. */
+export function thenOk<O>(act: (ctx: CommandContext, options: O) => void): CommandSpec<O>['run'] {
+  return (ctx, options) => {
+    act(ctx, options)
+    ctx.reply.ok()
+  }
+}
 
 /** The key specification of `first[, last[, step]]`, positions as in COMMAND INFO. */
 export function keysAt(flags: readonly string[], first: number, last = first, step = 1): KeySpec[] {

@@ -226,11 +226,10 @@ export function keysOf(spec: { readonly keys: readonly KeySpec[] }, request: Req
       continue
     }
     const first = firstKeyOf(key, request)
-    if (first === 0) continue
-    const range = keyRange(key, request, first)
-    if (range === 'none') continue
-    if (range === 'invalid') return undefined
-    for (let i = range.first; i <= range.last; i += range.step) positions.push(i)
+    if (first === 0 || key.find === 'unknown') continue
+    const range = keyRange(key.find, request, first)
+    if (range === undefined) return undefined
+    for (let i = range.first; i <= range.last; i += key.find.step) positions.push(i)
   }
   return positions
 }
@@ -262,11 +261,8 @@ function keyCountAt({ buffer, starts, lengths }: Request, at: number): number {
   return count
 }
 
-type KeyRange = { first: number; last: number; step: number } | 'none' | 'invalid'
-
-function keyRange(key: KeySpec, request: Request, begin: number): KeyRange {
-  const find = key.find
-  if (find === 'unknown') return 'none'
+/** Undefined when the request does not fit. */
+function keyRange(find: Exclude<KeySpec['find'], 'unknown'>, request: Request, begin: number) {
   let first = begin
   let last: number
   if ('lastKey' in find) {
@@ -275,12 +271,10 @@ function keyRange(key: KeySpec, request: Request, begin: number): KeyRange {
     else last = first + Math.floor((request.argc - first) / find.limit) + find.lastKey
   } else {
     const at = first + find.keyNumIndex
-    if (at >= request.argc) return 'invalid'
-    const count = keyCountAt(request, at)
-    if (count === 0) return 'invalid'
+    const count = at < request.argc ? keyCountAt(request, at) : 0
+    if (count === 0) return undefined
     first += find.firstKey
     last = first + (count - 1) * find.step
   }
-  if (first >= request.argc || last >= request.argc || last < first) return 'invalid'
-  return { first, last, step: find.step }
+  return last >= request.argc || last < first ? undefined : { first, last }
 }

@@ -5,30 +5,18 @@ import { geohash52, LATITUDE_MAX, LONGITUDE_MAX } from '../../base/geohash.js'
 import type { Position } from '../../base/geohash.js'
 import type { Args } from '../table/args.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
-import { newAddOptions, runAdd } from './zset-add.js'
+import { parseAddOptions, runAdd, takeMembers } from './zset-add.js'
 import type { AddOptions } from './zset-add.js'
 
 function parseGeoadd(args: Args): AddOptions {
-  const options = newAddOptions(args.key())
-  for (;;) {
-    if (args.take('NX')) options.onlyNew = true
-    else if (args.take('XX')) options.onlyOld = true
-    else if (args.take('CH')) options.countChanged = true
-    else break
-  }
+  const options = parseAddOptions(args, 'geoadd')
   if (args.remaining === 0 || args.remaining % 3 !== 0 || (options.onlyNew && options.onlyOld)) {
     throw new ReplyError(replyErrors.syntax)
   }
-  const scores: number[] = []
-  const members: string[] = []
-  while (args.remaining > 0) {
+  return takeMembers(args, options, () => {
     const { longitude, latitude } = parsePosition(args)
-    scores.push(geohash52(longitude, latitude))
-    members.push(args.text())
-  }
-  options.scores = scores
-  options.members = members
-  return options
+    return geohash52(longitude, latitude)
+  })
 }
 
 export function parsePosition(args: Args): Position {

@@ -8,7 +8,7 @@ import type { ZsetValue } from '../../types/zset/zset-value.js'
 import type { Args } from '../table/args.js'
 import { parsePosition } from './geo-add.js'
 
-const METERS_PER_UNIT = Object.entries({ M: 1, KM: 1000, FT: 0.3048, MI: 1609.34 })
+const METERS_PER_UNIT = { M: 1, KM: 1000, FT: 0.3048, MI: 1609.34 }
 
 const INVALID_VERTICES = 'ERR invalid number of vertices'
 
@@ -40,8 +40,7 @@ export interface SearchOptions {
 
 /** Meters per unit. */
 export function parseUnit(args: Args): number {
-  for (const [word, meters] of METERS_PER_UNIT) if (args.take(word)) return meters
-  throw new ReplyError('ERR unsupported unit provided. please use M, KM, FT, MI')
+  return args.choice(METERS_PER_UNIT, 'ERR unsupported unit provided. please use M, KM, FT, MI')
 }
 
 function parseShape(args: Args, options: SearchOptions, isBox: boolean): void {

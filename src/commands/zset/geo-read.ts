@@ -4,6 +4,7 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import { geohashText, positionOf } from '../../base/geohash.js'
 import type { Reply } from '../../resp/reply.js'
 import { distanceBetween } from '../../types/geo/area.js'
+import { parseKeyAndMembers } from '../shared/collection-rows.js'
 import type { Args } from '../table/args.js'
 import { Flag, keysAt, withDefaults } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
@@ -36,7 +37,7 @@ function lookupCommand(name: string, summary: string, write: typeof replyPositio
     name,
     arity: -2,
     summary,
-    parse: (args: Args) => ({ key: args.key(), members: args.texts() }),
+    parse: parseKeyAndMembers,
     run(ctx, { key, members }) {
       const zset = zsetAt(ctx, key)
       ctx.reply.array(members.length)

@@ -1,64 +1,69 @@
 // ZADD and ZINCRBY.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import type { ZsetLimits, ZsetValue } from '../../types/zset/zset-value.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { preloadMembers } from '../shared/fields-store.js'
+import { commitChange } from '../shared/key-events.js'
 import { defineZsetCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
+import { replyScore } from './zset-read.js'
 import { createZset, zsetLimits, zsetToWrite } from './zset-store.js'
 
 export const NX_WITH_XX = 'ERR XX and NX options at the same time are not compatible'
 const NAN_RESULT = 'ERR resulting score is not a number (NaN)'
 
-export interface AddOptions {
-  readonly key: string
-  /** NX: members that are there stay as they are. */
-  readonly onlyNew: boolean
-  /** XX: no member is added. */
-  readonly onlyOld: boolean
-  /** GT: scores only grow. */
-  readonly onlyUp: boolean
-  /** LT: scores only shrink. */
-  readonly onlyDown: boolean
-  /** CH: changed members are counted too. */
-  readonly countChanged: boolean
-  /** INCR: the one score is added to the member's. */
-  readonly increment: boolean
-  readonly scores: readonly number[]
-  readonly members: readonly string[]
-}
+export type AddOptions = ReturnType<typeof parseAddOptions>
 
 const NO_SCORES: readonly number[] = []
 const NO_MEMBERS: readonly string[] = []
 
-/** What is to be added to `key`, with nothing asked for yet. */
-export function newAddOptions(key: string, increment = false) {
-  return {
-    key,
+/** The key and the options before the members. GEOADD has only NX, XX and CH. */
+export function parseAddOptions(args: Args, command: 'zadd' | 'zincrby' | 'geoadd') {
+  const options = {
+    key: args.key(),
+    /** NX: members that are there stay as they are. */
     onlyNew: false,
+    /** XX: no member is added. */
     onlyOld: false,
+    /** GT: scores only grow. */
     onlyUp: false,
+    /** LT: scores only shrink. */
     onlyDown: false,
+    /** CH: changed members are counted too. */
     countChanged: false,
-    increment,
+    /** INCR: the one score is added to the member's. */
+    increment: command === 'zincrby',
     scores: NO_SCORES,
     members: NO_MEMBERS,
   }
-}
-
-function parseAdd(args: Args, isIncrement: boolean): AddOptions {
-  const options = newAddOptions(args.key(), isIncrement)
   for (;;) {
     if (args.take('NX')) options.onlyNew = true
     else if (args.take('XX')) options.onlyOld = true
     else if (args.take('CH')) options.countChanged = true
+    else if (command === 'geoadd') return options
     else if (args.take('INCR')) options.increment = true
     else if (args.take('GT')) options.onlyUp = true
     else if (args.take('LT')) options.onlyDown = true
-    else break
+    else return options
   }
+}
+
+/** The rest of the arguments: each a score, as `takeScore` reads it, and a member. */
+export function takeMembers(args: Args, options: AddOptions, takeScore: (args: Args) => number): AddOptions {
+  const scores: number[] = []
+  const members: string[] = []
+  while (args.remaining > 0) {
+    scores.push(takeScore(args))
+    members.push(args.text())
+  }
+  options.scores = scores
+  options.members = members
+  return options
+}
+
+function parseAdd(args: Args, command: 'zadd' | 'zincrby'): AddOptions {
+  const options = parseAddOptions(args, command)
   const { onlyNew, onlyOld, onlyUp, onlyDown, increment } = options
   if (args.remaining === 0 || args.remaining % 2 === 1) throw new ReplyError(replyErrors.syntax)
   if (onlyNew && onlyOld) throw new ReplyError(NX_WITH_XX)
@@ -69,85 +74,41 @@ function parseAdd(args: Args, isIncrement: boolean): AddOptions {
     throw new ReplyError('ERR INCR option supports a single increment-element pair')
   }
   // One pair is what most bring, see Args.texts().
-  if (args.remaining === 2) {
-    options.scores = [args.double()]
-    options.members = [args.text()]
-    return options
-  }
-  const scores: number[] = []
-  const members: string[] = []
-  while (args.remaining > 0) {
-    scores.push(args.double())
-    members.push(args.text())
-  }
-  options.scores = scores
-  options.members = members
+  if (args.remaining > 2) return takeMembers(args, options, a => a.double())
+  options.scores = [args.double()]
+  options.members = [args.text()]
   return options
 }
 
-const enum Outcome {
-  /** The options forbade it. */
-  Refused,
-  /** The member had that score already. */
-  Same,
-  Updated,
-  Added,
-}
-
-/** Adds members or updates them under the options of one command; makes the sorted set when there is none. */
-class Adder {
-  added = 0
-  updated = 0
-  /** The score the last member has now. */
-  score = 0
-
-  constructor(
-    readonly ctx: CommandContext,
-    readonly options: AddOptions,
-    public zset: ZsetValue | undefined,
-    readonly limits: ZsetLimits,
-  ) {}
-
-  add(member: string, score: number): Outcome {
-    const { options } = this
-    const old = this.zset?.scoreOf(member)
-    this.score = score
-    if (old === undefined) {
-      if (options.onlyOld) return Outcome.Refused
-      this.zset ??= createZset(this.ctx, options.key)
-      this.zset.set(member, score, undefined, this.limits)
-      this.added++
-      return Outcome.Added
-    }
-    if (options.onlyNew) return Outcome.Refused
-    if (options.increment) {
-      this.score = old + score
-      if (this.score !== this.score) throw new ReplyError(NAN_RESULT)
-    }
-    if (options.onlyUp && this.score <= old) return Outcome.Refused
-    if (options.onlyDown && this.score >= old) return Outcome.Refused
-    if (this.score === old) return Outcome.Same
-    this.zset!.set(member, this.score, old, this.limits)
-    this.updated++
-    return Outcome.Updated
-  }
+/** The score that a member gets; undefined when the options forbid it. */
+function scoreAfter(options: AddOptions, old: number | undefined, given: number): number | undefined {
+  if (old === undefined) return options.onlyOld ? undefined : given
+  if (options.onlyNew) return undefined
+  const score = options.increment ? old + given : given
+  if (score !== score) throw new ReplyError(NAN_RESULT)
+  return (options.onlyUp && score <= old) || (options.onlyDown && score >= old) ? undefined : score
 }
 
 export function runAdd(ctx: CommandContext, options: AddOptions): void {
   const { scores, members, increment, key } = options
-  const zset = zsetToWrite(ctx, key)
+  let zset = zsetToWrite(ctx, key)
   if (members.length > 1) zset?.readMembers(members, scores)
-  const adder = new Adder(ctx, options, zset, zsetLimits(ctx))
-  let outcome = Outcome.Refused
-  for (let i = 0; i < members.length; i++) outcome = adder.add(members[i], scores[i])
-  const { added, updated } = adder
-  if (!increment) ctx.reply.integer(options.countChanged ? added + updated : added)
-  else if (outcome === Outcome.Refused) ctx.reply.nullBulk()
-  else ctx.reply.double(adder.score)
-  if (added + updated === 0) return
-  ctx.changed(added + updated)
-  ctx.signalModified(key)
-  ctx.notify('z', increment ? 'zincr' : 'zadd', key)
+  const limits = zsetLimits(ctx)
+  let added = 0
+  let changed = 0
+  let score: number | undefined
+  for (let i = 0; i < members.length; i++) {
+    const old = zset?.scoreOf(members[i])
+    score = scoreAfter(options, old, scores[i])
+    if (score === undefined || score === old) continue
+    zset ??= createZset(ctx, key)
+    zset.set(members[i], score, old, limits)
+    if (old === undefined) added++
+    changed++
+  }
+  if (increment) replyScore(ctx.reply, score)
+  else ctx.reply.integer(options.countChanged ? changed : added)
+  if (changed > 0) commitChange(ctx, 'z', increment ? 'zincr' : 'zadd', key, changed)
 }
 
 const zadd = defineZsetCommand({
@@ -158,7 +119,7 @@ const zadd = defineZsetCommand({
   keys: keysAt(['RW', 'update'], 1),
   summary: 'Adds members with scores to a sorted set, or updates their scores.',
   complexity: 'O(log N) for each member',
-  parse: (args: Args) => parseAdd(args, false),
+  parse: (args: Args) => parseAdd(args, 'zadd'),
   preload: (db, { key, members }) => preloadMembers(db, key, members),
   run: runAdd,
 })
@@ -171,7 +132,7 @@ const zincrby = defineZsetCommand({
   keys: keysAt(['RW', 'access', 'update'], 1),
   summary: 'Adds a number to the score of a member, which begins at 0.',
   complexity: 'O(log N)',
-  parse: (args: Args) => parseAdd(args, true),
+  parse: (args: Args) => parseAdd(args, 'zincrby'),
   run: runAdd,
 })
 

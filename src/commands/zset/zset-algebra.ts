@@ -10,22 +10,16 @@ import { countedKeys, defineZsetCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { tryParse, unwrap } from '../stream/arguments.js'
 import { parseLimit } from '../set/set-algebra.js'
+import { replyMembersHead } from '../shared/random-sample.js'
 import { countIntersection, intersect, Source, subtract, unite } from './zset-operations.js'
 import type { Aggregate } from './zset-operations.js'
-import { replyMember, replyMembersHead } from './zset-range.js'
+import { replyMember } from './zset-range.js'
 import { storeMembers } from './zset-store.js'
-
-interface CombineOptions {
-  /** One for each key, or undefined when all are 1. */
-  readonly weights: readonly number[] | undefined
-  readonly aggregate: Aggregate
-  readonly withScores: boolean
-}
 
 interface Combination {
   readonly keys: readonly string[]
   /** Redis looks at the keys before it complains about these. */
-  readonly options: CombineOptions | ReplyError
+  readonly options: ReturnType<typeof parseOptions> | ReplyError
 }
 
 type Operation = 'union' | 'inter' | 'diff'
@@ -38,15 +32,8 @@ function parseCountedKeys(args: Args, name: string): string[] {
   return args.keys(count)
 }
 
-function takeAggregate(args: Args): Aggregate {
-  if (args.take('SUM')) return 'sum'
-  if (args.take('COUNT')) return 'count'
-  if (args.take('MIN')) return 'min'
-  if (args.take('MAX')) return 'max'
-  throw new ReplyError(replyErrors.syntax)
-}
-
-function parseOptions(args: Args, keyCount: number, operation: Operation, stores: boolean): CombineOptions {
+function parseOptions(args: Args, keyCount: number, operation: Operation, stores: boolean) {
+  /** One for each key, or undefined when all are 1. */
   let weights: number[] | undefined
   let aggregate: Aggregate = 'sum'
   let withScores = false
@@ -56,7 +43,7 @@ function parseOptions(args: Args, keyCount: number, operation: Operation, stores
       weights = []
       while (weights.length < keyCount) weights.push(args.double('ERR weight value is not a float'))
     } else if (mayWeigh && args.remaining > 1 && args.take('AGGREGATE')) {
-      aggregate = takeAggregate(args)
+      aggregate = args.choice({ SUM: 'sum', COUNT: 'count', MIN: 'min', MAX: 'max' })
     } else if (!stores && args.take('WITHSCORES')) {
       withScores = true
     } else {

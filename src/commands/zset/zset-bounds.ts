@@ -20,54 +20,8 @@ export interface MemberRange {
   windowIn(zset: ZsetValue): Window
 }
 
-/** Ranks from `start` to `end`, both included; negative ones count from behind. */
-class RankRange implements MemberRange {
-  constructor(
-    readonly start: number,
-    readonly end: number,
-    readonly isDescending: boolean,
-  ) {}
-
-  windowIn(zset: ZsetValue): Window {
-    const { count } = zset
-    const start = Math.max(this.start < 0 ? this.start + count : this.start, 0)
-    const end = Math.min(this.end < 0 ? this.end + count : this.end, count - 1)
-    return this.isDescending ? { from: count - 1 - end, to: count - start } : { from: start, to: end + 1 }
-  }
-}
-
-interface ScoreBound {
-  readonly score: number
-  readonly isExclusive: boolean
-}
-
-class ScoreRange implements MemberRange {
-  constructor(
-    readonly min: ScoreBound,
-    readonly max: ScoreBound,
-  ) {}
-
-  windowIn(zset: ZsetValue): Window {
-    return {
-      from: zset.countBelowScore(this.min.score, this.min.isExclusive),
-      to: zset.countBelowScore(this.max.score, !this.max.isExclusive),
-    }
-  }
-}
-
 /** A member, or one of the ends of them all. */
 type NameBound = 'lowest' | 'highest' | { readonly member: string; readonly isExclusive: boolean }
-
-class NameRange implements MemberRange {
-  constructor(
-    readonly min: NameBound,
-    readonly max: NameBound,
-  ) {}
-
-  windowIn(zset: ZsetValue): Window {
-    return { from: countBefore(zset, this.min, true), to: countBefore(zset, this.max, false) }
-  }
-}
 
 /** Number of members before a bound; the members that equal it lie before an exclusive minimum, say. */
 function countBefore(zset: ZsetValue, bound: NameBound, isMin: boolean): number {
@@ -76,26 +30,38 @@ function countBefore(zset: ZsetValue, bound: NameBound, isMin: boolean): number 
   return zset.countBelowMember(bound.member, bound.isExclusive === isMin)
 }
 
-/** `start end` @throws ReplyError */
+/** `start end`, both included; negative ranks count from behind. @throws ReplyError */
 export function parseRankRange(args: Args, isDescending = false): MemberRange {
-  return new RankRange(args.integer(), args.integer(), isDescending)
+  const [start, end] = [args.integer(), args.integer()]
+  return {
+    windowIn({ count }) {
+      const from = Math.max(start < 0 ? start + count : start, 0)
+      const to = Math.min((end < 0 ? end + count : end) + 1, count)
+      return isDescending ? { from: count - to, to: count - from } : { from, to }
+    },
+  }
 }
 
 /** `min max`, or with `isDescending` `max min`. @throws ReplyError */
 export function parseScoreRange(args: Args, isDescending = false): MemberRange {
-  const first = scoreBound(args)
-  const second = scoreBound(args)
-  return isDescending ? new ScoreRange(second, first) : new ScoreRange(first, second)
+  const bounds = [scoreBound(args), scoreBound(args)]
+  const [min, max] = isDescending ? bounds.reverse() : bounds
+  return {
+    windowIn: zset => ({
+      from: zset.countBelowScore(min.score, min.isExclusive),
+      to: zset.countBelowScore(max.score, !max.isExclusive),
+    }),
+  }
 }
 
 /** As parseScoreRange(), by name. @throws ReplyError */
 export function parseNameRange(args: Args, isDescending = false): MemberRange {
-  const first = nameBound(args)
-  const second = nameBound(args)
-  return isDescending ? new NameRange(second, first) : new NameRange(first, second)
+  const bounds = [nameBound(args), nameBound(args)]
+  const [min, max] = isDescending ? bounds.reverse() : bounds
+  return { windowIn: zset => ({ from: countBefore(zset, min, true), to: countBefore(zset, max, false) }) }
 }
 
-function scoreBound(args: Args): ScoreBound {
+function scoreBound(args: Args): { score: number; isExclusive: boolean } {
   const { buffer, starts, lengths } = args.request
   const start = starts[args.at]
   const to = start + lengths[args.at]

@@ -8,9 +8,8 @@ import { zsetAdders } from './zset-add.js'
 import { zsetAlgebra } from './zset-algebra.js'
 import { zsetMovers } from './zset-move.js'
 import { zsetPops } from './zset-pop.js'
-import { zrandmember } from './zset-random.js'
 import { zsetRanges } from './zset-range.js'
-import { zsetReaders } from './zset-read.js'
+import { zrandmember, zsetReaders } from './zset-read.js'
 import { zsetRemovers } from './zset-remove.js'
 
 export const zsetCommands: readonly CommandSpec<never>[] = [

@@ -7,10 +7,11 @@ import type { Database } from '../../keyspace/keyspace.js'
 import { replyBeforeChange } from '../../resp/reply.js'
 import type { ZsetValue } from '../../types/zset/zset-value.js'
 import { takeTimeout } from '../shared/blocking-timeout.js'
-import { settleRemoval } from '../shared/fields-store.js'
+import { removeRanks, settleRemoval } from '../shared/fields-store.js'
 import { inBatches, reserveMove } from '../shared/move-effects.js'
 import type { Effects } from '../shared/move-effects.js'
 import { CollectionWait } from '../shared/collection-wait.js'
+import { announce } from '../shared/key-events.js'
 import { takePositive } from '../shared/pop-arguments.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
@@ -19,9 +20,8 @@ import type { CommandSpec } from '../table/spec.js'
 import { NX_WITH_XX } from './zset-add.js'
 import { parseScoreRange } from './zset-bounds.js'
 import type { MemberRange, Window } from './zset-bounds.js'
-import { takeEnd, replyPair } from './zset-pop.js'
+import { ENDS, replyPair } from './zset-pop.js'
 import type { End } from './zset-pop.js'
-import { removeRanks } from './zset-remove.js'
 import { createZset, zsetLimits, zsetToWrite } from './zset-store.js'
 
 const MUST_HAVE_MEMBERS = 'ERR Number of members must be a positive integer'
@@ -117,7 +117,7 @@ function takeCount(args: Args, command: string): number | undefined {
 
 export function parseZmove(args: Args): ZsetMove {
   const [from, to] = [args.key(), args.key()]
-  if (!args.take('BYSCORE')) return moveFromEnd(from, to, takeEnd(args), takeCount(args, 'zmove') ?? 1)
+  if (!args.take('BYSCORE')) return moveFromEnd(from, to, args.choice(ENDS), takeCount(args, 'zmove') ?? 1)
   if (args.remaining < 2) throw new ReplyError(replyErrors.wrongArity('zmove'))
   return moveByScore(from, to, parseScoreRange(args), takeCount(args, 'zmove') ?? Infinity)
 }
@@ -143,14 +143,8 @@ function takeMembers(args: Args): string[] {
   return Array.from({ length: count }, () => args.text())
 }
 
-interface Plan extends Selection {
-  readonly source: ZsetValue
-  readonly target: ZsetValue | undefined
-  readonly effects: Effects
-}
-
 /** Changes nothing. Undefined when no member moves. @throws ReplyError WRONGTYPE, OOM */
-function planMove(db: Database, move: ZsetMove, replaying: boolean): Plan | undefined {
+function planMove(db: Database, move: ZsetMove, replaying: boolean) {
   const source = db.valueToWrite<ZsetValue>(move.from, 'zset')
   if (source === undefined || move.from === move.to) return undefined
   const target = db.valueToWrite<ZsetValue>(move.to, 'zset')
@@ -184,9 +178,7 @@ function runMove(ctx: CommandContext, move: ZsetMove): void {
     settleRemoval(ctx, move.from, source, 'z', event)
   }
   for (const effect of effects) ctx.effect(...effect)
-  if (!targetChanged) return
-  ctx.signalModified(move.to)
-  ctx.notify('z', 'zadd', move.to)
+  if (targetChanged) announce(ctx, 'z', 'zadd', move.to)
 }
 
 /** False when all were there with these scores. */
@@ -202,6 +194,7 @@ function addAll(ctx: CommandContext, target: ZsetValue, { members, scores }: Sel
 }
 
 const defineMoveCommand = withDefaults({
+  flags: Flag.Write | Flag.DenyOom | Flag.UsesReserve,
   keys: [...keysAt(['RW', 'access', 'delete'], 1), ...keysAt(['RW', 'update'], 2)],
   group: 'sorted-set',
   since: '8.12.0',
@@ -211,7 +204,6 @@ const defineMoveCommand = withDefaults({
 const zmove = defineMoveCommand({
   name: 'zmove',
   arity: -4,
-  flags: Flag.Write | Flag.DenyOom | Flag.UsesReserve,
   summary: 'Moves the lowest or highest members, or a range of scores, to another sorted set, and returns them.',
   parse: parseZmove,
   run: runMove,
@@ -220,7 +212,6 @@ const zmove = defineMoveCommand({
 const zmovemember = defineMoveCommand({
   name: 'zmovemember',
   arity: -6,
-  flags: Flag.Write | Flag.DenyOom | Flag.UsesReserve,
   summary: 'Moves the named members to another sorted set, and returns them.',
   parse: parseZmovemember,
   run: runMove,
@@ -232,7 +223,7 @@ const bzmove = defineMoveCommand({
   flags: Flag.Write | Flag.DenyOom | Flag.Blocking | Flag.UsesReserve,
   summary: 'Moves the lowest or highest members to another sorted set, or waits for one to move.',
   parse(args: Args) {
-    const [from, to, end, timeoutMs] = [args.key(), args.key(), takeEnd(args), takeTimeout(args)] as const
+    const [from, to, end, timeoutMs] = [args.key(), args.key(), args.choice(ENDS), takeTimeout(args)] as const
     return { move: moveFromEnd(from, to, end, takeCount(args, 'bzmove') ?? 1), timeoutMs }
   },
   run(ctx, { move, timeoutMs }) {

@@ -1,50 +1,35 @@
 // ZPOPMIN, ZPOPMAX, ZMPOP, and their blocking kin. What a blocked client takes is journaled as the ZPOPMIN or ZPOPMAX
 // that takes the same.
 
-import { ReplyError, replyErrors } from '../../base/errors.js'
 import { replyBeforeChange } from '../../resp/reply.js'
 import type { Reply } from '../../resp/reply.js'
 import { waitsForPop } from '../../types/pop-requests.js'
+import type { VisitMember } from '../../types/zset/scored-members.js'
 import type { ZsetValue } from '../../types/zset/zset-value.js'
-import { parsePop, parseManyPop } from '../shared/pop-arguments.js'
-import type { PopOptions } from '../shared/pop-arguments.js'
+import { parseBlockingPop, parseManyPop, parsePop } from '../shared/pop-arguments.js'
+import type { KeysPop, PopOptions } from '../shared/pop-arguments.js'
 import type { Args } from '../table/args.js'
 import { takeTimeout } from '../shared/blocking-timeout.js'
-import { CollectionWait } from '../shared/collection-wait.js'
+import { popFirstOf } from '../shared/collection-wait.js'
+import { removeRanks } from '../shared/fields-store.js'
+import { replyMembersHead } from '../shared/random-sample.js'
 import type { CommandContext } from '../table/context.js'
 import { countedKeys, defineZsetCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
-import { replyMember, replyMembersHead } from './zset-range.js'
-import { removeRanks } from './zset-remove.js'
+import { replyMember } from './zset-range.js'
 import { zsetToWrite } from './zset-store.js'
 
 export type End = 'min' | 'max'
 
-/** MIN or MAX. @throws ReplyError */
-export function takeEnd(args: Args): End {
-  if (args.take('MIN')) return 'min'
-  if (args.take('MAX')) return 'max'
-  throw new ReplyError(replyErrors.syntax)
-}
+export const ENDS = { MIN: 'min', MAX: 'max' } as const
 
-/** Visits up to `count` members from one end and removes them. */
-function take(
-  ctx: CommandContext,
-  key: string,
-  zset: ZsetValue,
-  end: End,
-  count: number,
-  visit: (member: string, score: number) => void,
-): void {
-  const size = zset.count
-  const taken = Math.min(count, size)
-  if (end === 'min') {
-    replyBeforeChange(ctx.reply, () => zset.each(visit, 0, taken))
-    removeRanks(ctx, key, zset, 0, taken, 'zpopmin')
-  } else {
-    replyBeforeChange(ctx.reply, () => zset.eachDown(visit, size - taken, size))
-    removeRanks(ctx, key, zset, size - taken, size, 'zpopmax')
-  }
+/** Visits `count` members at one end, which has them, and removes them. */
+function take(ctx: CommandContext, key: string, zset: ZsetValue, end: End, count: number, visit: VisitMember): void {
+  const from = end === 'min' ? 0 : zset.count - count
+  replyBeforeChange(ctx.reply, () =>
+    end === 'min' ? zset.each(visit, from, from + count) : zset.eachDown(visit, from, from + count),
+  )
+  removeRanks(ctx, key, zset, from, from + count, end === 'min' ? 'zpopmin' : 'zpopmax')
 }
 
 /** Removes the member at one end, and writes it and its score. */
@@ -85,21 +70,13 @@ function popping(end: End, summary: string): CommandSpec<never> {
   })
 }
 
-/** A pop from the first of several keys. */
-interface KeysPop {
-  readonly keys: readonly string[]
-  readonly end: End
-  /** Undefined for BZPOPMIN and BZPOPMAX, whose reply is key, member, score. Else it is key, array of pairs. */
-  readonly count: number | undefined
-}
-
 export function replyPair(reply: Reply, member: string, score: number): void {
   reply.array(2)
   reply.latin1(member)
   reply.double(score)
 }
 
-function popWithKey(ctx: CommandContext, key: string, zset: ZsetValue, { end, count }: KeysPop): void {
+function popWithKey(ctx: CommandContext, key: string, zset: ZsetValue, { end, count }: KeysPop<End>): void {
   const { reply } = ctx
   const command = `ZPOP${end.toUpperCase()}`
   reply.array(count === undefined ? 3 : 2)
@@ -114,37 +91,8 @@ function popWithKey(ctx: CommandContext, key: string, zset: ZsetValue, { end, co
   ctx.effect(command, key, taken)
 }
 
-/** Pops from the first key that has something; false, and nothing written, when none has. @throws ReplyError */
-function popFirstOf(ctx: CommandContext, pop: KeysPop): boolean {
-  for (const key of pop.keys) {
-    const zset = zsetToWrite(ctx, key)
-    if (zset === undefined) continue
-    if (!waitsForPop(zset, pop.count ?? 1, pop.end === 'max')) popWithKey(ctx, key, zset, pop)
-    return true
-  }
-  return false
-}
-
-interface BlockingPop {
-  readonly pop: KeysPop
-  readonly timeoutMs: number
-}
-
-function runBlocking(ctx: CommandContext, { pop, timeoutMs }: BlockingPop): void {
-  if (popFirstOf(ctx, pop)) return
-  if (!ctx.mayBlock) return ctx.reply.nullArray()
-  ctx.block(
-    new CollectionWait<ZsetValue>('zset', pop.keys, timeoutMs, (woken, key, zset) => popWithKey(woken, key, zset, pop)),
-  )
-}
-
-function parseBlocking(args: Args, end: End): BlockingPop {
-  const first = args.at
-  args.at = args.request.argc - 1
-  const timeoutMs = takeTimeout(args)
-  args.at = first
-  const keys = args.keys(args.remaining - 1)
-  return { pop: { keys, end, count: undefined }, timeoutMs }
+function runKeysPop(ctx: CommandContext, pop: KeysPop<End>): void {
+  popFirstOf<ZsetValue>(ctx, 'zset', pop, (taker, key, zset) => popWithKey(taker, key, zset, pop))
 }
 
 function blocking(end: End, summary: string): CommandSpec<never> {
@@ -156,8 +104,8 @@ function blocking(end: End, summary: string): CommandSpec<never> {
     since: '5.0.0',
     summary,
     complexity: 'O(log N)',
-    parse: (args: Args) => parseBlocking(args, end),
-    run: runBlocking,
+    parse: (args: Args) => parseBlockingPop(args, end),
+    run: runKeysPop,
   })
 }
 
@@ -169,10 +117,8 @@ const zmpop = defineZsetCommand({
   since: '7.0.0',
   summary: 'Pops the lowest or highest members of the first sorted set that has any.',
   complexity: 'O(K + M log N) for K keys and M members taken',
-  parse: args => parseManyPop(args, takeEnd),
-  run(ctx, pop) {
-    if (!popFirstOf(ctx, pop)) ctx.reply.nullArray()
-  },
+  parse: args => parseManyPop(args, ENDS),
+  run: runKeysPop,
 })
 
 const bzmpop = defineZsetCommand({
@@ -183,8 +129,8 @@ const bzmpop = defineZsetCommand({
   since: '7.0.0',
   summary: 'As ZMPOP, and waits for one of the keys when none has a member.',
   complexity: 'O(K + M log N) for K keys and M members taken',
-  parse: (args: Args) => ({ timeoutMs: takeTimeout(args), pop: parseManyPop(args, takeEnd) }),
-  run: runBlocking,
+  parse: (args: Args) => ({ timeoutMs: takeTimeout(args), ...parseManyPop(args, ENDS) }),
+  run: runKeysPop,
 })
 
 export const zsetPops: readonly CommandSpec<never>[] = [

@@ -7,10 +7,11 @@ import type { ScoredMember, ZsetValue } from '../../types/zset/zset-value.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { LONG_REPLY_BYTES, ReadReply } from '../shared/long-reply.js'
+import { replyMembersHead } from '../shared/random-sample.js'
 import { defineZsetCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { parseNameRange, parseRankRange, parseScoreRange } from './zset-bounds.js'
-import type { MemberRange, Window } from './zset-bounds.js'
+import type { Window } from './zset-bounds.js'
 import { storeMembers, zsetAt } from './zset-store.js'
 
 const LIMIT_BY_RANK = 'ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX'
@@ -24,15 +25,6 @@ const TREES = 2
 const PARSERS = { rank: parseRankRange, score: parseScoreRange, name: parseNameRange }
 type RangeKind = keyof typeof PARSERS
 
-interface RangeOptions {
-  readonly key: string
-  readonly range: MemberRange
-  readonly isDescending: boolean
-  readonly offset: number
-  readonly limit: number
-  readonly withScores: boolean
-}
-
 /** What a command fixes about its range; undefined where the client may say. */
 interface Grammar {
   readonly kind?: RangeKind
@@ -40,7 +32,9 @@ interface Grammar {
   readonly stores?: boolean
 }
 
-function parseRange(args: Args, grammar: Grammar): RangeOptions {
+type RangeOptions = ReturnType<typeof parseRange>
+
+function parseRange(args: Args, grammar: Grammar) {
   const key = args.key()
   const bounds = args.at
   args.at += 2
@@ -76,11 +70,6 @@ function windowOf(zset: ZsetValue, { range, isDescending, offset, limit }: Range
   return isDescending
     ? { from: Math.max(from, to - offset - count), to: to - offset }
     : { from: from + offset, to: Math.min(to, from + offset + count) }
-}
-
-/** Begins an array of members; with scores RESP3 makes pairs of them, RESP2 one flat list. */
-export function replyMembersHead(reply: Reply, count: number, withScores: boolean): void {
-  reply.array(withScores && reply.protocol === 2 ? count * 2 : count)
 }
 
 export function replyMember(reply: Reply, member: string, score: number, withScores: boolean): void {

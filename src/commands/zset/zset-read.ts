@@ -1,32 +1,23 @@
-// ZCARD, ZSCORE, ZMSCORE, ZRANK, ZREVRANK, ZSCAN.
+// ZCARD, ZSCORE, ZMSCORE, ZRANK, ZREVRANK, ZSCAN, ZRANDMEMBER.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { formatDouble } from '../../base/numbers.js'
 import type { Reply } from '../../resp/reply.js'
+import { countRow, parseKeyAndMembers, RANDOM_ROW, SCAN_ROW } from '../shared/collection-rows.js'
 import type { Args } from '../table/args.js'
 import { parseFieldsScan, replyScan } from '../shared/fields-scan.js'
 import type { Scanned } from '../shared/scan-step.js'
-import { parseKeyAndMembers } from '../set/set-change.js'
 import { preloadMembers } from '../shared/fields-store.js'
+import { parseRandom, replyRandom } from '../shared/random-sample.js'
 import { defineZsetCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
+import { replyMember } from './zset-range.js'
 import { zsetAt } from './zset-store.js'
 
-function replyScore(reply: Reply, score: number | undefined): void {
+export function replyScore(reply: Reply, score: number | undefined): void {
   if (score === undefined) reply.nullBulk()
   else reply.double(score)
 }
-
-const zcard = defineZsetCommand({
-  name: 'zcard',
-  arity: 2,
-  flags: Flag.ReadOnly | Flag.Fast,
-  keys: keysAt(['RO'], 1),
-  summary: 'Number of members of a sorted set.',
-  complexity: 'O(1)',
-  parse: (args: Args) => args.key(),
-  run: (ctx, key) => ctx.reply.integer(zsetAt(ctx, key)?.count ?? 0),
-})
 
 const zscore = defineZsetCommand({
   name: 'zscore',
@@ -86,14 +77,9 @@ function ranking(name: string, summary: string, isDescending: boolean): CommandS
 }
 
 const zscan = defineZsetCommand({
+  ...SCAN_ROW,
   name: 'zscan',
-  arity: -3,
-  flags: Flag.ReadOnly,
-  keys: keysAt(['RO', 'access'], 1),
-  since: '2.8.0',
   summary: 'Iterates over the members of a sorted set a few at a time.',
-  complexity: 'O(log N) for each call, O(N) for a whole pass',
-  tips: ['nondeterministic_output'],
   parse: parseFieldsScan,
   run(ctx, scan) {
     const zset = zsetAt(ctx, scan.key)
@@ -105,10 +91,26 @@ const zscan = defineZsetCommand({
 })
 
 export const zsetReaders: readonly CommandSpec<never>[] = [
-  zcard,
+  defineZsetCommand(countRow('zcard', 'Number of members of a sorted set.', zsetAt)),
   zscore,
   zmscore,
   ranking('zrank', 'The rank of a member, counted from the lowest score.', false),
   ranking('zrevrank', 'The rank of a member, counted from the highest score.', true),
   zscan,
 ]
+
+export const zrandmember = defineZsetCommand({
+  ...RANDOM_ROW,
+  name: 'zrandmember',
+  since: '6.2.0',
+  summary: 'Random members of a sorted set, with their scores if asked.',
+  parse: args => parseRandom(args, 'WITHSCORES'),
+  run(ctx, options) {
+    const zset = zsetAt(ctx, options.key)
+    const write = (member: string, score: number) => replyMember(ctx.reply, member, score, options.inPairs)
+    replyRandom(ctx, options, zset?.count ?? 0, {
+      all: () => zset!.eachDown(write), // as Redis does
+      atRanks: ranks => ranks.forEach(rank => zset!.each(write, rank, rank + 1)),
+    })
+  },
+})

@@ -2,45 +2,16 @@
 
 import { ZsetValue } from '../../types/zset/zset-value.js'
 import type { ScoredMember, ZsetLimits } from '../../types/zset/zset-value.js'
-import { notifyOverwrite } from '../shared/overwrite-events.js'
-import { reserveValue } from '../shared/room.js'
+import { lookupsOf, storeResult } from '../shared/fields-store.js'
 import type { CommandContext } from '../table/context.js'
 
-/** The sorted set of a key, looked up as Redis' reading commands do. @throws ReplyError WRONGTYPE */
-export function zsetAt(ctx: CommandContext, key: string): ZsetValue | undefined {
-  return ctx.db.valueToRead<ZsetValue>(key, 'zset')
-}
+export const { toRead: zsetAt, toWrite: zsetToWrite, create: createZset } = lookupsOf('zset', ZsetValue.create)
 
-/** As zsetAt(), for commands that Redis counts as neither hit nor miss. */
-export function zsetToWrite(ctx: CommandContext, key: string): ZsetValue | undefined {
-  return ctx.db.valueToWrite<ZsetValue>(key, 'zset')
-}
-
-/** A new, empty sorted set behind the key; the caller adds to it at once. */
-export function createZset(ctx: CommandContext, key: string): ZsetValue {
-  const zset = ZsetValue.create(ctx.keyspace.rows)
-  ctx.db.put(key, zset)
-  return zset
-}
-
-/** Puts what a command computed behind `key`; nothing at all removes the key. Replies with the number of members. */
+/** As storeResult(). */
 export function storeMembers(ctx: CommandContext, key: string, members: readonly ScoredMember[], event: string): void {
   const before = ctx.db.peek(key)?.type
-  const existed = before !== undefined
-  if (members.length > 0) {
-    const zset = ZsetValue.of(ctx.keyspace.rows, members, zsetLimits(ctx))
-    reserveValue(ctx, zset)
-    ctx.db.put(key, zset)
-    notifyOverwrite(ctx, key, before, 'zset')
-    ctx.notify('z', event, key)
-  } else if (existed) {
-    ctx.db.remove(key)
-    ctx.notify('g', 'del', key)
-  }
-  ctx.reply.integer(members.length)
-  if (members.length === 0 && !existed) return
-  ctx.changed()
-  ctx.signalModified(key)
+  const zset = members.length === 0 ? undefined : ZsetValue.of(ctx.keyspace.rows, members, zsetLimits(ctx))
+  storeResult(ctx, key, before, zset, event)
 }
 
 const limits: ZsetLimits = { entriesMax: 0, memberBytesMax: 0 }

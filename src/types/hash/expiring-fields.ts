@@ -9,18 +9,18 @@ import { skipLength } from '../../storage/pages/length-prefix.js'
 import { ByteReader } from '../../storage/pages/byte-reader.js'
 import { ByteWriter } from '../../storage/pages/byte-writer.js'
 import type { Inspection } from '../../storage/btree/inspection.js'
-import type { TreeParent, Trees } from '../collection-value.js'
+import type { Contents, TreeParent, Trees } from '../collection-value.js'
 import { COLLECTION, recordOf, skipSized } from '../compact-record.js'
 import { FieldTree } from '../hashed/field-tree.js'
 import { FORM } from '../hashed/fields.js'
-import type { Content, Fields, Form } from '../hashed/fields.js'
+import type { Fields, Form } from '../hashed/fields.js'
 import { PackedFields } from '../hashed/packed-fields.js'
 import { PackedScores } from '../zset/packed-scores.js'
 import { ScoreTree } from '../zset/score-tree.js'
 import { ZSET_FORM } from '../zset/scored-members.js'
 import type { ScoredMembers } from '../zset/scored-members.js'
 
-export class ExpiringFields implements Fields {
+export class ExpiringFields implements Contents {
   readonly #expiries: ScoredMembers & { encode(): Buffer }
 
   private constructor(
@@ -77,10 +77,7 @@ export class ExpiringFields implements Fields {
   moved(fields: PackedFields | FieldTree, parent: () => TreeParent): ExpiringFields {
     if (fields === this.fields || fields instanceof PackedFields) return this
     const moved = ExpiringFields.of(fields, parent)
-    this.#expiries.some((field, atMs) => {
-      moved.#expiries.set(field, atMs, undefined)
-      return false
-    })
+    this.#expiries.each(0, this.#expiries.count, (field, atMs) => moved.#expiries.set(field, atMs, undefined))
     return moved
   }
 
@@ -175,36 +172,6 @@ export class ExpiringFields implements Fields {
     if (!fieldsWhole || !expiriesWhole || !this.#expiries.some(strange)) return fieldsWhole && expiriesWhole
     inspection.found('a field expires that the hash does not have')
     return false
-  }
-
-  has(field: string): boolean {
-    return this.fields.has(field)
-  }
-
-  get(field: string): Content | undefined {
-    return this.fields.get(field)
-  }
-
-  set(field: string, value: Content): boolean {
-    return this.fields.set(field, value)
-  }
-
-  delete(field: string): boolean {
-    if (!this.fields.has(field)) return false
-    this.persist(field)
-    return this.fields.delete(field)
-  }
-
-  at(rank: number): string {
-    return this.fields.at(rank)
-  }
-
-  some(test: (field: string, value: Content) => boolean): boolean {
-    return this.fields.some(test)
-  }
-
-  scan(cursor: number, count: number, visit: (field: string, value: Content) => void): number {
-    return this.fields.scan(cursor, count, visit)
   }
 
   /** Fields and expiries, each behind its length, as their forms encode themselves. */

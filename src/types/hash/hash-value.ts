@@ -26,7 +26,9 @@ export interface ListpackLimits {
 /** What hash-max-listpack-entries and -value are unless they are set. */
 const LIMITS_DEFAULT: ListpackLimits = { entriesMax: 512, valueBytesMax: 64 }
 
-export class HashValue extends FieldsValue {
+type HashContents = Fields | ExpiringFields
+
+export class HashValue extends FieldsValue<ExpiringFields> {
   readonly type = 'hash'
 
   /** A new, empty hash, for a caller who adds to it at once. */
@@ -57,10 +59,10 @@ export class HashValue extends FieldsValue {
   set(field: string, value: Content | BorrowedBytes, limits: ListpackLimits, keepsExpiry = false): boolean {
     const whole = this.contents
     const expiring = expiringOf(whole)
-    const fields = expiring === undefined ? whole : expiring.fields
+    const fields = expiring === undefined ? (whole as Fields) : expiring.fields
     if (!(fields instanceof PackedFields)) {
       // The lookup reads the field's page before the first change.
-      if (!keepsExpiry && expiring?.has(field) === true) expiring.persist(field)
+      if (!keepsExpiry && expiring?.fields.has(field) === true) expiring.persist(field)
       return fields.set(field, owned(value))
     }
     const growth = this.#growthOf(fields, field, value)
@@ -77,9 +79,10 @@ export class HashValue extends FieldsValue {
   override remove(field: string): boolean {
     const whole = this.contents
     if (!(whole instanceof ExpiringFields)) return super.remove(field)
-    if (!whole.has(field)) return false
+    if (!whole.fields.has(field)) return false
     this.willChange(whole)
-    whole.delete(field)
+    whole.persist(field)
+    whole.fields.delete(field)
     this.didChange(whole)
     return true
   }
@@ -107,7 +110,10 @@ export class HashValue extends FieldsValue {
   setExpiry(field: string, atMs: number): void {
     const before = this.contents
     this.willChange(before)
-    const whole = before instanceof ExpiringFields ? before : ExpiringFields.of(this.#plain, () => this.parent)
+    const whole =
+      before instanceof ExpiringFields
+        ? before
+        : ExpiringFields.of(before as PackedFields | FieldTree, () => this.parent)
     whole.setExpiry(field, atMs)
     this.didChange(whole)
   }
@@ -134,13 +140,9 @@ export class HashValue extends FieldsValue {
     return whole instanceof ExpiringFields ? whole.due(nowMs, max) : []
   }
 
-  protected override get fields(): Fields {
+  protected get fields(): Fields {
     const whole = this.contents
-    return expiringOf(whole)?.fields ?? whole
-  }
-
-  get #plain(): PackedFields | FieldTree {
-    return this.fields as PackedFields | FieldTree
+    return expiringOf(whole)?.fields ?? (whole as Fields)
   }
 
   /** What setting the field adds at most. Near a limit, a value that it replaces is taken into account. */
@@ -168,15 +170,8 @@ export class HashValue extends FieldsValue {
     fields.form = FORM.packed
     if (fields.hasRoom(bytes, growthBytesMax(this.rows, 'hash'))) return fields
     const tree = this.makeTree()
-    fields.some((field, value) => {
-      tree.set(field, value)
-      return false
-    })
+    fields.some((field, value) => void tree.set(field, value))
     return tree
-  }
-
-  protected blank(): HashValue {
-    return new HashValue(this.rows)
   }
 
   salvaged(step: () => void): HashValue | undefined {
@@ -197,10 +192,7 @@ export class HashValue extends FieldsValue {
   }
 
   digest(feed: (bytes: Uint8Array) => void): void {
-    const fields: string[] = []
-    this.each(field => void fields.push(field))
-    fields.sort()
-    for (const field of fields) {
+    for (const field of this.names().sort()) {
       const value = this.get(field)!
       feed(Buffer.from(field, 'latin1'))
       feed(typeof value === 'string' ? Buffer.from(value, 'latin1') : value)
@@ -209,15 +201,15 @@ export class HashValue extends FieldsValue {
     }
   }
 
-  protected override treesLike(fields: Fields, parent: TreeParent): Fields {
+  protected override treesLike(fields: HashContents, parent: TreeParent): HashContents {
     return fields instanceof ExpiringFields ? ExpiringFields.like(fields, parent) : super.treesLike(fields, parent)
   }
 
-  protected cursorOverOther(record: PackedRecord): Fields {
+  protected cursorOverOther(record: PackedRecord): HashContents {
     return ExpiringFields.unpack(record)
   }
 
-  protected decodeOther(form: number, bytes: Buffer, what: string): Fields {
+  protected decodeOther(form: number, bytes: Buffer, what: string): HashContents {
     if (form === FORM.expiringTree && this.object !== undefined)
       return ExpiringFields.decode(form, bytes, this.parent, what)
     if (form === FORM.expiringPacked || form === FORM.expiringListpack) {
@@ -228,7 +220,7 @@ export class HashValue extends FieldsValue {
 }
 
 /** The common form is asked for first: an `instanceof` that fails goes through all prototypes. */
-function expiringOf(whole: Fields): ExpiringFields | undefined {
+function expiringOf(whole: HashContents): ExpiringFields | undefined {
   return whole instanceof PackedFields || !(whole instanceof ExpiringFields) ? undefined : whole
 }
 

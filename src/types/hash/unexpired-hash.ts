@@ -1,13 +1,12 @@
 // A hash without its expired fields, for reads while those may not be deleted: on a replica and during CLIENT PAUSE.
 
-import type { Content } from '../hashed/fields.js'
+import type { VisitField } from '../hashed/fields.js'
 import type { HashValue } from './hash-value.js'
 
 export type ReadableHash = Pick<
   HashValue,
   'compact' | 'count' | 'encoding' | 'contentBytes' | 'get' | 'has' | 'expiryOf' | 'each' | 'scan' | 'longRead'
 >
-type Visit = (field: string, value: Content) => void
 
 /** Valid for one command, and for the long read that it begins. */
 export function unexpired(hash: HashValue, nowMs: number): ReadableHash {
@@ -15,7 +14,7 @@ export function unexpired(hash: HashValue, nowMs: number): ReadableHash {
   if (!isDue(hash.soonestExpiryMs)) return hash
   const isExpired = (field: string): boolean => isDue(hash.expiryOf(field))
   const skipping =
-    (visit: Visit, skips = isExpired): Visit =>
+    (visit: VisitField, skips = isExpired): VisitField =>
     (field, value) => {
       if (!skips(field)) visit(field, value)
     }

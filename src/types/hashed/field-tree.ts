@@ -21,9 +21,7 @@ import type { LongRead } from '../long-read.js'
 import { copyPages } from '../stream/tree-copy.js'
 import { fieldIn, FieldHash, HASH_BYTES, keyAtPlace, PLACE_END, placeOf, SEED_BYTES } from './field-hash.js'
 import { FORM } from './fields.js'
-import type { Content, Fields } from './fields.js'
-
-export type VisitField = (field: string, value: Content) => void
+import type { Content, Fields, TestField, VisitField } from './fields.js'
 
 const CODEC = itemCodec(PAGE_KIND.fields)
 /** Follows the seed of a clustered hash. No root begins with this byte. */
@@ -181,15 +179,15 @@ export class FieldTree implements Fields, Trees {
     return fieldIn(this.#pages.page(found.node).keyAt(found.index))
   }
 
-  some(test: (field: string, value: Content) => boolean): boolean {
+  some(test: TestField): boolean {
     for (let node = this.#pages.first(); node !== undefined; node = this.#pages.next(node)) {
       const page = this.#pages.page(node, Infinity)
-      for (let i = 0; i < page.count; i++) if (test(fieldIn(page.keyAt(i)), page.valueAt(i))) return true
+      for (let i = 0; i < page.count; i++) if (test(fieldIn(page.keyAt(i)), page.valueAt(i)) === true) return true
     }
     return false
   }
 
-  scan(cursor: number, count: number, visit: (field: string, value: Content) => void): number {
+  scan(cursor: number, count: number, visit: VisitField): number {
     if (cursor >= PLACE_END) return 0
     let at: Position<Buffer, ItemPage> | undefined = this.#pages.seek(keyAtPlace(cursor), count)
     let given = 0
@@ -230,9 +228,7 @@ export class FieldTree implements Fields, Trees {
 
   /** Visits the fields on pages that can be read. */
   eachWhole(visit: (field: string, value: Buffer) => void): void {
-    for (const page of intactPages(this.#pages)) {
-      for (let i = 0; i < page.count; i++) visit(fieldIn(page.keyAt(i)), page.valueAt(i))
-    }
+    for (const page of intactPages(this.#pages)) showFields(page, 0, page.count, visit)
   }
 
   purge(): Steps {
@@ -256,7 +252,7 @@ export class FieldTree implements Fields, Trees {
   }
 }
 
-function showFields(page: ItemPage, from: number, to: number, visit: VisitField): void {
+function showFields(page: ItemPage, from: number, to: number, visit: (field: string, value: Buffer) => void): void {
   for (let i = from; i < to; i++) visit(fieldIn(page.keyAt(i)), page.valueAt(i))
 }
 

@@ -3,21 +3,23 @@
 import { assert } from '../../base/assert.js'
 import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import { CollectionValue } from '../collection-value.js'
-import type { TreeParent } from '../collection-value.js'
+import type { Contents, TreeParent } from '../collection-value.js'
 import { formOf } from '../compact-record.js'
 import type { LongRead } from '../long-read.js'
 import { FieldTree } from './field-tree.js'
-import type { VisitField } from './field-tree.js'
 import { FORM } from './fields.js'
-import type { Content, Fields } from './fields.js'
+import type { Fields, TestField, VisitField } from './fields.js'
 import { PackedFields } from './packed-fields.js'
 
-export abstract class FieldsValue extends CollectionValue<Fields> {
+/** @param C what it may hold in place of plain fields */
+export abstract class FieldsValue<C extends Contents = Fields> extends CollectionValue<Fields | C> {
+  protected abstract get fields(): Fields
+
   /** Decodes a form other than those that both types have. @throws CorruptionError */
-  protected abstract decodeOther(form: number, bytes: Buffer, what: string): Fields
+  protected abstract decodeOther(form: number, bytes: Buffer, what: string): Fields | C
 
   /** As cursorOver(), of such a form. */
-  protected abstract cursorOverOther(record: PackedRecord): Fields
+  protected abstract cursorOverOther(record: PackedRecord): Fields | C
 
   has(field: string): boolean {
     return this.fields.has(field)
@@ -51,20 +53,20 @@ export abstract class FieldsValue extends CollectionValue<Fields> {
   atRanks(ranks: readonly number[]): string[] {
     const fields = this.fields
     if (fields.form === FORM.tree || ranks.length === 1) return ranks.map(rank => fields.at(rank))
-    const all: string[] = []
-    fields.some(field => {
-      all.push(field)
-      return false
-    })
+    const all = this.names()
     return ranks.map(rank => all[rank])
   }
 
   /** Calls `visit` with each field; the value must not change meanwhile. */
-  each(visit: (field: string, value: Content) => void): void {
-    this.fields.some((field, value) => {
-      visit(field, value)
-      return false
-    })
+  each(visit: VisitField): void {
+    this.fields.some((field, value) => void visit(field, value))
+  }
+
+  /** In the order of each(). */
+  protected names(): string[] {
+    const names: string[] = []
+    this.each(field => names.push(field))
+    return names
   }
 
   /** All fields as they are now, in the order of each(); undefined while they are few. */
@@ -74,29 +76,25 @@ export abstract class FieldsValue extends CollectionValue<Fields> {
   }
 
   /** Calls `test` with each field until it says true; whether it did. */
-  some(test: (field: string, value: Content) => boolean): boolean {
+  some(test: TestField): boolean {
     return this.fields.some(test)
   }
 
   /** One step of a stateless scan; see Fields.scan. */
-  scan(cursor: number, count: number, visit: (field: string, value: Content) => void): number {
+  scan(cursor: number, count: number, visit: VisitField): number {
     return this.fields.scan(cursor, count, visit)
-  }
-
-  protected get fields(): Fields {
-    return this.contents
   }
 
   protected makeTree(): FieldTree {
     return FieldTree.create(this.parent)
   }
 
-  protected treesLike(fields: Fields, parent: TreeParent): Fields {
+  protected treesLike(fields: Fields | C, parent: TreeParent): Fields | C {
     assert(fields instanceof FieldTree, 'of these forms one is a tree')
     return FieldTree.like(fields, parent)
   }
 
-  protected decode(form: number, bytes: Buffer, what: string): Fields {
+  protected decode(form: number, bytes: Buffer, what: string): Fields | C {
     if (form === FORM.tree && this.object !== undefined) {
       return FieldTree.decode(this.parent, bytes)
     }
@@ -104,7 +102,7 @@ export abstract class FieldsValue extends CollectionValue<Fields> {
     return this.decodeOther(form, bytes, what)
   }
 
-  protected cursorOver(record: PackedRecord): Fields {
+  protected cursorOver(record: PackedRecord): Fields | C {
     const form = formOf(record)
     return form === FORM.packed || form === FORM.listpack ? new PackedFields(record) : this.cursorOverOther(record)
   }

@@ -5,6 +5,9 @@ import type { Contents } from '../collection-value.js'
 
 /** A value: a latin1 string or bytes that do not change. */
 export type Content = string | Buffer
+export type VisitField = (field: string, value: Content) => void
+/** True ends the visit. */
+export type TestField = (field: string, value: Content) => boolean | void
 
 /** Forms on disk. Frozen: add, never change. */
 export const FORM = {
@@ -33,10 +36,10 @@ export interface Fields extends Contents {
   /** The field at `rank` (0 to count - 1) of the order that some() has. */
   at(rank: number): string
   /** Calls `test` with each field until it says true; whether it did. Nothing may change meanwhile. */
-  some(test: (field: string, value: Content) => boolean): boolean
+  some(test: TestField): boolean
   /**
    * Gives at least `count` fields from `cursor` on (fewer at the end) and returns the next cursor, 0 at the end. A
    * field that is there from the first call to the last is given at least once, whatever else happens.
    */
-  scan(cursor: number, count: number, visit: (field: string, value: Content) => void): number
+  scan(cursor: number, count: number, visit: VisitField): number
 }

@@ -22,7 +22,7 @@ import {
   skipSized,
 } from '../compact-record.js'
 import type { BorrowedBytes } from '../compact-record.js'
-import type { FORM } from './fields.js'
+import type { FORM, TestField, VisitField } from './fields.js'
 import type { Content, Fields } from './fields.js'
 
 /** Fields are searched one by one. */
@@ -140,7 +140,7 @@ export class PackedFields implements Fields {
     return sizedText(bytes, at)
   }
 
-  some(test: (field: string, value: Content) => boolean | void): boolean {
+  some(test: TestField): boolean {
     const { bytes } = this.record
     for (let i = 0, at = firstItemAt(this.record); i < this.count; i++, at = skipPair(bytes, at)) {
       if (test(sizedText(bytes, at), sizedText(bytes, skipSized(bytes, at))) === true) return true
@@ -149,7 +149,7 @@ export class PackedFields implements Fields {
   }
 
   /** All of it: Redis takes no notice of COUNT here either. */
-  scan(_cursor: number, _count: number, visit: (field: string, value: Content) => void): number {
+  scan(_cursor: number, _count: number, visit: VisitField): number {
     this.some((field, value) => void visit(field, value))
     return 0
   }

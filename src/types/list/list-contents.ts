@@ -12,7 +12,7 @@ export interface Elements {
 }
 
 /** Sees elements [from, to) of a page, which must not change meanwhile; true ends the visit. */
-export type ChunkVisitor = (page: Elements, from: number, to: number) => boolean
+export type ChunkVisitor = (page: Elements, from: number, to: number) => boolean | void
 
 /** Indexes are those of present elements; an insert also takes `count`. Values handed in are copied. */
 export interface ListContents extends Contents {

@@ -121,7 +121,7 @@ export class ListTree implements ListContents {
     while (node !== undefined && before < to && before + node.count > from) {
       const end = Math.min(to - before, node.count)
       const wanted = backwards ? from - before - end : to - before
-      if (visitor(pages.page(node, wanted), Math.max(from - before, 0), end)) return
+      if (visitor(pages.page(node, wanted), Math.max(from - before, 0), end) === true) return
       if (!backwards) before += node.count
       node = backwards ? pages.previous(node) : pages.next(node)
       if (backwards && node !== undefined) before -= node.count

@@ -91,20 +91,31 @@ export class ListValue extends CollectionValue<ListContents> implements Poppable
     return contents instanceof ListTree ? contents.longRead(from, to) : undefined
   }
 
-  /** Index of the first element that is `value`, or -1. */
-  indexOf(value: Buffer): number {
-    let before = 0
-    let found = -1
-    this.visit(0, this.count, false, (page, from, to) => {
-      for (let i = from; i < to; i++) {
-        if (!page.is(i, value)) continue
-        found = before + i - from
-        return true
+  /** Visits elements [from, to), `backwards` the last one first. */
+  each(visit: VisitElement, from = 0, to = this.count, backwards = false): void {
+    this.visit(from, to, backwards, (page, first, end) => {
+      if (backwards) for (let i = end - 1; i >= first; i--) visit(page.at(i))
+      else for (let i = first; i < end; i++) visit(page.at(i))
+    })
+  }
+
+  /** Gives `found` the index of each element of [from, to) that is `value`, until it says true. */
+  eachEqual(value: Buffer, from: number, to: number, backwards: boolean, found: (index: number) => boolean): void {
+    const step = backwards ? -1 : 1
+    let index = backwards ? to - 1 : from
+    this.visit(from, to, backwards, (page, first, end) => {
+      for (let i = backwards ? end - 1 : first; i >= first && i < end; i += step, index += step) {
+        if (page.is(i, value) && found(index)) return true
       }
-      before += to - from
       return false
     })
-    return found
+  }
+
+  /** Index of the first element that is `value`, or -1. */
+  indexOf(value: Buffer): number {
+    let first = -1
+    this.eachEqual(value, 0, this.count, false, index => (first = index) >= 0)
+    return first
   }
 
   /** Removes the first `max` elements that are `value`, `backwards` the last ones; returns how many there were. */
@@ -123,26 +134,15 @@ export class ListValue extends CollectionValue<ListContents> implements Poppable
   /** Where the first or last `max` elements are that are `value`: begin and end of each run, in the order met. */
   #runsOf(value: Buffer, max: number, backwards: boolean): number[] {
     const runs: number[] = []
-    const step = backwards ? -1 : 1
-    let at = backwards ? this.count - 1 : 0
     let left = max
-    this.visit(0, this.count, backwards, (page, from, to) => {
-      const end = backwards ? from - 1 : to
-      for (let i = backwards ? to - 1 : from; i !== end && left > 0; i += step, at += step) {
-        if (!page.is(i, value)) continue
-        left--
-        const open = runs.length - 2
-        if (backwards && open >= 0 && runs[open] === at + 1) runs[open] = at
-        else if (!backwards && open >= 0 && runs[open + 1] === at) runs[open + 1] = at + 1
-        else runs.push(at, at + 1)
-      }
-      return left === 0
+    this.eachEqual(value, 0, this.count, backwards, at => {
+      const open = runs.length - 2
+      if (backwards && open >= 0 && runs[open] === at + 1) runs[open] = at
+      else if (!backwards && open >= 0 && runs[open + 1] === at) runs[open + 1] = at + 1
+      else runs.push(at, at + 1)
+      return --left === 0
     })
     return runs
-  }
-
-  protected blank(): ListValue {
-    return new ListValue(this.rows)
   }
 
   salvaged(step: () => void): ListValue | undefined {
@@ -157,13 +157,9 @@ export class ListValue extends CollectionValue<ListContents> implements Poppable
   }
 
   digest(feed: (bytes: Uint8Array) => void): void {
-    this.visit(0, this.count, false, (page, from, to) => {
-      for (let i = from; i < to; i++) {
-        const value = page.at(i)
-        feed(Buffer.from(`${value.length} `))
-        feed(value)
-      }
-      return false
+    this.each(value => {
+      feed(Buffer.from(`${value.length} `))
+      feed(value)
     })
   }
 
@@ -189,7 +185,6 @@ export class ListValue extends CollectionValue<ListContents> implements Poppable
     const tree = new ListTree(this.parent)
     contents.visit(0, contents.count, false, (elements, from, to) => {
       for (let i = from; i < to; i++) tree.insert(i, elements.at(i))
-      return false
     })
     return tree
   }

@@ -6,7 +6,7 @@ import { int64Of } from '../../base/numbers.js'
 import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import { COLLECTION, recordOf } from '../compact-record.js'
 import { FORM } from '../hashed/fields.js'
-import type { Content, Fields } from '../hashed/fields.js'
+import type { Content, Fields, TestField, VisitField } from '../hashed/fields.js'
 import { getCount, putCount } from '../stream/count.js'
 
 export const INTEGER_BYTES = 8
@@ -76,13 +76,13 @@ export class IntegerSet implements Fields {
     return String(this.#valueAt(rank))
   }
 
-  some(test: (field: string, value: Content) => boolean): boolean {
-    for (let rank = 0; rank < this.count; rank++) if (test(this.at(rank), NOTHING)) return true
+  some(test: TestField): boolean {
+    for (let rank = 0; rank < this.count; rank++) if (test(this.at(rank), NOTHING) === true) return true
     return false
   }
 
   /** All of it: Redis takes no notice of COUNT here either. */
-  scan(_cursor: number, _count: number, visit: (field: string, value: Content) => void): number {
+  scan(_cursor: number, _count: number, visit: VisitField): number {
     for (let rank = 0; rank < this.count; rank++) visit(this.at(rank), NOTHING)
     return 0
   }

@@ -32,6 +32,10 @@ export class SetValue extends FieldsValue {
     return new SetValue(rows).asNew(isText ? PackedFields.empty(FORM.packed) : IntegerSet.empty())
   }
 
+  protected get fields(): Fields {
+    return this.contents
+  }
+
   get encoding(): string {
     return this.fields.form === FORM.integers ? 'intset' : 'hashtable'
   }
@@ -72,15 +76,8 @@ export class SetValue extends FieldsValue {
   }
 
   #moved(from: Fields, to: Fields): Fields {
-    from.some(field => {
-      to.set(field, NOTHING)
-      return false
-    })
+    from.some(field => void to.set(field, NOTHING))
     return to
-  }
-
-  protected blank(): SetValue {
-    return new SetValue(this.rows)
   }
 
   salvaged(step: () => void): SetValue | undefined {
@@ -95,10 +92,7 @@ export class SetValue extends FieldsValue {
   }
 
   digest(feed: (bytes: Uint8Array) => void): void {
-    const members: string[] = []
-    this.each(member => void members.push(member))
-    members.sort()
-    for (const member of members) feed(Buffer.from(member, 'latin1'))
+    for (const member of this.names().sort()) feed(Buffer.from(member, 'latin1'))
   }
 
   protected cursorOverOther(record: PackedRecord): Fields {

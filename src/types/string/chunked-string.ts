@@ -17,7 +17,7 @@ import type { KeyValue, TypeName, TypeSpec } from '../key-value.js'
 import { ChunksRead } from './chunks-read.js'
 import { checkedChunk, decodeStringMetadata, encodeStringMetadata } from './string-metadata.js'
 import { inParts, CHUNKS_PER_PART } from './string-parts.js'
-import { CHUNK_OBJECT_BYTES, StringChunk } from './string-chunk.js'
+import { CHUNK_OBJECT_BYTES, ownBytes, StringChunk } from './string-chunk.js'
 import type { ChunkOwner } from './string-chunk.js'
 
 /** Code of the type in rows of the directory. Frozen. */
@@ -116,10 +116,7 @@ export class ChunkedString extends Row implements KeyValue, ChunkOwner {
   /** A copy of bytes [from, to). @throws ReplyError when there is no memory */
   bytes(from = 0, to = this.length): Buffer {
     const bytes = allocate(to - from)
-    this.visit(from, to, (part, at) => {
-      bytes.set(part, at - from)
-      return false
-    })
+    this.visit(from, to, (part, at) => bytes.set(part, at - from))
     return bytes
   }
 
@@ -129,7 +126,7 @@ export class ChunkedString extends Row implements KeyValue, ChunkOwner {
   }
 
   /** Shows bytes [from, to) in order, as they lie in memory, not to be changed; `visit` returns true to end it. */
-  visit(from: number, to: number, visit: (part: Buffer, at: number) => boolean): void {
+  visit(from: number, to: number, visit: (part: Buffer, at: number) => boolean | void): void {
     this.#each(from, to, (chunk, begin) =>
       visit(within(chunk.content, from - begin, to - begin), Math.max(from, begin)),
     )
@@ -138,10 +135,7 @@ export class ChunkedString extends Row implements KeyValue, ChunkOwner {
   /** Bytes [from, to), good for ever. */
   lend(from: number, to: number): Buffer[] {
     const parts: Buffer[] = []
-    this.#each(from, to, (chunk, begin) => {
-      parts.push(within(chunk.lend(), from - begin, to - begin))
-      return false
-    })
+    this.#each(from, to, (chunk, begin) => void parts.push(within(chunk.lend(), from - begin, to - begin)))
     return parts
   }
 
@@ -155,12 +149,12 @@ export class ChunkedString extends Row implements KeyValue, ChunkOwner {
     return `${this.#instance} ${Math.min(to, length)} ${changes}`
   }
 
-  #each(from: number, to: number, visit: (chunk: StringChunk, begin: number) => boolean): void {
+  #each(from: number, to: number, visit: (chunk: StringChunk, begin: number) => boolean | void): void {
     if (from >= to) return
     const { chunkBytes } = this.#loaded
     const last = Math.floor((to - 1) / chunkBytes)
     for (let number = Math.floor(from / chunkBytes); number <= last; number++) {
-      if (visit(this.#chunk(number, last), number * chunkBytes)) return
+      if (visit(this.#chunk(number, last), number * chunkBytes) === true) return
     }
   }
 
@@ -278,8 +272,7 @@ export class ChunkedString extends Row implements KeyValue, ChunkOwner {
 
   /** Puts a copy of `bytes` in place of a whole chunk, which need not be in memory for that. */
   #replace(number: number, bytes: Buffer): void {
-    const content = allocate(bytes.length)
-    content.set(bytes)
+    const content = ownBytes(bytes)
     const chunk = this.#loaded.chunks[number] ?? StringChunk.unread(this, number)
     this.#markDirty(chunk)
     chunk.replace(content)
@@ -440,9 +433,7 @@ export function splitIntoChunks(bytes: Buffer, chunkBytes: number): Buffer[] {
   for (let at = 0; at < bytes.length; at += chunkBytes) {
     const part = bytes.subarray(at, at + chunkBytes)
     if (!hasRoomFor(part.length)) throw new ReplyError(replyErrors.noMemory)
-    const chunk = allocate(part.length)
-    chunk.set(part)
-    chunks.push(chunk)
+    chunks.push(ownBytes(part))
   }
   return chunks
 }

@@ -82,12 +82,7 @@ export class StringChunk extends Row implements Evictable {
 
   /** Its bytes, which may be written to. It must be dirty. @throws ReplyError when there is no memory */
   writable(): Buffer {
-    if (this.#shared) {
-      const copy = allocate(this.#content.length)
-      copy.set(this.#content)
-      this.#put(copy, 0)
-      this.#shared = false
-    }
+    if (this.#shared) this.replace(ownBytes(this.#content))
     return this.#content
   }
 
@@ -183,3 +178,10 @@ export class StringChunk extends Row implements Evictable {
 }
 
 const NOTHING = Buffer.alloc(0)
+
+/** Memory of its own: a slice of a pool would keep the whole pool for as long as the value lives. */
+export function ownBytes(bytes: Buffer): Buffer {
+  const copy = allocate(bytes.length)
+  copy.set(bytes)
+  return copy
+}

@@ -122,9 +122,7 @@ export class ScoreTree implements ScoredMembers, Trees {
       const score = scoreFrom(content)
       if (this.#stale?.mayHave(score) !== true) visit(member, score)
     })
-    for (const page of intactPages(this.#byScore)) {
-      for (let i = 0; i < page.count; i++) visit(memberAt(page, i), scoreAt(page, i))
-    }
+    for (const page of intactPages(this.#byScore)) showMembers(page, 0, page.count, visit)
   }
 
   check(inspection: Inspection): boolean {
@@ -261,45 +259,31 @@ export class ScoreTree implements ScoredMembers, Trees {
   }
 
   each(from: number, to: number, visit: VisitMember): void {
-    this.#walkUp(from, to, visitText, visit)
+    this.#walk(from, to, false, visitText, visit)
   }
 
   eachDown(from: number, to: number, visit: VisitMember): void {
-    this.#walkDown(from, to, visitText, visit)
+    this.#walk(from, to, true, visitText, visit)
   }
 
   /** As each() or eachDown(), without making strings. */
   eachInPlace(from: number, to: number, down: boolean, visit: VisitMemberBytes): void {
-    if (down) this.#walkDown(from, to, visitBytes, visit)
-    else this.#walkUp(from, to, visitBytes, visit)
+    this.#walk(from, to, down, visitBytes, visit)
   }
 
-  #walkUp<V>(from: number, to: number, show: ShowItem<V>, visit: V): void {
+  #walk<V>(from: number, to: number, down: boolean, show: ShowItem<V>, visit: V): void {
     const tree = this.#byScore
     let left = to - from
     if (left <= 0) return
-    const start = tree.at(from)
-    let node: PageNode<Buffer, ItemPage> | undefined = start?.node
-    let index = start?.index ?? 0
-    for (; left > 0 && node !== undefined; node = tree.next(node), index = 0) {
-      const page: ItemPage = tree.page(node, left)
-      for (; index < page.count && left > 0; index++, left--) show(page, index, visit)
-    }
-    assert(left <= 0, 'a range lies within the count')
-  }
-
-  #walkDown<V>(from: number, to: number, show: ShowItem<V>, visit: V): void {
-    const tree = this.#byScore
-    let left = to - from
-    if (left <= 0) return
-    const start = tree.at(to - 1)
+    const step = down ? -1 : 1
+    const start = tree.at(down ? to - 1 : from)
     let node: PageNode<Buffer, ItemPage> | undefined = start?.node
     let index = start?.index ?? 0
     while (left > 0 && node !== undefined) {
-      const page: ItemPage = tree.page(node, -left)
-      for (; index >= 0 && left > 0; index--, left--) show(page, index, visit)
-      node = tree.previous(node)
-      index = node === undefined ? 0 : node.count - 1
+      const page: ItemPage = tree.page(node, step * left)
+      for (; index >= 0 && index < page.count && left > 0; index += step, left--) show(page, index, visit)
+      node = down ? tree.previous(node) : tree.next(node)
+      index = down && node !== undefined ? node.count - 1 : 0
     }
     assert(left <= 0, 'a range lies within the count')
   }

@@ -183,10 +183,6 @@ export class ZsetValue extends CollectionValue<ScoredMembers> implements Poppabl
     return tree
   }
 
-  protected blank(): ZsetValue {
-    return new ZsetValue(this.rows)
-  }
-
   salvaged(step: () => void): ZsetValue | undefined {
     const contents = this.readableContents
     if (!(contents instanceof ScoreTree)) return undefined
