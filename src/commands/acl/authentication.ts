@@ -125,7 +125,7 @@ export const authenticationCommands: readonly CommandSpec<never>[] = [
         : { user: args.text(), password: args.text() }
     },
     secrets: request => Array.from({ length: request.argc - 1 }, (_, i) => i + 1),
-    run: thenOk((ctx, credentials) => authenticate(ctx, credentials)),
+    run: thenOk(authenticate),
   }),
   defineConnectionCommand({
     name: 'hello',

@@ -31,6 +31,7 @@ export function parseScanOptions(args: Args, own?: OwnOption) {
   let count = COUNT_DEFAULT
   /** Undefined when every name matches. */
   let pattern: string | undefined
+  /** Lower case. */
   let type: string | undefined
   let fieldsOnly = false
   while (args.remaining > 0) {

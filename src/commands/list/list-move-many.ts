@@ -62,6 +62,7 @@ function planMove(db: Database, move: ManyMove, replaying: boolean) {
   const returns = from === to && fromEnd === toEnd && count > 1
   const popsFirst = returns && count < source.count
   const pushEnd = returns && !popsFirst ? opposite(toEnd) : toEnd
+  /** The elements in the order in which they are pushed. */
   const pushed = pushEnd === 'left' ? [...elements].reverse() : elements
   const pushes = inBatches(pushEnd === 'left' ? 'LPUSH' : 'RPUSH', to, pushed)
   const pop = [fromEnd === 'left' ? 'LPOP' : 'RPOP', from, count]

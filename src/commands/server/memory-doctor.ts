@@ -50,66 +50,89 @@ const WORTH_BYTES = 64 * MIB
 const RETIRED_MANY = 100_000
 const LOOKUPS_MIN = 10_000
 
+interface Finding {
+  readonly when: (f: DoctorFigures) => boolean
+  readonly says: (f: DoctorFigures) => string
+}
+
 const share = (part: number, whole: number): string => `${Math.round((part / whole) * 100)} %`
 
-/** Each says what stands out, or is false. The gravest first. */
-const FINDINGS: readonly ((f: DoctorFigures) => string | false)[] = [
-  f => f.writeFault !== undefined && `Writes are refused: ${f.writeFault}. Reads go on; make room or mend the device.`,
-  f =>
-    f.corruptRows > 0 &&
-    `${f.corruptRows} damaged rows were met. 'millrace check' names all there are, and what is lost.`,
-  f =>
-    !f.checkpointOk &&
-    `The last checkpoint failed: ${humanBytes(f.dirtyBytes)} of changes stay in memory and ` +
+/** The gravest first. */
+const FINDINGS: readonly Finding[] = [
+  {
+    when: f => f.writeFault !== undefined,
+    says: f => `Writes are refused: ${f.writeFault}. Reads go on; make room or mend the device.`,
+  },
+  {
+    when: f => f.corruptRows > 0,
+    says: f => `${f.corruptRows} damaged rows were met. 'millrace check' names all there are, and what is lost.`,
+  },
+  {
+    when: f => !f.checkpointOk,
+    says: f =>
+      `The last checkpoint failed: ${humanBytes(f.dirtyBytes)} of changes stay in memory and ` +
       `${humanBytes(f.journalBytes)} in the journal until one succeeds. The log has the reason.`,
-  f =>
-    f.maxmemory > 0 &&
-    f.usedBytes > f.maxmemory * 0.95 &&
-    `${humanBytes(f.usedBytes)} of ${humanBytes(f.maxmemory)} (maxmemory) are in use: pages are dropped and ` +
+  },
+  {
+    when: f => f.maxmemory > 0 && f.usedBytes > f.maxmemory * 0.95,
+    says: f =>
+      `${humanBytes(f.usedBytes)} of ${humanBytes(f.maxmemory)} (maxmemory) are in use: pages are dropped and ` +
       'read again, keys evicted or writes refused, as maxmemory-policy says.',
-  f =>
-    f.dirtyBytesDue > 0 &&
-    f.dirtyBytes > 2 * f.dirtyBytesDue &&
-    `${humanBytes(f.dirtyBytes)} of changes wait for a checkpoint that checkpoint-dirty-bytes begins at ` +
+  },
+  {
+    when: f => f.dirtyBytesDue > 0 && f.dirtyBytes > 2 * f.dirtyBytesDue,
+    says: f =>
+      `${humanBytes(f.dirtyBytes)} of changes wait for a checkpoint that checkpoint-dirty-bytes begins at ` +
       `${humanBytes(f.dirtyBytesDue)}: the disk takes them more slowly than they come.`,
-  f =>
-    f.journalBytesDue > 0 &&
-    f.journalBytes > 2 * f.journalBytesDue &&
-    `The journal has ${humanBytes(f.journalBytes)}: a start after a crash would replay that.`,
-  f =>
-    f.lookups > LOOKUPS_MIN &&
-    f.coldReads > f.lookups / 4 &&
-    f.cachedBytes > f.cacheBytesMax * 0.9 &&
-    `${f.coldReads} reads of the disk for ${f.lookups} look-ups, and the page cache of ` +
+  },
+  {
+    when: f => f.journalBytesDue > 0 && f.journalBytes > 2 * f.journalBytesDue,
+    says: f => `The journal has ${humanBytes(f.journalBytes)}: a start after a crash would replay that.`,
+  },
+  {
+    when: f => f.lookups > LOOKUPS_MIN && f.coldReads > f.lookups / 4 && f.cachedBytes > f.cacheBytesMax * 0.9,
+    says: f =>
+      `${f.coldReads} reads of the disk for ${f.lookups} look-ups, and the page cache of ` +
       `${humanBytes(f.cacheBytesMax)} is full: what ` +
       'is in use is larger. More page-cache-bytes would help.',
-  f =>
-    f.clientsBytes > WORTH_BYTES &&
-    f.clientsBytes > f.usedBytes / 4 &&
-    `${f.clients} clients hold ${humanBytes(f.clientsBytes)} (${share(f.clientsBytes, f.usedBytes)} of what is in ` +
+  },
+  {
+    when: f => f.clientsBytes > WORTH_BYTES && f.clientsBytes > f.usedBytes / 4,
+    says: f =>
+      `${f.clients} clients hold ${humanBytes(f.clientsBytes)} (${share(f.clientsBytes, f.usedBytes)} of what is in ` +
       'use): see CLIENT LIST for tot-mem; maxmemory-clients bounds it.',
-  f =>
-    f.pinnedBytes > WORTH_BYTES &&
-    `Long replies to slow readers hold ${humanBytes(f.pinnedBytes)} of pages that have changed since; ` +
+  },
+  {
+    when: f => f.pinnedBytes > WORTH_BYTES,
+    says: f =>
+      `Long replies to slow readers hold ${humanBytes(f.pinnedBytes)} of pages that have changed since; ` +
       'reply-stall-timeout ends those that take nothing.',
-  f =>
-    f.luaBytes > WORTH_BYTES &&
-    `Lua holds ${humanBytes(f.luaBytes)}: SCRIPT FLUSH, or scripts that keep less, would give it back.`,
-  f =>
-    f.rssBytes > WORTH_BYTES + f.baseBytes + 2 * f.usedBytes &&
-    `${humanBytes(f.rssBytes)} are resident for ${humanBytes(f.usedBytes)} in use: after a peak, garbage and ` +
+  },
+  {
+    when: f => f.luaBytes > WORTH_BYTES,
+    says: f => `Lua holds ${humanBytes(f.luaBytes)}: SCRIPT FLUSH, or scripts that keep less, would give it back.`,
+  },
+  {
+    when: f => f.rssBytes > WORTH_BYTES + f.baseBytes + 2 * f.usedBytes,
+    says: f =>
+      `${humanBytes(f.rssBytes)} are resident for ${humanBytes(f.usedBytes)} in use: after a peak, garbage and ` +
       'free memory of the allocator, which are used again first.',
-  f =>
-    f.retiredObjects > RETIRED_MANY && `${f.retiredObjects} dropped objects are still being deleted in the background.`,
-  f =>
-    f.reclaimableBytes - (f.returnedBytes ?? 0) > Math.max(WORTH_BYTES, f.fileBytes / 2) &&
-    `${share(f.reclaimableBytes, f.fileBytes)} of the store's file (${humanBytes(f.reclaimableBytes)}) are free ` +
+  },
+  {
+    when: f => f.retiredObjects > RETIRED_MANY,
+    says: f => `${f.retiredObjects} dropped objects are still being deleted in the background.`,
+  },
+  {
+    when: f => f.reclaimableBytes - (f.returnedBytes ?? 0) > Math.max(WORTH_BYTES, f.fileBytes / 2),
+    says: f =>
+      `${share(f.reclaimableBytes, f.fileBytes)} of the store's file (${humanBytes(f.reclaimableBytes)}) are free ` +
       "pages, which the next checkpoints use; 'return-free-space' gives those that stay idle back to the file system.",
+  },
 ]
 
 /** Sentences, one a line. */
 export function diagnosis(figures: DoctorFigures): string {
-  const said = FINDINGS.map(finding => finding(figures)).filter(sentence => sentence !== false)
+  const said = FINDINGS.filter(({ when }) => when(figures)).map(({ says }) => says(figures))
   if (said.length === 0) {
     const { usedBytes, rssBytes, cachedBytes, cacheBytesMax } = figures
     const cache = `${humanBytes(cachedBytes)} of ${humanBytes(cacheBytesMax)} page cache`

@@ -27,10 +27,10 @@ const subcommands: readonly CommandSpec<never>[] = [
     run({ reply, server }, count) {
       const { entries } = server.slowlog
       const shown = count < 0 ? entries : entries.slice(0, count)
-      const rows = shown.map(({ id, timeS, durationUs, args, address, name }) => {
-        return [id, timeS, durationUs, args.map(arg => arg.latin1Slice()), address, name]
-      })
-      writeValue(reply, rows)
+      reply.array(shown.length)
+      for (const { id, timeS, durationUs, args, address, name } of shown) {
+        writeValue(reply, [id, timeS, durationUs, args.map(arg => arg.latin1Slice()), address, name])
+      }
     },
   }),
   defineSlowlogCommand({
