@@ -2,6 +2,7 @@
 // Elements are latin1 strings throughout, so that '<' compares bytes.
 
 import { constants } from 'node:buffer'
+import { batches } from '../../base/batches.js'
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { readDouble } from '../../base/numbers.js'
 import { partialSort } from '../../base/partial-sort.js'
@@ -21,7 +22,7 @@ import { Flag, keysAt, withDefaults } from '../table/spec.js'
 import type { CommandSpec, KeySpec } from '../table/spec.js'
 import { stringOf } from '../string/string-store.js'
 import { checkSortPattern } from '../cluster/restrictions.js'
-import { ARGUMENTS_PER_EFFECT, inBatches } from '../shared/move-effects.js'
+import { ARGUMENTS_PER_EFFECT } from '../shared/move-effects.js'
 import { writeValue } from '../shared/reply-fields.js'
 import { removeKey } from './keys.js'
 
@@ -207,7 +208,7 @@ function store(ctx: CommandContext, key: string, values: readonly string[]): voi
   const list = createList(ctx, key)
   for (const value of values) list.pushLast(Buffer.from(value, 'latin1'))
   if (existed) ctx.effect('DEL', key)
-  for (const effect of inBatches('RPUSH', key, values)) ctx.effect(...effect)
+  for (const batch of batches(values, { items: ARGUMENTS_PER_EFFECT })) ctx.effect('RPUSH', key, batch)
   ctx.signalModified(key)
   notifyOverwrite(ctx, key, before, 'list')
   ctx.notify('l', 'sortstore', key)

@@ -1,5 +1,6 @@
 // SADD, SREM, SMOVE, SPOP.
 
+import { batches } from '../../base/batches.js'
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { randomBelow, randomRanks } from '../../base/random.js'
 import { WorkingMemory, NUMBER_BYTES, STRING_BYTES } from '../../base/working-memory.js'
@@ -11,7 +12,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { preloadMembers, readMembersFirst, settleRemoval } from '../shared/fields-store.js'
 import { announce, commitChange } from '../shared/key-events.js'
-import { ARGUMENTS_PER_EFFECT, inBatches } from '../shared/move-effects.js'
+import { ARGUMENTS_PER_EFFECT } from '../shared/move-effects.js'
 import { createSet, integersMax, setToWrite } from './set-store.js'
 import { defineSetCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
@@ -100,7 +101,7 @@ function popSome(ctx: CommandContext, key: string, count: number): void {
   ctx.reply.set(count)
   replyBeforeChange(ctx.reply, () => members.forEach(member => ctx.reply.latin1(member)))
   for (const member of members) set.remove(member)
-  for (const effect of inBatches('SREM', key, members)) ctx.effect(...effect)
+  for (const batch of batches(members, { items: ARGUMENTS_PER_EFFECT })) ctx.effect('SREM', key, batch)
   settleRemoval(ctx, key, set, 's', 'spop')
 }
 
