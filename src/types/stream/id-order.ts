@@ -39,3 +39,19 @@ export function ascends(ids: readonly StreamId[]): boolean {
   for (let i = 1; i < ids.length; i++) if (compareIds(ids[i - 1], ids[i]) >= 0) return false
   return true
 }
+
+/** The place of the first of `ids`, which ascend, that is not below `id`. The nearer it is to `from`, the cheaper. */
+export function lowerBoundFrom(ids: readonly StreamId[], id: StreamId, from: number): number {
+  let low = from
+  let high = from
+  for (let step = 1; high < ids.length && compareIds(ids[high], id) < 0; step *= 2) {
+    low = high + 1
+    high = Math.min(high + step, ids.length)
+  }
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (compareIds(ids[middle], id) < 0) low = middle + 1
+    else high = middle
+  }
+  return low
+}

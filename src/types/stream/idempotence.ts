@@ -65,7 +65,7 @@ export class Idempotence implements IdempotenceWindow {
   lastWasDuplicate = false
   readonly #onChange: () => void
   /** Undefined until the first use; then they are the stream's own. */
-  #limits: IdempotenceLimits | undefined
+  limits: IdempotenceLimits | undefined = undefined
   #added = 0
   #duplicates = 0
   #nextProducer = 1
@@ -81,7 +81,7 @@ export class Idempotence implements IdempotenceWindow {
     if (section.length !== IDEMPOTENCE.BYTES) {
       throw new CorruptionError(`stream ${object.id} has ${section.length} bytes about idempotence`)
     }
-    this.#limits = {
+    this.limits = {
       durationS: section.readUInt32BE(IDEMPOTENCE.DURATION),
       sizeMax: section.readUInt32BE(IDEMPOTENCE.SIZE_MAX),
     }
@@ -93,10 +93,10 @@ export class Idempotence implements IdempotenceWindow {
 
   /** Undefined when it was never used. */
   encode(): Buffer | undefined {
-    if (this.#limits === undefined) return undefined
+    if (this.limits === undefined) return undefined
     const section = Buffer.alloc(IDEMPOTENCE.BYTES)
-    section.writeUInt32BE(this.#limits.durationS, IDEMPOTENCE.DURATION)
-    section.writeUInt32BE(this.#limits.sizeMax, IDEMPOTENCE.SIZE_MAX)
+    section.writeUInt32BE(this.limits.durationS, IDEMPOTENCE.DURATION)
+    section.writeUInt32BE(this.limits.sizeMax, IDEMPOTENCE.SIZE_MAX)
     putCount(section, IDEMPOTENCE.ADDED, this.#added)
     putCount(section, IDEMPOTENCE.DUPLICATES, this.#duplicates)
     section.writeUInt32BE(this.#nextProducer, IDEMPOTENCE.NEXT_PRODUCER)
@@ -105,8 +105,8 @@ export class Idempotence implements IdempotenceWindow {
   }
 
   find(producer: string, digest: string, nowMs: number): StreamId | undefined {
-    if (this.#limits === undefined) return undefined
-    const oldestMs = addedMsMin(this.#limits, nowMs)
+    if (this.limits === undefined) return undefined
+    const oldestMs = addedMsMin(this.limits, nowMs)
     const known = this.#producers.get(producer)?.find(digest, oldestMs)
     // add() follows a change, when other clients can no longer run.
     if (known === undefined) this.#producers.expired(oldestMs)
@@ -115,7 +115,7 @@ export class Idempotence implements IdempotenceWindow {
 
   adopt(limits: IdempotenceLimits, added: number, duplicates: number): void {
     this.#onChange()
-    this.#limits = limits
+    this.limits = limits
     this.#added = added
     this.#duplicates = duplicates
   }
@@ -126,20 +126,26 @@ export class Idempotence implements IdempotenceWindow {
     this.lastWasDuplicate = true
   }
 
-  add(producer: string, digest: string, id: StreamId, addedMs: number, defaults: IdempotenceLimits): void {
-    this.#note(producer, digest, id, addedMs, defaults)
+  add(name: string, digest: string, id: StreamId, addedMs: number, defaults: IdempotenceLimits): void {
+    const known = this.#producers.get(name)
+    this.#onChange()
+    const limits = (this.limits ??= { ...defaults })
+    const oldestMs = addedMsMin(limits, addedMs)
+    const producer = known ?? this.#producers.create(this.#nextProducer++, name, addedMs)
+    producer.add(digest, id, addedMs, oldestMs, limits.sizeMax)
+    this.#producers.expire(oldestMs)
     this.#added++
     this.lastWasDuplicate = false
   }
 
   configure(limits: Partial<IdempotenceLimits>, defaults: IdempotenceLimits): boolean {
-    const { durationS, sizeMax } = this.#limits ?? defaults
+    const { durationS, sizeMax } = this.limits ?? defaults
     const wanted = { durationS: limits.durationS ?? durationS, sizeMax: limits.sizeMax ?? sizeMax }
     const differs = wanted.durationS !== durationS || wanted.sizeMax !== sizeMax
-    if (this.#limits !== undefined && !differs) return false
+    if (this.limits !== undefined && !differs) return false
     this.#producers.prepareDeleteAll()
     this.#onChange()
-    this.#limits = wanted
+    this.limits = wanted
     if (!differs) return false
     this.#producers.deleteAll()
     this.#producers = new Producers(this.#producers.parent, 0)
@@ -147,17 +153,13 @@ export class Idempotence implements IdempotenceWindow {
   }
 
   figures(nowMs: number, defaults: IdempotenceLimits): IdempotenceFigures {
-    const limits = this.#limits ?? defaults
+    const limits = this.limits ?? defaults
     const { producers, ids } = this.#producers.countFrom(addedMsMin(limits, nowMs))
     return { ...limits, producers, ids, added: this.#added, duplicates: this.#duplicates }
   }
 
-  get limits(): IdempotenceLimits | undefined {
-    return this.#limits
-  }
-
   get totals(): IdempotenceTotals | undefined {
-    return this.#limits && { ...this.#limits, added: this.#added, duplicates: this.#duplicates }
+    return this.limits && { ...this.limits, added: this.#added, duplicates: this.#duplicates }
   }
 
   /** The stream is being dropped or unloaded: its producers count no more. */
@@ -167,11 +169,6 @@ export class Idempotence implements IdempotenceWindow {
 
   memoryUsage(): number {
     return this.#producers.memoryUsage()
-  }
-
-  /** Whether anything was ever set or noted. */
-  get used(): boolean {
-    return this.#limits !== undefined
   }
 
   producers(): readonly Producer[] {
@@ -198,19 +195,5 @@ export class Idempotence implements IdempotenceWindow {
 
   producersToCopy(): Iterable<Producer> {
     return this.#producers.toCopy()
-  }
-
-  #note(name: string, digest: string, id: StreamId, addedMs: number, defaults: IdempotenceLimits): void {
-    const known = this.#producers.get(name)
-    this.#onChange()
-    const limits = (this.#limits ??= { ...defaults })
-    const oldestMs = addedMsMin(limits, addedMs)
-    const producer = known ?? this.#create(name, addedMs)
-    producer.add(digest, id, addedMs, oldestMs, limits.sizeMax)
-    this.#producers.expire(oldestMs)
-  }
-
-  #create(name: string, lastMs: number): Producer {
-    return this.#producers.create(this.#nextProducer++, name, lastMs)
   }
 }

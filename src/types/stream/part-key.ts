@@ -9,36 +9,22 @@ export type PartLetter = (typeof PART)[keyof typeof PART]
 
 /** Bytes of the object's id and the letter. */
 export const PART_PREFIX_BYTES = 7
-const NUMBER_BYTES = 4
-const ID_BYTES = 6
 
 /** What the keys of all parts of a kind begin with. */
 export function partPrefix(object: StoreObject, letter: PartLetter): Buffer {
-  return keyOf(object, letter, 0)
+  return partKey(object, letter, 0).subarray(0, PART_PREFIX_BYTES)
 }
 
-/** The key of a part that has a number of 32 bits within its object. */
-export function numberedPartKey(object: StoreObject, letter: PartLetter, number: number): Buffer {
-  const key = keyOf(object, letter, NUMBER_BYTES)
-  key.writeUInt32BE(number, PART_PREFIX_BYTES)
-  return key
-}
-
-/** The number in such a key. */
-export function partNumberOf(key: Buffer): number {
-  return key.readUInt32BE(PART_PREFIX_BYTES)
-}
-
-/** The key of a part that is an object itself. */
-export function objectPartKey(object: StoreObject, letter: PartLetter, id: number): Buffer {
-  const key = keyOf(object, letter, ID_BYTES)
-  putU48(key, PART_PREFIX_BYTES, id)
-  return key
-}
-
-function keyOf(object: StoreObject, letter: PartLetter, moreBytes: number): Buffer {
-  const key = Buffer.allocUnsafe(PART_PREFIX_BYTES + moreBytes)
+/** A group is an object itself, and its number is its id of 48 bits. Other parts have a number of 32 bits. */
+export function partKey(object: StoreObject, letter: PartLetter, number: number): Buffer {
+  const key = Buffer.allocUnsafe(PART_PREFIX_BYTES + (letter === PART.group ? 6 : 4))
   putU48(key, 0, object.id)
   key[PART_PREFIX_BYTES - 1] = letter
+  key.writeUIntBE(number, PART_PREFIX_BYTES, key.length - PART_PREFIX_BYTES)
   return key
+}
+
+/** The number in the key of a consumer or a producer. */
+export function partNumberOf(key: Buffer): number {
+  return key.readUInt32BE(PART_PREFIX_BYTES)
 }

@@ -4,7 +4,7 @@
 import { Table } from '../../storage/row.js'
 import type { StoreObject } from '../../storage/row.js'
 import type { Rows } from '../../storage/rows.js'
-import { numberedPartKey, objectPartKey, PART, PART_PREFIX_BYTES, partPrefix } from './part-key.js'
+import { PART, partKey, PART_PREFIX_BYTES, partPrefix } from './part-key.js'
 import type { PartLetter } from './part-key.js'
 
 /** Fewer than a leaf page holds. */
@@ -22,13 +22,12 @@ export function prefetchParts(
 ): void {
   const { misses } = rows
   if (!misses.armed) return
-  const [keyOf, firstId, idMax] =
-    letter === PART.group ? [objectPartKey, object.id, 2 ** 48 - 1] : [numberedPartKey, 0, 2 ** 32 - 1]
+  const [firstId, idMax] = letter === PART.group ? [object.id, 2 ** 48 - 1] : [0, 2 ** 32 - 1]
   const from = behind?.readUIntBE(PART_PREFIX_BYTES, behind.length - PART_PREFIX_BYTES) ?? firstId
-  const sample = [behind ?? partPrefix(object, letter), keyOf(object, letter, idMax)]
+  const sample = [behind ?? partPrefix(object, letter), partKey(object, letter, idMax)]
   // Evenly where consecutive ids would be, then ever further apart in case they are sparse.
   for (let offset = PARTS_PER_SAMPLE; count > PARTS_PER_SAMPLE && from + offset < idMax;) {
-    sample.push(keyOf(object, letter, from + offset))
+    sample.push(partKey(object, letter, from + offset))
     offset += offset <= count ? PARTS_PER_SAMPLE : offset
   }
   // One byte longer than any part's key, so that no row is found and copied.

@@ -14,7 +14,7 @@ import { LoadedParts } from './loaded-parts.js'
 import type { Part } from './loaded-parts.js'
 import { PartIndex } from './part-index.js'
 import type { VisitFigures } from './part-index.js'
-import { numberedPartKey, objectPartKey, PART, partPrefix } from './part-key.js'
+import { PART, partKey, partPrefix } from './part-key.js'
 import { prefetchParts } from './part-prefetch.js'
 
 /** Rows read before others get their turn: about half a millisecond. */
@@ -34,7 +34,7 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   readonly #loaded = new LoadedParts<T>()
   /** Undefined while it would be empty. */
   #unloaded: PartIndex | undefined
-  #size: number
+  size: number
   #state: 'scanning' | 'open' | 'dropping'
   #scannedUpTo: Buffer | undefined
   /** Where loading all of them, and unloading, resume. */
@@ -46,7 +46,7 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
     readonly parent: O,
     stored: number,
   ) {
-    this.#size = stored
+    this.size = stored
     this.#state = stored === 0 ? 'open' : 'scanning'
   }
 
@@ -63,10 +63,6 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   /** The id that an only part probably has. A point read is cheaper than a scan. */
   protected get likelyId(): number {
     return 1
-  }
-
-  get size(): number {
-    return this.#size
   }
 
   protected get dropping(): boolean {
@@ -103,7 +99,7 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   /** Of all parts, ascending. */
   numbers(): Float64Array {
     this.open()
-    const numbers = new Float64Array(this.#size)
+    const numbers = new Float64Array(this.size)
     let count = 0
     for (const part of this.#loaded.values()) numbers[count++] = part.number
     numbers.set(this.#unloaded?.ids() ?? [], count)
@@ -169,7 +165,7 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
    */
   toCopy(): Iterable<T> {
     if (this.parent.rows.readOnly !== true) return this.all()
-    const fitsInMemory = this.#state === 'open' ? this.#unloaded === undefined : this.#size <= FEW_PARTS
+    const fitsInMemory = this.#state === 'open' ? this.#unloaded === undefined : this.size <= FEW_PARTS
     return fitsInMemory ? this.values() : this.#stored()
   }
 
@@ -195,8 +191,8 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   }
 
   #checkCount(found: number): void {
-    if (found === this.#size) return
-    throw new CorruptionError(`${this.#ownerName} has ${found} ${this.kind}s instead of ${this.#size}`)
+    if (found === this.size) return
+    throw new CorruptionError(`${this.#ownerName} has ${found} ${this.kind}s instead of ${this.size}`)
   }
 
   /** Each intact part that exists now, loaded when its turn comes. It may span commands without a pin. */
@@ -221,13 +217,13 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   /** A new part, whose name get() did not find. */
   protected insert(part: T): void {
     assert(this.#state === 'open', 'a part is added to an open table')
-    this.#size++
+    this.size++
     this.#keep(part)
   }
 
   /** A loaded part. The caller sees to its row and its memory. */
   protected erase(part: T): void {
-    this.#size--
+    this.size--
     this.#forget(part)
   }
 
@@ -260,7 +256,7 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
 
   /** After all that drain() gave were deleted: corrupt rows go with the owner. */
   drained(): void {
-    this.#size = 0
+    this.size = 0
   }
 
   /** The owner is being unloaded, so all parts are clean. */
@@ -329,11 +325,11 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   #scan(loadsMax: number): void {
     const { rows } = this.parent
     // Tools scan, so that they find surplus rows.
-    const guesses = this.#size === 1 && this.#scannedUpTo === undefined && rows.readOnly !== true
+    const guesses = this.size === 1 && this.#scannedUpTo === undefined && rows.readOnly !== true
     const sole = guesses ? this.#read(this.likelyId) : undefined
     if (sole !== undefined) this.#scanned(sole, loadsMax)
     else {
-      prefetchParts(this.parent, PART[this.kind], this.#scannedUpTo, Math.min(this.#size, READ_AT_ONCE))
+      prefetchParts(this.parent, PART[this.kind], this.#scannedUpTo, Math.min(this.size, READ_AT_ONCE))
       let count = 0
       for (const { key, value } of rows.scan(Table.Parts, this.#prefix, this.#scannedUpTo)) {
         this.#scanned(this.decode(key, value), loadsMax)
@@ -399,7 +395,7 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   #read(id: number): T | undefined {
     const { rows, object } = this.parent
     assert(!object.unloaded, 'an unloaded value is not read')
-    const key = (this.kind === 'group' ? objectPartKey : numberedPartKey)(object, PART[this.kind], id)
+    const key = partKey(object, PART[this.kind], id)
     const value = rows.read(Table.Parts, key, this.kind === 'producer' ? undefined : 'pooled')
     return value && this.decode(key, value)
   }

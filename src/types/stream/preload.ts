@@ -124,7 +124,7 @@ export function preloadAppend(
 /** Before StreamGroup.entry(), which reads from the cache. */
 export function preloadEntries(stream: StreamValue, ids: readonly StreamId[]): void {
   if (hasChunks(stream)) return stream.rows.misses.gather(ids.length, i => preloadChunkOf(stream, ids[i]))
-  if (mayBeCold(stream)) stream.rows.misses.gather(preloadLimit(stream, ids), i => stream.loadFor(ids, i))
+  if (mayBeCold(stream)) stream.rows.misses.gather(preloadLimit(stream, ids), i => stream.entries.loadFor(ids, i))
 }
 
 /** Waits once for the pages of these entries, and for their pending entries in `group`. Nothing is cached. */
@@ -132,13 +132,13 @@ export function requestEntries(stream: StreamValue, ids: readonly StreamId[], gr
   if (!mayBeCold(stream)) return preloadEntries(stream, ids)
   requestAll(stream.rows, 2, (part, requests) => {
     if (part === 0) (group as ConsumerGroup | undefined)?.requestPending(ids, requests)
-    else requests.waitFor(stream.list(ids).request())
+    else requests.waitFor(stream.entries.list(ids).request())
   })
 }
 
 /** Before a command asks only whether these entries exist. */
 export function preloadExistence(stream: StreamValue, ids: readonly StreamId[]): void {
-  if (mayBeCold(stream)) stream.list(ids.slice(0, PROBED_MAX)).exist(false)
+  if (mayBeCold(stream)) stream.entries.list(ids.slice(0, PROBED_MAX)).exist(false)
 }
 
 function preloadChunkOf(stream: PackedStream, id: StreamId): void {

@@ -17,7 +17,8 @@ import { markUnloaded, Row, Table } from '../../storage/row.js'
 import type { StoreObject } from '../../storage/row.js'
 import type { Rows } from '../../storage/rows.js'
 import { getCount, putCount } from './count.js'
-import { numberedPartKey, PART, partNumberOf } from './part-key.js'
+import type { IdempotentEntry } from './idempotence-window.js'
+import { PART, partKey, partNumberOf } from './part-key.js'
 import { checkVersion, joinSections, splitSections } from './row-sections.js'
 
 export const PRODUCER_VERSION = 1
@@ -30,11 +31,6 @@ const PRODUCER_BYTES = 400
 const ENTRY_BYTES = 220
 /** A row's key and framing, about. */
 const ROW_BYTES = 16
-
-interface Remembered {
-  readonly id: StreamId
-  readonly addedMs: number
-}
 
 abstract class ProducerRow extends Row {
   constructor(
@@ -51,7 +47,7 @@ abstract class ProducerRow extends Row {
   }
 
   rowKey(): Buffer {
-    return numberedPartKey(this.owner, PART.producer, this.number)
+    return partKey(this.owner, PART.producer, this.number)
   }
 }
 
@@ -71,8 +67,9 @@ export class DeletedProducer extends ProducerRow {
 
 export class Producer extends ProducerRow {
   /** By digest (latin1), the oldest first. */
-  readonly #entries = new Map<string, Remembered>()
-  #lastMs = 0
+  readonly #entries = new Map<string, Omit<IdempotentEntry, 'digest'>>()
+  /** When its youngest entry was added, Unix ms. */
+  lastMs = 0
 
   constructor(
     readonly rows: Rows,
@@ -120,11 +117,6 @@ export class Producer extends ProducerRow {
     return this.#entries.size
   }
 
-  /** When its youngest entry was added, Unix ms. */
-  get lastMs(): number {
-    return this.#lastMs
-  }
-
   /** The entry that `digest` stands for, unless it was added before `addedMsMin`. */
   find(digest: string, addedMsMin: number): StreamId | undefined {
     const entry = this.#entries.get(digest)
@@ -168,7 +160,7 @@ export class Producer extends ProducerRow {
 
   /** Ends its memory accounting. The entries stay: a running checkpoint may still have to encode them. */
   release(): void {
-    this.rows.cache.heldBytes -= PRODUCER_BYTES + this.name.length + this.#entries.size * ENTRY_BYTES
+    this.rows.cache.heldBytes -= this.memoryUsage()
   }
 
   /** False while it is dirty. */
@@ -184,14 +176,14 @@ export class Producer extends ProducerRow {
   }
 
   /** What clients can tell of it, oldest first. */
-  *contents(): Generator<{ digest: string; id: StreamId; addedMs: number }> {
+  *contents(): Generator<IdempotentEntry> {
     for (const [digest, { id, addedMs }] of this.#entries) yield { digest, id, addedMs }
   }
 
   #put(digest: string, id: StreamId, addedMs: number): void {
     // A clock that stepped back must not put what is young behind what is old.
-    this.#lastMs = Math.max(this.#lastMs, addedMs)
-    this.#entries.set(digest, { id, addedMs: this.#lastMs })
+    this.lastMs = Math.max(this.lastMs, addedMs)
+    this.#entries.set(digest, { id, addedMs: this.lastMs })
     this.rows.cache.heldBytes += ENTRY_BYTES
   }
 

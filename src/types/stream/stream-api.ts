@@ -12,14 +12,9 @@ export type { IdempotenceLimits } from './idempotence-window.js'
 export type { StreamGroup, StreamValue } from './stream-value.js'
 export { ascending, ascends, eachAmong, eachOnce } from './id-order.js'
 export { digestOfId, digestOfPairs } from './idempotence.js'
-export type { SearchRange, Trimmable } from './groups/references.js'
-export {
-  dropReferences,
-  findUnreferenced,
-  referencedAmong,
-  trimUnreferenced,
-  trimWithReferences,
-} from './groups/references.js'
+export type { SearchRange, Trimmable } from './trim/trim-search.js'
+export { dropReferences, findUnreferenced, trimUnreferenced, trimWithReferences } from './groups/references.js'
+export { referencedAmong } from './groups/reference-search.js'
 export { Consumer } from './groups/consumer.js'
 export { ConsumerGroup } from './groups/group.js'
 export { PackedStream } from './packed/packed-stream.js'

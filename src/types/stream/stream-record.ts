@@ -34,10 +34,10 @@ const cleanChecksums = new WeakMap<StreamRecord, number>()
 
 export abstract class StreamRecord extends Row implements MetadataRow {
   extension: PagedExtension | undefined = undefined
+  maxDeletedId: StreamId = ID_MIN
+  entriesAdded: Count = 0
+  readonly entries: Entries
   protected readonly topId = new LastId()
-  protected maxDeleted: StreamId = ID_MIN
-  protected addedCount: Count = 0
-  protected readonly entries: Entries
   protected readonly nodes: MacroNodes
   #dropped: DroppedReferences | undefined
   /** Undefined while nobody asked for it: most streams go without. */
@@ -56,8 +56,8 @@ export abstract class StreamRecord extends Row implements MetadataRow {
     rows.cache.heldBytes += STREAM_BYTES
     if (metadata === undefined) return
     this.topId.set(metadata.lastId)
-    this.maxDeleted = metadata.maxDeletedId
-    this.addedCount = metadata.entriesAdded
+    this.maxDeletedId = metadata.maxDeletedId
+    this.entriesAdded = metadata.entriesAdded
     if (metadata.dropped !== undefined)
       this.#dropped = DroppedReferences.decode(metadata.dropped, `stream ${object.id}`)
   }
@@ -87,8 +87,8 @@ export abstract class StreamRecord extends Row implements MetadataRow {
     return encodeMetadata({
       length: this.length,
       lastId: this.lastId,
-      maxDeletedId: this.maxDeleted,
-      entriesAdded: this.addedCount,
+      maxDeletedId: this.maxDeletedId,
+      entriesAdded: this.entriesAdded,
       groupCount: this.groupCount,
       entriesRoot: this.entries.encodeRoot(),
       closedRoot: this.nodes.closed?.encodeRoot(),
@@ -137,14 +137,6 @@ export abstract class StreamRecord extends Row implements MetadataRow {
     return this.topId.get()
   }
 
-  get maxDeletedId(): StreamId {
-    return this.maxDeleted
-  }
-
-  get entriesAdded(): Count {
-    return this.addedCount
-  }
-
   get idempotence(): Idempotence {
     return (this.#idempotence ??= this.#idempotenceOf(undefined))
   }
@@ -155,7 +147,7 @@ export abstract class StreamRecord extends Row implements MetadataRow {
 
   /** Whether anything was ever set or noted about idempotence. */
   get usesIdempotence(): boolean {
-    return this.#idempotence?.used ?? false
+    return this.#idempotence?.limits !== undefined
   }
 
   /** What groups have to catch up with. */

@@ -113,7 +113,7 @@ export interface StreamValue extends KeyValue, StreamCounters {
   /** Names ascending by bytes. */
   groups(): readonly StreamGroup[]
   /** In no order; those that come or go meanwhile may be among them. */
-  eachGroup(): Iterator<StreamGroup>
+  eachGroup(): IterableIterator<StreamGroup>
   /** As eachGroup(), loading each only when its turn comes. */
   eachGroupLazily(): Iterator<StreamGroup>
   /**
@@ -138,7 +138,7 @@ export interface StreamGroup {
   /** latin1. */
   readonly name: string
   readonly rows: Rows
-  readonly stream: ReadStream
+  readonly stream: StreamValue
   /** As entry(), valid until the command ends. Undefined also when borrowing gains nothing. */
   borrowEntry?(id: StreamId): WireSlice | undefined
   readonly extension: GroupExtension | undefined

@@ -16,23 +16,17 @@ import { PackedRecord } from '../../storage/packed/packed-record.js'
 import type { Rows } from '../../storage/rows.js'
 import { filledOrDropped, packedBytesMax } from '../key-value.js'
 import type { TypeSpec } from '../key-value.js'
-import type { LongRead } from '../long-read.js'
 import { addCounts } from './count.js'
 import type { Count } from './count.js'
 import { extensionType } from './extension-type.js'
-import { catchUp } from './groups/dropped-references.js'
 import type { WirePage } from '../../storage/pages/wire-page.js'
 import type { EntryCache } from './entries/entry-cache.js'
-import type { EntryList } from './entries/entry-list.js'
-import type { EntryFinder } from './entries/entry-finder.js'
 import { fieldsOfEntry } from './entries/entry-run.js'
 import type { EncodedEntries, EntryRun, WireSlice } from './entries/entry-run.js'
-import type { VisitFound, VisitRun } from './entries/entry-read.js'
 import type { ConsumerGroup } from './groups/group.js'
 import { referencesMayCome } from './groups/group-search.js'
 import type { GroupStream } from './groups/group-stream.js'
 import { Groups } from './groups/groups.js'
-import type { IdSource } from './id-source.js'
 import { copyToPages, copyToRecord, isSmall } from './packed/conversion.js'
 import { HEADER } from './packed/layout.js'
 import { checkPackedStream } from './packed/packed-check.js'
@@ -45,7 +39,6 @@ import { partialOf } from './trim/node-rules.js'
 import type { MacroNode, NodeLimits } from './trim/node-rules.js'
 import { capacityOf } from './stream-capacity.js'
 import type { StreamCapacity } from './stream-capacity.js'
-import { checkStream } from './stream-check.js'
 import { digestStream } from './stream-digest.js'
 import { decodeMetadata } from './stream-metadata.js'
 import type { OpenNode, StreamMetadata } from './stream-metadata.js'
@@ -64,7 +57,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   /** Set by whoever wants to learn of deletions. */
   deletions: { add(id: StreamId): void } | undefined
   /** Derived, never stored: the first entry's ID, once somebody asked. */
-  #firstId: StreamId | undefined
+  cachedFirstId: StreamId | undefined = undefined
   #usedGroups: Groups | undefined
 
   private constructor(rows: Rows, object: StoreObject, metadata: StreamMetadata | undefined) {
@@ -107,11 +100,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   /** ID of the first live entry, 0-0 when empty. */
   get firstId(): StreamId {
-    return (this.#firstId ??= this.entries.coldIdsAround(ID_MIN)?.[0] ?? this.entries.first()?.firstId ?? ID_MIN)
-  }
-
-  get cachedFirstId(): StreamId | undefined {
-    return this.#firstId
+    return (this.cachedFirstId ??= this.entries.coldIdsAround(ID_MIN)?.[0] ?? this.entries.first()?.firstId ?? ID_MIN)
   }
 
   /** Macro nodes, as XINFO's radix-tree-keys shows them. */
@@ -132,7 +121,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     this.nodes.append(id, pairs, fields, from, limits, this.entries)
     this.rows.packed?.rewriteCredit.noteAdded(to - from)
     this.#addEntry(id, pairs, fields, from, to)
-    this.addedCount = addCounts(this.addedCount, 1)
+    this.entriesAdded = addCounts(this.entriesAdded, 1)
     this.extension?.onAppended()
   }
 
@@ -171,7 +160,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   entriesToCopy(): StoredEntries {
     const { entries, nodes } = this
     const runs = (): Iterable<EntryRun> => entries.range(ID_MIN, ID_MAX, Infinity)
-    return { runs, nodes: () => nodes.inFull(), isOpen: nodes.open !== undefined }
+    return { runs, nodes: () => nodes.all(), isOpen: nodes.open !== undefined }
   }
 
   restoreEntries({ runs, nodes, isOpen }: StoredEntries): void {
@@ -184,7 +173,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   /** Appends the entries of a chunk, as addRun() would, without reading them. */
   adoptChunk(chunk: ChunkPage<StreamId>): void {
     this.markDirty()
-    if (this.length === 0) this.#firstId = chunk.firstKey
+    if (this.length === 0) this.cachedFirstId = chunk.firstKey
     this.object.noteEviction()
     this.entries.adoptChunk(chunk)
   }
@@ -211,7 +200,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     this.markDirty()
     this.entries.append(id, pairs, fields, from, to)
     this.topId.set(id)
-    if (this.#firstId === ID_MIN) this.#firstId = id
+    if (this.cachedFirstId === ID_MIN) this.cachedFirstId = id
   }
 
   has(id: StreamId): boolean {
@@ -220,25 +209,6 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   get(id: StreamId): WireSlice | undefined {
     return this.entries.get(id)
-  }
-
-  /** See Entries.peek(). */
-  peek(id: StreamId): WireSlice | undefined {
-    return this.entries.peek(id)
-  }
-
-  /** See Entries.loadFor(). */
-  loadFor(ids: readonly StreamId[], at: number): number {
-    return this.entries.loadFor(ids, at)
-  }
-
-  /** @throws PageMiss, CorruptionError */
-  list(ids: readonly StreamId[]): EntryList {
-    return this.entries.list(ids)
-  }
-
-  finder(): EntryFinder {
-    return this.entries.finder()
   }
 
   first(): WireSlice | undefined {
@@ -279,16 +249,6 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   countCovering(bytes: number): number {
     return this.entries.countCovering(bytes)
-  }
-
-  /** See Entries.longRead. */
-  longRead(from: number, to: number, backwards: boolean): LongRead<VisitRun> {
-    return this.entries.longRead(from, to, backwards)
-  }
-
-  /** See Entries.longReadOf. */
-  longReadOf(ids: IdSource): LongRead<VisitFound> {
-    return this.entries.longReadOf(ids)
   }
 
   /** As range(), descending, one entry per slice. */
@@ -360,10 +320,6 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     return this.entries.idsIn(start, end, max)
   }
 
-  coldIdsOrCount(start: StreamId, max: number): StreamId[] | number {
-    return this.entries.coldIdsOrCount(start, max)
-  }
-
   bytesFrom(start: StreamId, max: number, backwards = false): number {
     const tail = backwards ? undefined : this.entries.tailFrom(start)
     if (tail === undefined) return this.entries.sizeFrom(start, max, Infinity, backwards).bytes
@@ -380,16 +336,12 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   countFittingAmong(ids: readonly StreamId[], bytesMax: number): number {
     if (ids.length <= 1 || this.entryBytes <= bytesMax) return ids.length
-    return unlessCorrupt(() => this.list(ids).countFitting(bytesMax), ids.length)
+    return unlessCorrupt(() => this.entries.list(ids).countFitting(bytesMax), ids.length)
   }
 
   /** True only if the entries from `id` on need no read. */
   isCachedFrom(id: StreamId): boolean {
     return this.entries.tailFrom(id) !== undefined
-  }
-
-  hasFrom(id: StreamId): boolean {
-    return this.entries.hasFrom(id)
   }
 
   /** False when there is no such entry. */
@@ -424,8 +376,8 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   #noteDeleted(id: StreamId): void {
     this.nodes.remove(id)
     this.deletions?.add(id)
-    if (this.#firstId !== undefined && equalIds(id, this.#firstId)) this.#firstId = undefined
-    if (compareIds(id, this.maxDeleted) > 0) this.maxDeleted = id
+    if (this.cachedFirstId !== undefined && equalIds(id, this.cachedFirstId)) this.cachedFirstId = undefined
+    if (compareIds(id, this.maxDeletedId) > 0) this.maxDeletedId = id
   }
 
   /** Returns the number of entries removed. */
@@ -440,7 +392,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     this.markDirty()
     this.entries.dropFirst(removed)
     this.nodes.apply(plan, partial)
-    if (removed > 0) this.#firstId = undefined
+    if (removed > 0) this.cachedFirstId = undefined
     return removed
   }
 
@@ -450,15 +402,15 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     this.nodes.dropAbove(lastId)
     referencesMayCome(this)
     if (compareIds(lastId, this.lastId) < 0) {
-      catchUp(this, Infinity)
+      this.catchUpGroups(Infinity)
       for (const group of this.#groups.all()) group.idsMayComeAgain()
     }
     this.topId.set(lastId)
     if (entriesAdded !== undefined) {
-      this.addedCount = entriesAdded
+      this.entriesAdded = entriesAdded
       for (const group of this.#groups.all()) group.boundPosition(entriesAdded)
     }
-    if (maxDeletedId !== undefined) this.maxDeleted = maxDeletedId
+    if (maxDeletedId !== undefined) this.maxDeletedId = maxDeletedId
   }
 
   get #groups(): Groups {
@@ -480,7 +432,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   }
 
   /** In no order; those that come or go meanwhile may be among them. */
-  eachGroup(): Iterator<ConsumerGroup> {
+  eachGroup(): IterableIterator<ConsumerGroup> {
     return this.#groups.values()
   }
 
@@ -491,6 +443,12 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   /** See PartTable.lazily(). */
   eachGroupLazily(): Iterator<ConsumerGroup> {
     return this.#groups.lazily()
+  }
+
+  /** Goes on with the round over its groups, for `max` of them: see DroppedReferences.goRound(). */
+  catchUpGroups(max: number): void {
+    const groups = (): Iterator<ConsumerGroup> => this.eachGroupLazily()
+    this.dropped.goRound(groups, max, () => this.rows.markDirty(this))
   }
 
   /** `entriesRead` undefined = unknown (-1). The name must be new (asserted). */
@@ -575,7 +533,18 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   }
 
   check(inspection: Inspection): void {
-    checkStream({ record: this, entries: this.entries, nodes: this.nodes, groups: this.#groups }, inspection)
+    const { entries } = this
+    inspection.owns(this.object.id)
+    this.nodes.check(inspection, entries.check(inspection, this.lastId) ? entries : undefined)
+    if (this.isExtended) extensionType().check(inspection, this)
+    inspection.attempt(() => {
+      for (const group of this.groups()) group.check(inspection)
+    })
+    inspection.attempt(() => {
+      for (const { size, number } of this.idempotence.producers()) {
+        if (size === 0) inspection.foundRecoverable(`producer ${number} has lost its idempotent IDs; no entry is lost`)
+      }
+    })
   }
 
   digest(feed: (bytes: Uint8Array) => void): void {

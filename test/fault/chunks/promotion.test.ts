@@ -28,7 +28,7 @@ t.test('stalled replies share the unwritten chunks, and keep them through a dele
   const stream = node.server.keyspace.databases[0].findEvenExpired('q')!.value as Stream
   const { chunks } = storeOf(node).packed
   const reads = t.capture(chunks, 'read', chunks.read)
-  const open = () => stream.longRead(0, 1500, false)
+  const open = () => stream.entries.longRead(0, 1500, false)
   const first = open()
   t.ok(reads().length > 50)
   const second = open()

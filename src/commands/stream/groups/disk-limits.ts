@@ -3,7 +3,7 @@
 
 import { AMPLE_HEADROOM, DiskLevel, type Headroom } from '../../../base/disk-headroom.js'
 import { ReplyError } from '../../../base/errors.js'
-import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
+import type { StreamGroup } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { extensionOf } from '../extension.js'
 import type { ReadOptions } from '../read/options.js'
@@ -41,7 +41,7 @@ export function isDepleted(ctx: CommandContext): boolean {
 export function newEntriesMax(ctx: CommandContext, group: StreamGroup, options: ReadOptions): number {
   const { level, roomBytes } = headroomOf(ctx)
   if (options.noAck) return Infinity
-  if (isDepleted(ctx) && extensionOf(group.stream as StreamValue)?.growsByDraining(group) === true) return 0
+  if (isDepleted(ctx) && extensionOf(group.stream)?.growsByDraining(group) === true) return 0
   if (level >= DiskLevel.Overdrawn) return Math.max(DISK_WINDOW - group.pendingCount, 0)
   if (level < DiskLevel.Full) return Math.max(Math.floor(roomBytes / PENDING_BYTES), DISK_WINDOW)
   // With an extension, each delivery in flight needs room to fail.

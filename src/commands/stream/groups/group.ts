@@ -242,7 +242,7 @@ const deleteConsumer = defineStreamCommand<ConsumerOptions>({
   run(ctx, { key, group, consumer }) {
     const found = groupNeeded(ctx, key, group)
     const { dropped = 0 } = (ctx.progress ?? {}) as { dropped?: number }
-    const target = { key, stream: found.stream as StreamValue, group: found }
+    const target = { key, stream: found.stream, group: found }
     const extension = extensionOf(target.stream)
     const taken = extension?.takeBack(ctx, target, consumer) || dropSome(ctx, target, consumer)
     if (taken > 0 && found.consumer(consumer)!.pendingCount > 0) return ctx.continueWith({ dropped: dropped + taken })

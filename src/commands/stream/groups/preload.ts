@@ -56,7 +56,7 @@ export function preloadRead(found: FoundGroup, id: StreamId, options: ReadOption
     if (stream.rows.attempt.kept !== undefined) return
     // The consumer's own tree names its entries, so both kinds of pages are fetched together.
     const ids = mayBeCold(stream)
-      ? (consumer as Consumer).idsFrom(start, Math.min(count, LISTED_MAX))
+      ? (consumer as Consumer).ownedIds(start).take(Math.min(count, LISTED_MAX)).toArray()
       : firstIds(group.pendingRange(start, ID_MAX, consumer), count)
     return requestEntries(stream, ids, group)
   }

@@ -45,7 +45,7 @@ export function findEntries(
     if (use !== 'probe') preloadEntries(stream, ids)
     return ids.map(id => (use === 'probe' ? group.hasEntry(id) || undefined : group.entry(id)))
   }
-  const list = stream.list(ids)
+  const list = stream.entries.list(ids)
   const entries =
     use === 'probe' || use === 'verify' || isStreamed(ctx, found, list, use) ? probe(ctx, list, use) : list.read()
   const { extension } = group
@@ -75,7 +75,7 @@ export function areHeld(entries: readonly FoundEntry[]): entries is readonly (Wi
 
 /** As writeAllFound(). Nothing that may fail must follow, or the snapshot would stay open. */
 export function streamedEntries({ stream }: FoundGroup, ids: IdSource): LongReply {
-  return new ReadReply((stream as Stream).longReadOf(ids), reply => (id, bytes, from, to) => {
+  return new ReadReply((stream as Stream).entries.longReadOf(ids), reply => (id, bytes, from, to) => {
     if (bytes === undefined) writeDeleted(reply, id)
     else reply.wire(bytes, from, to)
   })

@@ -48,7 +48,7 @@ export class NumberedReply extends EntriesReply {
 /** As entriesReply(), for first attempts. */
 export function longNumberedReply(stream: Stream, { from, to }: RankRange): LongReply {
   return new ReadReply(
-    stream.longRead(from, to, false),
+    stream.entries.longRead(from, to, false),
     reply => run => writeNumbered(reply, run.bytes, run.from, run.to),
     true,
   )

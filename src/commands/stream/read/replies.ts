@@ -17,7 +17,7 @@ export interface RankRange {
 
 export function entriesReply(stream: Stream, { from, to }: RankRange, reverse = false): LongReply {
   const write = reverse ? writeReversed : writeSlice
-  return new ReadReply(stream.longRead(from, to, reverse), reply => run => write(reply, run), true)
+  return new ReadReply(stream.entries.longRead(from, to, reverse), reply => run => write(reply, run), true)
 }
 
 const bytesIn = (slices: readonly WireSlice[]): number => slices.reduce((sum, { from, to }) => sum + to - from, 0)

@@ -150,7 +150,7 @@ function bytesOf(source: Source, options: ReadOptions, count: number): number {
   const ids: StreamId[] = []
   for (const row of group.pendingRange(nextId(id)!, ID_MAX, group.consumer(options.consumer)))
     if (ids.push(row.id) >= count) break
-  const { entryBytes, pageBytes } = stream.list(ids)
+  const { entryBytes, pageBytes } = stream.entries.list(ids)
   return Math.max(entryBytes, pageBytes)
 }
 

@@ -1,9 +1,7 @@
 // Finds the IDs in a page of large entries without reading that page, so that bookkeeping costs no entry's body.
 // A page of small entries is read instead: it is the only index of their IDs, and is at most 16 KiB.
 
-import { compareIds } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import type { OrderedPages } from '../../../storage/btree/ordered-pages.js'
 import type { PageNode } from '../../../storage/btree/page-node.js'
 import type { WirePage } from '../../../storage/pages/wire-page.js'
 import type { MetadataRow } from '../metadata-row.js'
@@ -19,20 +17,4 @@ export function coldIdsOf(
   if (node === undefined || node.resident !== undefined || node.bodyBytes < node.count * LARGE_ENTRY_BYTES)
     return undefined
   return metadata.soleIds?.(node.firstKey, node.count)
-}
-
-/** The first such page with IDs from `start` on, and those IDs. The search passes about `max` entries. */
-export function nextColdPage(
-  metadata: MetadataRow,
-  tree: OrderedPages<StreamId, WirePage>,
-  start: StreamId,
-  max: number,
-): { node: PageNode<StreamId, WirePage>; ids: StreamId[] } | undefined {
-  const first = tree.nodeFor(start)
-  for (let node = first, passed = 0; node !== undefined && passed < max; node = tree.next(node)) {
-    const ids = coldIdsOf(metadata, node)?.filter(id => compareIds(id, start) >= 0)
-    if (ids !== undefined && ids.length > 0) return { node, ids }
-    if (node !== first) passed += node.count
-  }
-  return undefined
 }

@@ -23,7 +23,7 @@ import type { MetadataRow } from '../metadata-row.js'
 import { fieldNamesOfEntry } from '../trim/listpack-size.js'
 import type { LongRead } from '../../long-read.js'
 import type { IdSource } from '../id-source.js'
-import { coldIdsOf, nextColdPage } from './cold-ids.js'
+import { coldIdsOf } from './cold-ids.js'
 import { EntryCache } from './entry-cache.js'
 import { EntryFinder } from './entry-finder.js'
 import { EntryList } from './entry-list.js'
@@ -32,7 +32,7 @@ import type { RangeSize } from './entry-sizes.js'
 import { EntryRun } from './entry-run.js'
 import { FoundEntries, RankedEntries } from './entry-read.js'
 import type { LiveEntries, VisitFound, VisitRun } from './entry-read.js'
-import { readRange, requestRange } from './range-read.js'
+import { RangeRead } from './range-read.js'
 import type { RangeQuery } from './range-read.js'
 import { dropFirstItems } from '../tree-truncate.js'
 
@@ -257,13 +257,21 @@ export class Entries implements LiveEntries {
 
   /**
    * Of the first `max` entries from `start` on: the IDs in their first page, if coldIdsOf() knows them. Otherwise a
-   * count that ends before the next page whose IDs it knows.
+   * count that ends before the next page whose IDs it knows. The search passes about `max` entries.
    */
   coldIdsOrCount(start: StreamId, max: number): StreamId[] | number {
-    const cold = this.#metadata.object.isResident ? undefined : nextColdPage(this.#metadata, this.#tree, start, max)
-    if (cold === undefined) return max
-    const before = this.#tree.countBefore(cold.node) - this.rank(start)
-    return before > 0 ? Math.min(before, max) : cold.ids.slice(0, max)
+    if (this.#metadata.object.isResident) return max
+    const tree = this.#tree
+    const first = tree.nodeFor(start)
+    for (let node = first, passed = 0; node !== undefined && passed < max; node = tree.next(node)) {
+      const ids = coldIdsOf(this.#metadata, node)?.filter(id => compareIds(id, start) >= 0)
+      if (ids !== undefined && ids.length > 0) {
+        const before = tree.countBefore(node) - this.rank(start)
+        return before > 0 ? Math.min(before, max) : ids.slice(0, max)
+      }
+      if (node !== first) passed += node.count
+    }
+    return max
   }
 
   /** For look-ups in the order of a PEL. */
@@ -357,20 +365,20 @@ export class Entries implements LiveEntries {
     return entries > 0 ? [new EntryRun(tail, index, entries)] : []
   }
 
-  /** See readRange(). */
+  /** See RangeRead.run(). */
   read(query: RangeQuery): EntryRun[] | PageMiss | undefined {
-    return readRange(this.#tree, query)
+    return new RangeRead(this.#tree, query).run()
   }
 
-  /** See requestRange(). */
+  /** See RangeRead.request(). */
   requestRange(query: RangeQuery): PageMiss | undefined {
-    return requestRange(this.#tree, query)
+    return new RangeRead(this.#tree, query).request()
   }
 
-  /** Requests the page that holds the entry, if there is one. Returns that page if it lies in a window now. */
-  request(id: StreamId, requests: Requests): WirePage | undefined {
+  /** Requests the page that holds the entry, if there is one. */
+  request(id: StreamId, requests: Requests): void {
     const cursor = new DescriptorCursor(this.#tree, requests)
-    return cursor.seek(id) ? requestPage(this.#pages, cursor, requests) : undefined
+    if (cursor.seek(id)) requestPage(this.#pages, cursor, requests)
   }
 
   get cache(): EntryCache {

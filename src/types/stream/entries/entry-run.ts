@@ -1,5 +1,6 @@
 // Slices of the pages of a stream that answer reads.
 
+import { formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { WireCursor } from '../../../storage/pages/wire-cursor.js'
 import { EntryCursor } from '../../../storage/pages/wire-entry.js'
@@ -54,10 +55,8 @@ export function bytesOfRun(run: EncodedEntries): Buffer {
 }
 
 /** The ID of its first entry, as text. */
-export function firstIdText({ bytes, from }: WireSlice): string {
-  // The entry is '*2', '$<bytes>', the ID, and its fields.
-  const start = bytes.indexOf('\n', bytes.indexOf('$', from)) + 1
-  return bytes.latin1Slice(start, bytes.indexOf('\r', start))
+export function firstIdText(slice: WireSlice): string {
+  return formatId(firstIdOf(slice))
 }
 
 export function firstIdOf({ bytes, from, to }: Pick<WireSlice, 'bytes' | 'from' | 'to'>): StreamId {

@@ -51,21 +51,7 @@ interface Span {
   to: number
 }
 
-/**
- * Returns the entries, each run ascending and the runs in reading order, valid until the command ends. Otherwise the
- * miss that the command must wait for, or undefined for a range that is too long.
- * @throws CorruptionError, and PageMiss for a page that comes from the cache
- */
-export function readRange(tree: EntryTree, query: RangeQuery): EntryRun[] | PageMiss | undefined {
-  return new RangeRead(tree, query).run()
-}
-
-/** Has the pages of a range read for a later command, and returns what that command would wait for. */
-export function requestRange(tree: EntryTree, query: RangeQuery): PageMiss | undefined {
-  return new RangeRead(tree, query).request()
-}
-
-class RangeRead {
+export class RangeRead {
   readonly #tree: EntryTree
   readonly #query: RangeQuery
   readonly #isBackwards: boolean
@@ -85,11 +71,17 @@ class RangeRead {
     this.#left = query.count
   }
 
+  /** Has the pages of the range read for a later command, and returns what that command would wait for. */
   request(): PageMiss | undefined {
     if (this.#seek() && this.#plan(true) && this.#steps[0].inWindow === undefined) this.#take(this.#steps[0], true)
     return this.#requests.miss
   }
 
+  /**
+   * Returns the entries, each run ascending and the runs in reading order, valid until the command ends. Otherwise the
+   * miss that the command must wait for, or undefined for a range that is too long.
+   * @throws CorruptionError, and PageMiss for a page that comes from the cache
+   */
   run(): EntryRun[] | PageMiss | undefined {
     const [steps, requests] = [this.#steps, this.#requests]
     const { isOpen } = this.#tree.rows.buffers

@@ -21,7 +21,7 @@ import { isUnloaded, markUnloaded, Row, StoreObject, Table } from '../../../stor
 import type { Rows } from '../../../storage/rows.js'
 import { getCount, putCount } from '../count.js'
 import { ownedCodec } from '../pel/pel-record.js'
-import { numberedPartKey, PART, partNumberOf } from '../part-key.js'
+import { PART, partKey, partNumberOf } from '../part-key.js'
 import type { GroupConsumer } from '../pel/pending.js'
 import type { RecentOwner } from '../pel/recent-deliveries.js'
 import { checkVersion, copySection, joinSections, splitSections } from '../row-sections.js'
@@ -101,7 +101,7 @@ export class Consumer extends Row implements GroupConsumer, RecentOwner {
   }
 
   rowKey(): Buffer {
-    return numberedPartKey(this.parent.object, PART.consumer, this.number)
+    return partKey(this.parent.object, PART.consumer, this.number)
   }
 
   encodeRow(): Buffer {
@@ -155,30 +155,18 @@ export class Consumer extends Row implements GroupConsumer, RecentOwner {
     return this.ownedPages()
   }
 
-  /** The first `max` IDs that it owns from `start` on. Reads no page of the group's tree. */
-  idsFrom(start: StreamId, max: number): StreamId[] {
-    const owned = this.owned()
-    const ids: StreamId[] = []
-    const position = owned.seek(start)
-    for (let node = position?.node, index = position?.index ?? 0; node !== undefined; node = owned.next(node)) {
-      const page = owned.page(node)
-      for (; index < page.count; index++) if (ids.push(page.keyAt(index)) >= max) return ids
-      index = 0
-    }
-    return ids
-  }
-
   /** As owned(), without its recent deliveries. */
   ownedPages(): OrderedPages<StreamId, RecordPage> {
     assert(!isUnloaded(this), 'an unloaded consumer is not read')
     return (this.#owned ??= this.#open())
   }
 
-  *ownedIds(): Generator<StreamId> {
+  /** From `start` on. Reads no page of the group's tree. */
+  *ownedIds(start = ID_MIN): Generator<StreamId> {
     const tree = this.owned()
-    for (let node = tree.seek(ID_MIN)?.node; node !== undefined; node = tree.next(node)) {
-      const page = tree.page(node)
-      for (let i = 0; i < page.count; i++) yield page.keyAt(i)
+    const position = tree.seek(start)
+    for (let node = position?.node, i = position?.index ?? 0; node !== undefined; node = tree.next(node), i = 0) {
+      for (const page = tree.page(node); i < page.count; i++) yield page.keyAt(i)
     }
   }
 

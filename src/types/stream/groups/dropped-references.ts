@@ -14,8 +14,6 @@
 import { CorruptionError, unlessCorrupt } from '../../../base/errors.js'
 import { compareIds, equalIds, getId, ID_MIN, nextId, putId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import type { Row } from '../../../storage/row.js'
-import type { Rows } from '../../../storage/rows.js'
 
 export const DROPPED_RANGE = { FIRST: 0, LAST: 16, BYTES: 2 * STREAM_ID_BYTES } as const
 
@@ -124,16 +122,3 @@ export class DroppedReferences {
 
 /** Of a stream that never noted anything. Not to be added to. */
 export const NOTHING_DROPPED = new DroppedReferences()
-
-/** A stream, as far as a round is concerned. */
-export interface RoundParent extends Row {
-  readonly rows: Rows
-  readonly dropped: DroppedReferences
-  eachGroupLazily(): Iterator<CatchesUp>
-}
-
-/** Goes on with the round over the groups of `stream`, for `max` of them: see goRound(). */
-export function catchUp(stream: RoundParent, max: number): void {
-  const groups = (): Iterator<CatchesUp> => stream.eachGroupLazily()
-  stream.dropped.goRound(groups, max, () => stream.rows.markDirty(stream))
-}

@@ -10,20 +10,17 @@ import type { Consumer, ConsumerParent } from './consumer.js'
 import { Consumers } from './consumers.js'
 import { Pel } from '../pel/pel.js'
 import type { PelObserver, Releases } from '../pel/pending.js'
+import type { GroupRow } from './group-row.js'
 
 const OWNED_BYTES = 16
 const RECORD_BYTES = 36
 const ignore = (): void => undefined
 
 /** What the group's row says of it. */
-export interface StoredContents {
-  readonly consumers: number
-  readonly nextConsumer: number
-  readonly pending: number
-  readonly released: number
-  readonly nextRelease: number
-  readonly pelRoot: Buffer | undefined
-}
+export type StoredContents = Pick<
+  GroupRow,
+  'consumers' | 'nextConsumer' | 'pending' | 'released' | 'nextRelease' | 'pelRoot'
+>
 
 const NOTHING: StoredContents = {
   consumers: 0,
@@ -39,10 +36,12 @@ export class GroupContents implements ConsumerParent {
   onChange: () => void = ignore
   readonly releases: Releases
   readonly #consumers: Consumers
-  #nextConsumer: number
-  #pel: Pel | undefined
+  /** The number of the next consumer. onChange() precedes its change. */
+  nextConsumer: number
+  pelIfOpen: Pel | undefined = undefined
+  /** Root of the PEL as it was stored; undefined when there is none, or the PEL is open. */
+  pelRoot: Buffer | undefined
   #observer: PelObserver | undefined
-  #pelRoot: Buffer | undefined
   #pendingStored: number
 
   constructor(
@@ -51,8 +50,8 @@ export class GroupContents implements ConsumerParent {
     stored: StoredContents = NOTHING,
   ) {
     this.#consumers = new Consumers(this, stored.consumers)
-    this.#nextConsumer = stored.nextConsumer
-    this.#pelRoot = stored.pelRoot
+    this.nextConsumer = stored.nextConsumer
+    this.pelRoot = stored.pelRoot
     this.#pendingStored = stored.pending
     this.releases = { count: stored.released, next: stored.nextRelease }
   }
@@ -61,21 +60,16 @@ export class GroupContents implements ConsumerParent {
   stored(): StoredContents {
     return {
       consumers: this.consumerCount,
-      nextConsumer: this.#nextConsumer,
+      nextConsumer: this.nextConsumer,
       pending: this.pendingCount,
       released: this.releases.count,
       nextRelease: this.releases.next,
-      pelRoot: this.#pel?.encodeRoot() ?? this.#pelRoot,
+      pelRoot: this.pelIfOpen?.encodeRoot() ?? this.pelRoot,
     }
   }
 
-  /** Root of the PEL as it was stored; undefined when there is none, or the PEL is open. */
-  get storedPelRoot(): Buffer | undefined {
-    return this.#pelRoot
-  }
-
   get pendingCount(): number {
-    return this.#pel?.count ?? this.#pendingStored
+    return this.pelIfOpen?.count ?? this.#pendingStored
   }
 
   get consumerCount(): number {
@@ -84,11 +78,7 @@ export class GroupContents implements ConsumerParent {
 
   /** Whether there is a tree of records, open or not. */
   get hasPel(): boolean {
-    return this.pelIfOpen !== undefined || this.#pelRoot !== undefined
-  }
-
-  get nextConsumer(): number {
-    return this.#nextConsumer
+    return this.pelIfOpen !== undefined || this.pelRoot !== undefined
   }
 
   consumersToCopy(intactOnly: boolean): Iterable<Consumer> {
@@ -97,17 +87,12 @@ export class GroupContents implements ConsumerParent {
 
   /** Does not scan the consumers, of which there may be very many. */
   pendingRecords(): Iterable<Buffer> {
-    return (this.#pel ?? this.#openPel(this.#consumers)).pageBodies()
-  }
-
-  /** The number of a new consumer; the caller has called onChange(). */
-  takeNumber(): number {
-    return this.#nextConsumer++
+    return (this.pelIfOpen ?? this.#openPel(this.#consumers)).pageBodies()
   }
 
   /** The caller has called onChange(). */
   restoreCounters({ nextConsumer, nextRelease }: Pick<StoredContents, 'nextConsumer' | 'nextRelease'>): void {
-    this.#nextConsumer = nextConsumer
+    this.nextConsumer = nextConsumer
     this.releases.next = nextRelease
   }
 
@@ -117,44 +102,39 @@ export class GroupContents implements ConsumerParent {
   }
 
   pel(): Pel {
-    return this.#pel ?? this.#openPel(this.consumers())
-  }
-
-  /** The PEL, if it was opened. */
-  get pelIfOpen(): Pel | undefined {
-    return this.#pel
+    return this.pelIfOpen ?? this.#openPel(this.consumers())
   }
 
   writeBackRecent(): void {
-    this.#pel!.writeBack()
+    this.pelIfOpen!.writeBack()
   }
 
   observePel(observer: PelObserver | undefined): void {
     this.#observer = observer
-    if (this.#pel !== undefined) this.#pel.observer = observer
+    if (this.pelIfOpen !== undefined) this.pelIfOpen.observer = observer
   }
 
   #openPel(consumers: Consumers): Pel {
-    const pel = new Pel(this, consumers, this.releases, () => this.onChange(), this.#pelRoot)
+    const pel = new Pel(this, consumers, this.releases, () => this.onChange(), this.pelRoot)
     if (pel.count !== this.#pendingStored) {
       pel.release()
       throw new CorruptionError(`group ${this.object.id} and its PEL disagree about the number of pending entries`)
     }
-    this.#pelRoot = undefined
+    this.pelRoot = undefined
     pel.observer = this.#observer
-    return (this.#pel = pel)
+    return (this.pelIfOpen = pel)
   }
 
   unload(): void {
     this.#consumers.unload()
-    this.#pel?.release()
+    this.pelIfOpen?.release()
   }
 
   /** Drops the object with all of it. */
   drop(): void {
     // Only a PEL that was stored empty and never opened proves that no tree has a page: without any PEL, dropSome()
     // may have left consumers that still own some.
-    const treeIds = this.#pelRoot !== undefined && this.pendingCount === 0 ? [] : this.#releaseTrees()
+    const treeIds = this.pelRoot !== undefined && this.pendingCount === 0 ? [] : this.#releaseTrees()
     this.#consumers.release()
     this.rows.drop(this.object, treeIds)
   }
@@ -176,20 +156,20 @@ export class GroupContents implements ConsumerParent {
 
   #dropRecords(): void {
     const { rows } = this
-    this.#pel?.clear()
-    const root = this.#pelRoot
+    this.pelIfOpen?.clear()
+    const root = this.pelRoot
     const id = root && unlessCorrupt(() => treeIdOfRoot(root), undefined)
     if (id !== undefined) rows.drop(new StoreObject(id), [id])
     this.releases.count = 0
-    this.#pelRoot = undefined
+    this.pelRoot = undefined
     this.#pendingStored = 0
   }
 
   /** Takes the pages of PEL and consumers out of the cache; the ids of the trees, as far as they are not corrupt. */
   #releaseTrees(): number[] {
     const treeIds: number[] = []
-    const pel = this.#pel
-    const root = this.#pelRoot
+    const pel = this.pelIfOpen
+    const root = this.pelRoot
     if (pel !== undefined) {
       treeIds.push(pel.treeId)
       pel.release()

@@ -13,7 +13,7 @@ import type { GroupContents } from './group-contents.js'
 import { encodeGroupRow } from './group-row.js'
 import { referencesMayCome } from './group-search.js'
 import type { GroupStream } from './group-stream.js'
-import { objectPartKey, PART } from '../part-key.js'
+import { PART, partKey } from '../part-key.js'
 import { atMost, lagOf } from './read-progress.js'
 
 const ROW_BYTES = 96
@@ -21,9 +21,10 @@ const ROW_BYTES = 96
 export const GROUP_BYTES = 750
 
 export abstract class GroupMetadata extends Row {
-  protected deliveredId: StreamId
-  protected readCount: Count | undefined
-  protected readPosition: Count | undefined
+  // markDirty() precedes every change of these three.
+  lastDeliveredId: StreamId
+  entriesRead: Count | undefined
+  position: Count | undefined
   /** In memory only: a delivery has counted the position, and nothing has set it since. */
   protected isPositionVerified = false
   /** See held. */
@@ -31,7 +32,7 @@ export abstract class GroupMetadata extends Row {
   /** As `extension`, before the group has caught up. */
   protected ownExtension: GroupExtension | undefined = undefined
   protected droppedSeen = 0
-  protected isDropped = false
+  dropped = false
 
   constructor(
     readonly stream: GroupStream,
@@ -44,9 +45,9 @@ export abstract class GroupMetadata extends Row {
     super()
     this.contents = contents
     contents.onChange = () => this.markDirty()
-    this.deliveredId = lastDeliveredId
-    this.readCount = entriesRead
-    this.readPosition = atMost(entriesRead, stream.entriesAdded)
+    this.lastDeliveredId = lastDeliveredId
+    this.entriesRead = entriesRead
+    this.position = atMost(entriesRead, stream.entriesAdded)
     stream.rows.cache.heldBytes += GROUP_BYTES + name.length
   }
 
@@ -71,7 +72,7 @@ export abstract class GroupMetadata extends Row {
   }
 
   rowKey(): Buffer {
-    return objectPartKey(this.stream.object, PART.group, this.object.id)
+    return partKey(this.stream.object, PART.group, this.object.id)
   }
 
   encodeRow(): Buffer {
@@ -83,9 +84,9 @@ export abstract class GroupMetadata extends Row {
       released,
       nextRelease,
       pelRoot,
-      lastDeliveredId: this.deliveredId,
-      entriesRead: this.readCount,
-      position: this.readPosition,
+      lastDeliveredId: this.lastDeliveredId,
+      entriesRead: this.entriesRead,
+      position: this.position,
       name: this.name,
       extension: this.extensionRecord?.encode(),
     })
@@ -112,7 +113,7 @@ export abstract class GroupMetadata extends Row {
 
   /** Root of the PEL as it was stored; undefined when there is none, or the PEL is open. For repair. */
   get storedPelRoot(): Buffer | undefined {
-    return this.contents.storedPelRoot
+    return this.contents.pelRoot
   }
 
   /** What it holds, caught up with what was dropped from all groups. */
@@ -124,7 +125,7 @@ export abstract class GroupMetadata extends Row {
 
   catchUp(): void {
     const { dropped } = this.stream
-    if (this.droppedSeen === dropped.epoch || this.isDropped || this.rows.readOnly === true) return
+    if (this.droppedSeen === dropped.epoch || this.dropped || this.rows.readOnly === true) return
     if (this.contents.pendingCount > 0) {
       const { ranges, ids } = dropped.since(this.droppedSeen)
       const pel = ranges.length + ids.length > 0 ? this.contents.pel() : undefined
@@ -157,28 +158,12 @@ export abstract class GroupMetadata extends Row {
     return this.ownExtension?.payloadOf(id) ?? this.stream.borrow(id)
   }
 
-  get lastDeliveredId(): StreamId {
-    return this.deliveredId
-  }
-
-  get entriesRead(): Count | undefined {
-    return this.readCount
-  }
-
-  get position(): Count | undefined {
-    return this.readPosition
-  }
-
   /** The stream says that no more than `entriesAdded` were ever added. */
   boundPosition(entriesAdded: Count): void {
     this.isPositionVerified = false
-    if (this.readPosition === undefined || this.readPosition <= entriesAdded) return
+    if (this.position === undefined || this.position <= entriesAdded) return
     this.markDirty()
-    this.readPosition = entriesAdded
-  }
-
-  get dropped(): boolean {
-    return this.isDropped
+    this.position = entriesAdded
   }
 
   get pendingCount(): number {
@@ -195,11 +180,13 @@ export abstract class GroupMetadata extends Row {
 
   estimatedLag(): Count | undefined {
     if (this.ownExtension?.hasOwnLag === true) return this.lag()
-    return lagOf(this.stream, this.deliveredId, this.readCount)
+    return lagOf(this.stream, this.lastDeliveredId, this.entriesRead)
   }
 
   lag(): number {
-    return this.ownExtension?.hasOwnLag === true ? this.ownExtension.lag() : this.stream.countAfter(this.deliveredId)
+    return this.ownExtension?.hasOwnLag === true
+      ? this.ownExtension.lag()
+      : this.stream.countAfter(this.lastDeliveredId)
   }
 
   setId(id: StreamId, entriesRead: Count | undefined): void {
@@ -210,26 +197,26 @@ export abstract class GroupMetadata extends Row {
 
   passTo(id: StreamId, entriesRead: Count | undefined): void {
     this.markDirty()
-    this.deliveredId = id
-    this.readCount = entriesRead
-    this.readPosition = atMost(entriesRead, this.stream.entriesAdded)
+    this.lastDeliveredId = id
+    this.entriesRead = entriesRead
+    this.position = atMost(entriesRead, this.stream.entriesAdded)
     this.isPositionVerified = false
   }
 
   raiseLastDeliveredId(id: StreamId): void {
     this.markDirty()
-    this.deliveredId = id
+    this.lastDeliveredId = id
     this.isPositionVerified = false
   }
 
   hasNew(): boolean {
-    const start = nextId(this.deliveredId)
-    return start !== undefined && !this.stream.isAboveLast(start) && this.stream.hasFrom(start)
+    const start = nextId(this.lastDeliveredId)
+    return start !== undefined && !this.stream.isAboveLast(start) && this.stream.entries.hasFrom(start)
   }
 
   firstUndeliveredId(): StreamId | undefined {
     if (!this.hasNew()) return undefined
-    const start = nextId(this.deliveredId)
+    const start = nextId(this.lastDeliveredId)
     return start === undefined ? undefined : this.stream.idsIn(start, ID_MAX, 1)[0]
   }
 }

@@ -27,16 +27,13 @@ export interface GroupSearch {
 
 type Searched = Pick<GroupStream, 'rows'>
 
-class Try {
+interface Try {
+  readonly search: GroupSearch
+  changes: number
   /** Times it began anew, or had to look at something again. */
-  count = 0
+  count: number
   /** What is searched, once it waits. */
-  name = ''
-
-  constructor(
-    readonly search: GroupSearch,
-    public changes: number,
-  ) {}
+  name: string
 }
 
 interface Waiting {
@@ -78,7 +75,7 @@ export function searchGroups<S extends GroupSearch>({ stream, mayLast, name, mak
   if (!misses.armed || !mayLast) return finished(make())
   const of = waiting.get(stream) ?? { changes: 0, tries: [] }
   const before = of.tries.length === 0 ? undefined : of.tries.find(one => one.name === name())
-  const current = before ?? new Try(make(), of.changes)
+  const current = before ?? { search: make(), changes: of.changes, count: 0, name: '' }
   // Pages are read at once: fetching one after the other, the command would soon come back no more. That a group
   // catches up is no change that the command makes.
   let isOver = false
@@ -98,15 +95,10 @@ export function searchGroups<S extends GroupSearch>({ stream, mayLast, name, mak
   }
   if (before === undefined) {
     current.name = name()
-    wait(stream, of, current)
+    waiting.set(stream, of)
+    if (of.tries.push(current) > WAITING_MAX) of.tries.shift()
   }
   throw new PageMiss([])
-}
-
-function wait(stream: Searched, of: Waiting, current: Try): void {
-  waiting.set(stream, of)
-  of.tries.push(current)
-  if (of.tries.length > WAITING_MAX) of.tries.shift()
 }
 
 function finished<S extends GroupSearch>(search: S): S {

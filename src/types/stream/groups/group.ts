@@ -42,7 +42,7 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup {
     const contents = new GroupContents(stream.rows, object, row)
     const group = new ConsumerGroup(stream, contents, row.name, row.lastDeliveredId, row.entriesRead)
     // A row of version 1 has no position of its own, so the stream bounds it: see the constructor.
-    if (value[GROUP.VERSION] > 1) group.readPosition = row.position
+    if (value[GROUP.VERSION] > 1) group.position = row.position
     if (row.extension !== undefined) group.extend(extensionType().openGroup(group, row.extension))
     return group
   }
@@ -59,7 +59,7 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup {
     const contents = this.contents
     this.contents = new GroupContents(this.rows, contents.object, { ...contents.stored(), pelRoot: undefined })
     contents.object.moveTo(stream.object)
-    const heir = new ConsumerGroup(stream, contents, this.name, this.deliveredId, this.readCount)
+    const heir = new ConsumerGroup(stream, contents, this.name, this.lastDeliveredId, this.entriesRead)
     heir.rows.markDirty(heir)
     return heir
   }
@@ -67,7 +67,7 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup {
   #leave(): void {
     this.extensionRecord?.drop()
     this.extend(undefined)
-    this.isDropped = true
+    this.dropped = true
     this.forget()
   }
 
@@ -116,12 +116,12 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup {
   }
 
   get counters(): GroupCounters {
-    return { position: this.readPosition, nextConsumer: this.held.nextConsumer, nextRelease: this.held.releases.next }
+    return { position: this.position, nextConsumer: this.held.nextConsumer, nextRelease: this.held.releases.next }
   }
 
   restoreCounters(counters: GroupCounters): void {
     this.contentsToRestore().restoreCounters(counters)
-    this.readPosition = counters.position
+    this.position = counters.position
   }
 
   consumersToCopy(intactOnly = false): Iterable<Consumer> {

@@ -59,7 +59,7 @@ export abstract class PendingGroup extends GroupMetadata {
     this.markDirty()
     this.consumerCreatedMs = nowMs
     this.ownExtension?.onConsumerCreated(nowMs)
-    return { consumer: this.held.consumers().create(this.held.takeNumber(), name, nowMs), created: true }
+    return { consumer: this.held.consumers().create(this.held.nextConsumer++, name, nowMs), created: true }
   }
 
   deleteConsumer(name: string): number | undefined {
@@ -77,7 +77,7 @@ export abstract class PendingGroup extends GroupMetadata {
   }
 
   nextEntries(max: number): readonly EntryRun[] {
-    const start = nextId(this.deliveredId)
+    const start = nextId(this.lastDeliveredId)
     return start === undefined || this.stream.isAboveLast(start) ? [] : this.stream.nextRuns(start, max)
   }
 
@@ -101,7 +101,7 @@ export abstract class PendingGroup extends GroupMetadata {
       // A search from the last delivered ID would read the page of that entry.
       const start = this.firstUndeliveredId()
       if (start === undefined) break
-      const next = stream.coldIdsOrCount(start, Math.min(max - done, DELIVERY_BATCH))
+      const next = stream.entries.coldIdsOrCount(start, Math.min(max - done, DELIVERY_BATCH))
       if (typeof next === 'number') {
         const deliverSome = (): void => {
           const runs = stream.nextRuns(start, stream.countFitting(start, next, DELIVERY_BATCH_BYTES))
@@ -123,7 +123,7 @@ export abstract class PendingGroup extends GroupMetadata {
 
   #skip(max: number): number {
     const { stream } = this
-    const unread = stream.countAfter(this.deliveredId)
+    const unread = stream.countAfter(this.lastDeliveredId)
     const [from, count] = [stream.length - unread, Math.min(max, unread)]
     if (count > 0)
       this.#advance(describeDelivery(stream, stream.idAtRank(from), stream.idAtRank(from + count - 1), count))
@@ -132,22 +132,22 @@ export abstract class PendingGroup extends GroupMetadata {
 
   /** Reads what the group's position will need after a delivery up to `lastId`. */
   preloadPosition(lastId: StreamId): void {
-    positionAfter(this.stream, this.readPosition, this.deliveredId, { lastId, entries: 0 }, this.isPositionVerified)
+    positionAfter(this.stream, this.position, this.lastDeliveredId, { lastId, entries: 0 }, this.isPositionVerified)
   }
 
   #advance(delivery: Delivery): void {
     const { stream } = this
-    const readCount = entriesReadAfter(stream, this.readCount, delivery)
-    const position = positionAfter(stream, this.readPosition, this.deliveredId, delivery, this.isPositionVerified)
+    const readCount = entriesReadAfter(stream, this.entriesRead, delivery)
+    const position = positionAfter(stream, this.position, this.lastDeliveredId, delivery, this.isPositionVerified)
     this.markDirty()
-    this.readCount = readCount
-    this.readPosition = position
+    this.entriesRead = readCount
+    this.position = position
     this.isPositionVerified = true
-    this.deliveredId = delivery.lastId
+    this.lastDeliveredId = delivery.lastId
   }
 
   pending(id: StreamId): Pending | undefined {
-    return this.pendingCount === 0 ? undefined : this.held.pel().get(id)
+    return this.locatePending(id)?.row
   }
 
   locatePending(id: StreamId): Located | undefined {
@@ -156,7 +156,7 @@ export abstract class PendingGroup extends GroupMetadata {
 
   searchIdle(query: PelSearch): PelMatches {
     if (this.pendingCount === 0) return NOTHING_FOUND
-    const [finder, extension, pel] = [this.stream.finder(), this.ownExtension, this.held.pel()]
+    const [finder, extension, pel] = [this.stream.entries.finder(), this.ownExtension, this.held.pel()]
     const intactFrom = query.deliveredMaxMs === Infinity ? undefined : this.intactFrom()
     if (extension?.hasPayloads !== true) return pel.search(query, finder, intactFrom)
     const has: EntryLookup['has'] = (bytes, at) =>
@@ -177,9 +177,7 @@ export abstract class PendingGroup extends GroupMetadata {
   }
 
   pendingRange(start: StreamId, end: StreamId, consumer?: Consumer): Iterable<Pending> {
-    if (this.pendingCount === 0) return []
-    const pel = this.held.pel()
-    return consumer === undefined ? pel.range(start, end) : pel.ownedIdleRange(consumer, start, end, Infinity)
+    return this.pendingIdleRange(start, end, Infinity, consumer)
   }
 
   /**
@@ -210,7 +208,7 @@ export abstract class PendingGroup extends GroupMetadata {
     const hasPayloads = this.ownExtension?.hasPayloads === true
     return this.held.pel().claimable(
       deliveredMaxMs,
-      id => this.ownExtension?.payloadOf(id) ?? this.stream.peek(id),
+      id => this.ownExtension?.payloadOf(id) ?? this.stream.entries.peek(id),
       (first, next) => !hasPayloads && this.#isGone(first, next),
     )
   }
@@ -298,7 +296,7 @@ export abstract class PendingGroup extends GroupMetadata {
 
   /** As release(), for an entry whose next delivery the extension decides. */
   hold(id: StreamId, deliveries: Count): void {
-    if (this.held.pel().hold(id, deliveries)) referencesMayCome(this.stream)
+    if (this.held.pel().set(id, undefined, HELD, deliveries)) referencesMayCome(this.stream)
   }
 
   pelState(): PelState | undefined {

@@ -28,16 +28,14 @@ export class PendingLists {
 
   /** In the order of their release. */
   released(group: StreamGroup): CountedList<Pending> {
-    return this.#list(group.releasedCount, function* () {
-      for (const pending of group.oldestPending(0)) if (pending.owner === undefined) yield pending
-    })
+    return this.#list(group.releasedCount, () =>
+      Iterator.from(group.oldestPending(0)).filter(({ owner }) => owner === undefined),
+    )
   }
 
   /** By ID. Reads only the consumer's own tree. */
   ownedBy(consumer: GroupConsumer): CountedList {
-    return this.#list(consumer.pendingCount, function* () {
-      for (const id of consumer.ownedIds()) yield { id }
-    })
+    return this.#list(consumer.pendingCount, () => Iterator.from(consumer.ownedIds()).map(id => ({ id })))
   }
 
   #list<T extends Pick<Pending, 'id'>>(stored: number, entries: () => Iterable<T>): CountedList<T> {
@@ -49,15 +47,8 @@ export class PendingLists {
 }
 
 export function filtered<T>(source: () => Iterable<T>, keep: (entry: T) => boolean): CountedList<T> {
-  function* entries(): Iterable<T> {
-    for (const entry of source()) if (keep(entry)) yield entry
-  }
-  function count(): number {
-    let kept = 0
-    for (const _ of entries()) kept++
-    return kept
-  }
-  return { count, entries }
+  const entries = (): IteratorObject<T> => Iterator.from(source()).filter(keep)
+  return { count: () => entries().reduce(kept => kept + 1, 0), entries }
 }
 
 function deferredDrops({ rows, dropped }: StreamValue): IdTest | undefined {

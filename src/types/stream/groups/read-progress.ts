@@ -35,7 +35,7 @@ export function mayHaveHolesFrom(stream: StreamCounters, id: StreamId): boolean 
 /** How many entries were ever added up to and including `id`; undefined when it cannot be told. */
 export function entriesAddedUpTo(stream: StreamCounters, id: StreamId): Count | undefined {
   const added = stream.entriesAdded
-  if (isZeroCount(added)) return 0
+  if (added === 0) return 0
   const toLast = compareIds(id, stream.lastId)
   if (stream.length === 0 && toLast < 1) return added
   if (toLast === 0) return added
@@ -55,7 +55,7 @@ export function lagOf(
   lastDeliveredId: StreamId,
   entriesRead: Count | undefined,
 ): Count | undefined {
-  if (isZeroCount(stream.entriesAdded)) return 0
+  if (stream.entriesAdded === 0) return 0
   const known = entriesRead !== undefined && !mayHaveHolesFrom(stream, lastDeliveredId)
   const read = known ? entriesRead : entriesAddedUpTo(stream, lastDeliveredId)
   return read === undefined ? undefined : subtractCounts(stream.entriesAdded, read)
@@ -123,10 +123,6 @@ export function positionAfter(
   }
   // Nothing behind the delivery was ever deleted, so all that was added there can be counted.
   return subtractCounts(stream.entriesAdded, stream.countAfter(delivery.lastId))
-}
-
-function isZeroCount(count: Count): boolean {
-  return count === 0
 }
 
 /** No group can have read more than was ever added, whatever it is told. */

@@ -2,6 +2,7 @@
 
 import { compareIds, formatId, ID_MAX } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { ascending } from '../id-order.js'
 import type { StreamGroup, StreamValue } from '../stream-value.js'
 import { GROUPS_MIN, searchGroups } from './group-search.js'
 import type { GroupSearch } from './group-search.js'
@@ -10,29 +11,27 @@ import { isUnread, neededAmong, needsAllAfter, needsNoneOf } from './unread.js'
 /** So many groups that need no search take as long as one that does. */
 const SETTLED_PER_GROUP = 32
 
-/** What is searched, which also tells searches apart. */
-export interface ReferenceQuery {
-  readonly stream: StreamValue
-  /** Ascending. */
-  readonly ids: readonly StreamId[]
-  /** What this group has pending does not count. */
-  readonly except: StreamGroup | undefined
-  groups(): Iterator<StreamGroup>
-  readonly groupCount: number
-}
-
-/** The IDs, as text. @throws PageMiss as searchGroups() */
-export function findReferences(query: ReferenceQuery): ReadonlySet<string> {
+/**
+ * Those of `ids` that a group has pending or has not come to yet, as text; also such without an entry.
+ * @param except what this group has pending does not count
+ * @throws PageMiss among very many groups, from a command that has changed nothing
+ */
+export function referencedAmong(
+  stream: StreamValue,
+  ids: readonly StreamId[],
+  except?: StreamGroup,
+): ReadonlySet<string> {
+  const sorted = ascending(ids)
   return searchGroups({
-    stream: query.stream,
-    mayLast: query.groupCount >= GROUPS_MIN,
-    name: () => `among ${query.except?.name ?? ''} ${query.ids.map(formatId).join(' ')}`,
-    make: () => new ReferenceSearch(query),
+    stream,
+    mayLast: stream.groupCount >= GROUPS_MIN,
+    name: () => `among ${except?.name ?? ''} ${sorted.map(formatId).join(' ')}`,
+    make: () => new ReferenceSearch(stream, sorted, except),
   }).referenced
 }
 
 class ReferenceSearch implements GroupSearch {
-  #groups!: Iterator<StreamGroup>
+  #groups!: Iterator<StreamGroup, undefined>
   /** Whose turn it is; it stays so when it has to be read in parts. */
   #group: StreamGroup | undefined
   /** Not known to be referred to. */
@@ -40,30 +39,29 @@ class ReferenceSearch implements GroupSearch {
   /** By ID as text: a group that refers to it. */
   #found!: Map<string, { readonly id: StreamId; readonly group: StreamGroup }>
 
-  constructor(readonly query: ReferenceQuery) {
+  constructor(
+    readonly stream: StreamValue,
+    readonly ids: readonly StreamId[],
+    readonly except: StreamGroup | undefined,
+  ) {
     this.begin()
   }
 
   begin(): void {
-    const { query } = this
+    const { stream, ids } = this
     this.#found = new Map()
-    this.#open = query.ids
+    this.#open = ids
     let slowest: StreamGroup | undefined
     let readByAll: StreamId = ID_MAX
-    const groups = query.groups()
-    for (let next = groups.next(); next.done !== true; next = groups.next()) {
-      const reach = needsAllAfter(next.value)
+    for (const group of stream.eachGroup()) {
+      const reach = needsAllAfter(group)
       if (slowest !== undefined && compareIds(reach, readByAll) >= 0) continue
-      slowest = next.value
+      slowest = group
       readByAll = reach
     }
-    const group = slowest
-    if (group !== undefined)
-      this.#take(
-        group,
-        query.ids.filter(id => compareIds(id, readByAll) > 0),
-      )
-    this.#groups = query.groups()
+    const unread = ids.filter(id => compareIds(id, readByAll) > 0)
+    if (slowest !== undefined) this.#take(slowest, unread)
+    this.#groups = stream.eachGroup()
     this.#group = undefined
   }
 
@@ -75,21 +73,13 @@ class ReferenceSearch implements GroupSearch {
     for (let left = max; left > 0;) {
       // Nothing more is asked about what one group refers to: of very many groups mostly the first ones answer.
       if (this.#open.length === 0) return false
-      if (this.#group === undefined) {
-        const next = this.#groups.next()
-        if (next.done === true) return false
-        this.#group = next.value
-      }
-      const group = this.#group
-      const isSettled = group === this.query.except || needsNoneOf(group, this.#open)
+      const group = (this.#group ??= this.#groups.next().value)
+      if (group === undefined) return false
+      const isSettled = group === this.except || needsNoneOf(group, this.#open)
       left -= isSettled ? 1 / SETTLED_PER_GROUP : 1
-      if (isSettled) {
-        this.#group = undefined
-        continue
-      }
-      const pending = neededAmong(group, this.#open)
+      const pending = isSettled ? undefined : neededAmong(group, this.#open)
       this.#group = undefined
-      if (pending.count === 0) continue
+      if (pending === undefined || pending.count === 0) continue
       this.#take(
         group,
         Array.from({ length: pending.count }, (_, i) => pending.at(i)),
@@ -116,6 +106,6 @@ class ReferenceSearch implements GroupSearch {
   #refersTo(group: StreamGroup, id: StreamId): boolean {
     if (group.dropped) return false
     if (isUnread(group, id)) return true
-    return group !== this.query.except && group.pending(id) !== undefined
+    return group !== this.except && group.pending(id) !== undefined
   }
 }

@@ -4,17 +4,13 @@
 
 import { compareIds, equalIds, ID_MAX, ID_MIN, nextId, previousId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { catchUp } from './dropped-references.js'
 import type { DroppedReferences } from './dropped-references.js'
 import { ascending } from '../id-order.js'
-import { findReferences } from './reference-search.js'
-import type { StreamGroup, StreamValue } from '../stream-value.js'
+import type { StreamValue } from '../stream-value.js'
 import { Stream } from '../stream.js'
 import type { Trim } from '../trim/trim.js'
 import { findTrimmable } from '../trim/trim-search.js'
 import type { SearchRange, Trimmable } from '../trim/trim-search.js'
-
-export type { SearchRange, Trimmable } from '../trim/trim-search.js'
 
 export type ReferencePolicy = 'keep' | 'drop' | 'acked'
 
@@ -31,33 +27,15 @@ const ROUND_AT_ONCE_MAX = 262_144
 const CHUNK_ENTRIES = 512
 
 /**
- * Those of `ids` that a group has pending or has not come to yet; also such without an entry.
- * @param except what this group has pending does not count
- * @throws PageMiss among very many groups, from a command that has changed nothing
- */
-export function referencedAmong(
-  stream: StreamValue,
-  ids: readonly StreamId[],
-  except?: StreamGroup,
-): ReadonlySet<string> {
-  const { groupCount } = stream
-  return findReferences({ stream, ids: ascending(ids), except, groups: () => stream.eachGroup(), groupCount })
-}
-
-/**
  * Takes `ids`, of which no entry is left when the command ends, out of the pending entries of all groups; returns how
  * many those were. Of very many groups it is noted, and counts as one: see dropped-references.
  */
 export function dropReferences(stream: StreamValue, ids: readonly StreamId[]): number {
   const sorted = ascending(ids)
-  const { lastId } = stream
-  if (hasManyGroups(stream) && sorted.length > 0) {
-    // What is above may be added yet, and is pending nowhere unless IDs went back.
-    const isNoted = sorted.every(id => compareIds(id, lastId) <= 0)
-    if (isNoted) {
-      note(stream, sorted.length, dropped => dropped.add(sorted))
-      return 1
-    }
+  // What is above may be added yet, and is pending nowhere unless IDs went back.
+  if (hasManyGroups(stream) && sorted.length > 0 && compareIds(sorted.at(-1)!, stream.lastId) <= 0) {
+    note(stream, sorted.length, dropped => dropped.add(sorted))
+    return 1
   }
   let dropped = 0
   for (const group of stream.groups()) {
@@ -104,8 +82,8 @@ function note(stream: Stream, ids: number, add: (dropped: DroppedReferences) => 
   const { inherited, size } = stream.dropped
   const finishes = inherited && size >= INHERITED_MAX && size * stream.groupCount <= ROUND_AT_ONCE_MAX
   stream.noteDropped(add)
-  if (finishes) return catchUp(stream, Infinity)
-  catchUp(stream, Math.max(CATCH_UP_MIN, Math.ceil((stream.groupCount * ids) / NOTED_MAX)))
+  if (finishes) return stream.catchUpGroups(Infinity)
+  stream.catchUpGroups(Math.max(CATCH_UP_MIN, Math.ceil((stream.groupCount * ids) / NOTED_MAX)))
 }
 
 /** What trimUnreferenced() would remove when so many entries were added. @throws PageMiss as referencedAmong() */

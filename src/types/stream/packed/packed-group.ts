@@ -34,11 +34,11 @@ type GroupParent = Omit<StreamValue, 'extension'> &
   EntryHolder & { readonly extension: PackedExtension<StreamGroup> | undefined; assertRoom(): void }
 
 export class PackedGroup extends PackedPel implements StreamGroup {
-  readonly #stream: GroupParent
+  readonly stream: GroupParent
 
   constructor(stream: GroupParent, name: string, offset: number) {
     super(stream, name, offset)
-    this.#stream = stream
+    this.stream = stream
   }
 
   /** Adds an empty group whose name belongs at `offset`. The caller sets its ID. */
@@ -59,19 +59,15 @@ export class PackedGroup extends PackedPel implements StreamGroup {
   }
 
   get rows(): Rows {
-    return this.#stream.rows
-  }
-
-  get stream(): StreamValue {
-    return this.#stream
+    return this.stream.rows
   }
 
   get extension(): GroupExtension | undefined {
-    return this.#stream.extension?.ofGroup(this)
+    return this.stream.extension?.ofGroup(this)
   }
 
   protected override get observer(): GroupExtension | undefined {
-    return this.#stream.extension?.observer(this)
+    return this.stream.extension?.observer(this)
   }
 
   get dropped(): boolean {
@@ -102,15 +98,15 @@ export class PackedGroup extends PackedPel implements StreamGroup {
 
   estimatedLag(): Count | undefined {
     if (this.#hasOwnLag) return this.lag()
-    return lagOf(this.#stream, this.lastDeliveredId, this.entriesRead)
+    return lagOf(this.stream, this.lastDeliveredId, this.entriesRead)
   }
 
   lag(): number {
-    return this.#hasOwnLag ? this.extension!.lag() : this.#stream.length - this.#deliveredRank
+    return this.#hasOwnLag ? this.extension!.lag() : this.stream.length - this.#deliveredRank
   }
 
   hasNew(): boolean {
-    return this.#deliveredRank < this.#stream.length
+    return this.#deliveredRank < this.stream.length
   }
 
   firstUndeliveredId(): StreamId | undefined {
@@ -123,7 +119,7 @@ export class PackedGroup extends PackedPel implements StreamGroup {
   }
 
   passTo(id: StreamId, entriesRead: Count | undefined): void {
-    this.#setProgress(id, entriesRead, atMost(entriesRead, this.#stream.entriesAdded))
+    this.#setProgress(id, entriesRead, atMost(entriesRead, this.stream.entriesAdded))
   }
 
   raiseLastDeliveredId(id: StreamId): void {
@@ -164,7 +160,7 @@ export class PackedGroup extends PackedPel implements StreamGroup {
   ensureConsumer(name: string, nowMs: number): { consumer: GroupConsumer; created: boolean } {
     const known = this.consumer(name)
     if (known !== undefined) return { consumer: known, created: false }
-    this.#stream.assertRoom()
+    this.stream.assertRoom()
     const number = this.nextConsumer
     const consumer = this.addConsumer(number, name, nowMs)
     this.record.view.setUint32(this.at + GROUP.NEXT_CONSUMER, number + 1)
@@ -181,11 +177,11 @@ export class PackedGroup extends PackedPel implements StreamGroup {
   }
 
   entry(id: StreamId): WireSlice | undefined {
-    return this.#stream.get(id)
+    return this.stream.get(id)
   }
 
   hasEntry(id: StreamId): boolean {
-    return this.#stream.has(id)
+    return this.stream.has(id)
   }
 
   owners(): GroupConsumer[] {
@@ -194,8 +190,8 @@ export class PackedGroup extends PackedPel implements StreamGroup {
 
   nextEntries(max: number): readonly WireSlice[] {
     const from = this.#deliveredRank
-    const to = Math.min(from + max, this.#stream.length)
-    return to > from ? [sliceOf(this.#stream, from, to)] : []
+    const to = Math.min(from + max, this.stream.length)
+    return to > from ? [sliceOf(this.stream, from, to)] : []
   }
 
   deliverRuns([{ entries }]: readonly WireSlice[], consumer: GroupConsumer, nowMs: number, noAck: boolean): void {
@@ -204,13 +200,13 @@ export class PackedGroup extends PackedPel implements StreamGroup {
 
   deliverUnread(consumer: GroupConsumer, max: number, nowMs: number, noAck: boolean): number {
     const from = this.#deliveredRank
-    const to = Math.min(from + max, this.#stream.length)
+    const to = Math.min(from + max, this.stream.length)
     if (to > from) this.#advance(from, to, noAck ? undefined : consumer, nowMs)
     return to - from
   }
 
   #advance(from: number, to: number, owner: GroupConsumer | undefined, nowMs: number): void {
-    const stream = this.#stream
+    const stream = this.stream
     const { record, lastDeliveredId } = this
     const delivery = describeDelivery(stream, idAtRank(record, from), idAtRank(record, to - 1), to - from)
     const entriesRead = entriesReadAfter(stream, this.entriesRead, delivery)
@@ -221,17 +217,17 @@ export class PackedGroup extends PackedPel implements StreamGroup {
   /** Loads the chunks that deliver() will read. @throws PageMiss, CorruptionError */
   preloadNext(max: number): void {
     const from = this.#deliveredRank
-    preloadRanks(this.#stream, from, from + max)
+    preloadRanks(this.stream, from, from + max)
   }
 
   /** Requests those chunks, and loads none. */
   requestNext(max: number, requests: Requests): void {
     const from = this.#deliveredRank
-    requestSealed(this.#stream, from, from + max, requests)
+    requestSealed(this.stream, from, from + max, requests)
   }
 
   get isIndexed(): boolean {
-    return this.#stream.extension?.isIndexed(this) === true
+    return this.stream.extension?.isIndexed(this) === true
   }
 
   /** As that of its extension, usually without opening that. */

@@ -25,6 +25,7 @@ import {
   PACKED_PRODUCER as PRODUCER,
   readCount,
   readId,
+  sectionOffset,
   WINDOW,
   windowOffset,
   WITH_WINDOW_VERSION,
@@ -193,23 +194,17 @@ export class PackedIdempotence implements IdempotenceWindow {
 
   #offsets(): number[] {
     const offsets: number[] = []
-    const end = this.#end
+    const end = sectionOffset(this.record)
     for (let offset = windowOffset(this.record) + WINDOW.PRODUCERS; offset < end; offset = this.#endOf(offset)) {
       offsets.push(offset)
     }
     return offsets
   }
 
-  get #end(): number {
-    const { record } = this
-    const start = windowOffset(record)
-    return hasWindow(record) ? start + record.view.getUint16(record.at + start + WINDOW.SECTION_BYTES) : start
-  }
-
   /** The offset of the producer, or the complement of where it belongs. */
   #findProducer(name: string): number {
     const { bytes, view, at } = this.record
-    const end = this.#end
+    const end = sectionOffset(this.record)
     for (let offset = windowOffset(this.record) + WINDOW.PRODUCERS; offset < end; offset = this.#endOf(offset)) {
       const order = compareName(bytes, at + offset + PRODUCER.NAME, view.getUint16(at + offset), name)
       if (order >= 0) return order === 0 ? offset : ~offset

@@ -7,6 +7,7 @@ import { unlessCorrupt } from '../../../base/errors.js'
 import { compareIds, equalIds, ID_MIN, idOf, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
+import type { CommandBuffers } from '../../../storage/cache/command-buffers.js'
 import { chunkReaderOf } from '../../../storage/chunks.js'
 import type { ChunkReader } from '../../../storage/chunks.js'
 import { NO_CELL } from '../../../storage/packed/cell-arena.js'
@@ -323,17 +324,15 @@ export class PackedStream implements StreamValue, GroupsParent {
     return this.length - rankOf(this.record, id, true)
   }
 
-  range(start: StreamId, end: StreamId, max: number): WireSlice[] {
+  /** @param buffers as for sliceOf() */
+  range(start: StreamId, end: StreamId, max: number, buffers?: CommandBuffers): WireSlice[] {
     const from = this.rank(start)
     const to = Math.min(rankOf(this.record, end, true), from + max)
-    return to <= from ? [] : [sliceOf(this, from, to)]
+    return to <= from ? [] : [sliceOf(this, from, to, buffers)]
   }
 
   readRange({ start, end, count, reverse }: RangeRequest): WireSlice[] {
-    if (reverse) return this.rangeReverse(start, end, count)
-    const from = this.rank(start)
-    const to = Math.min(rankOf(this.record, end, true), from + count)
-    return to <= from ? [] : [sliceOf(this, from, to, this.rows.buffers)]
+    return reverse ? this.rangeReverse(start, end, count) : this.range(start, end, count, this.rows.buffers)
   }
 
   rangeReverse(start: StreamId, end: StreamId, max: number): WireSlice[] {
@@ -350,10 +349,8 @@ export class PackedStream implements StreamValue, GroupsParent {
     return Array.from({ length: Math.min(this.countRange(start, end), max) }, (_, i) => idAtRank(this.record, from + i))
   }
 
-  *macroNodes(): Generator<MacroNode> {
-    for (const { firstId, live, masterFields } of nodesOf(this.record)) {
-      yield { firstId, live, masterFields: masterFields || undefined }
-    }
+  macroNodes(): Iterable<MacroNode> {
+    return nodesOf(this.record)
   }
 
   entriesToCopy(): StoredEntries {
@@ -402,7 +399,7 @@ export class PackedStream implements StreamValue, GroupsParent {
     return groups
   }
 
-  eachGroup(): Iterator<PackedGroup> {
+  eachGroup(): IterableIterator<PackedGroup> {
     return this.groups().values()
   }
 

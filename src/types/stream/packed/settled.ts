@@ -3,6 +3,7 @@
 import { StoredWork } from '../../../storage/packed/block-format.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
 import {
+  compareWith,
   EXTENSION,
   GROUP,
   groupsOffset,
@@ -15,8 +16,6 @@ import {
   sectionOffset,
 } from './layout.js'
 import { entryTable, sealedCount } from './sealed-section.js'
-
-const ID_BYTES = 16
 
 export function groupCountOf(record: PackedRecord): number {
   return headerField(record, HEADER.GROUPS)
@@ -39,18 +38,9 @@ export function isSettled(record: PackedRecord): boolean {
   for (let left = groupCountOf(record); left > 0; left--) {
     if (at + GROUP.NAME > start + length || view.getUint16(at + GROUP.PENDING) > 0) return false
     const delivered = at + GROUP.LAST_DELIVERED_ID
-    if (hasTail && isBelow(view, delivered, lastEntry)) return false
+    if (hasTail && compareWith(view, delivered, readId(view, lastEntry)) < 0) return false
     if (lastSealed >= 0 && entryTable(record).compareId(lastSealed, readId(view, delivered)) > 0) return false
     at += view.getUint16(at + GROUP.GROUP_BYTES)
   }
   return true
-}
-
-/** Of the IDs at two places. */
-function isBelow(view: DataView, a: number, b: number): boolean {
-  for (let i = 0; i < ID_BYTES; i += 4) {
-    const difference = view.getUint32(a + i) - view.getUint32(b + i)
-    if (difference !== 0) return difference < 0
-  }
-  return false
 }

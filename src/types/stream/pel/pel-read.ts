@@ -16,10 +16,10 @@ import { Consumer } from '../groups/consumer.js'
 import type { Consumers } from '../groups/consumers.js'
 import { ownedIds, pagesOf } from '../id-source.js'
 import type { IdCursor } from '../id-source.js'
-import { numberedPartKey, PART } from '../part-key.js'
-import { consumerAt, deliveredMsAt, deliveriesAt, RELEASED } from './pel-record.js'
+import { PART, partKey } from '../part-key.js'
 import { brokenPel } from './pel-trees.js'
-import { Pending } from './pending.js'
+import { pendingAt } from './pending.js'
+import type { Pending } from './pending.js'
 
 type Tree = OrderedPages<StreamId, RecordPage>
 type Snapshot = TreeSnapshot<StreamId, RecordPage>
@@ -34,7 +34,7 @@ export function pelRead(tree: Tree, consumers: Consumers, max: number, from: num
   const owners = new OwnersThen(consumers)
   const snapshot = tree.snapshot(from, Math.min(from + max, tree.count))
   const show: ShowItems<RecordPage, VisitPending> = (page, first, end, visit) => {
-    for (let i = first; i < end; i++) visit(owners.record(page, i))
+    for (let i = first; i < end; i++) visit(pendingAt(page, i, owners))
   }
   return new TreeRead(snapshot, show, () => owners.close())
 }
@@ -67,20 +67,11 @@ class OwnersThen {
     for (const consumer of consumers.loaded()) if (consumer.dirtyEpoch !== 0) this.#dirty.set(consumer.number, consumer)
   }
 
-  /** A record of that time. @throws CorruptionError when its owner is nobody's number */
-  record(page: RecordPage, index: number): Pending {
-    const { bytes } = page
-    const at = page.payloadAt(index)
-    const number = consumerAt(bytes, at)
-    if (number === RELEASED) return new Pending(page.keyAt(index), undefined, 0, deliveriesAt(bytes, at))
-    return new Pending(page.keyAt(index), this.#numbered(number), deliveredMsAt(bytes, at), deliveriesAt(bytes, at))
-  }
-
   close(): void {
     this.#view.close()
   }
 
-  #numbered(number: number): Consumer {
+  numbered(number: number): Consumer {
     return (
       this.#consumers.loadedWithId(number) ?? this.#dirty.get(number) ?? this.#stored.get(number) ?? this.#read(number)
     )
@@ -88,7 +79,7 @@ class OwnersThen {
 
   #read(number: number): Consumer {
     const { parent } = this.#consumers
-    const key = numberedPartKey(parent.object, PART.consumer, number)
+    const key = partKey(parent.object, PART.consumer, number)
     const value = this.#view.read(Table.Parts, key)
     if (value === undefined) throw new CorruptionError(`group ${parent.object.id} has no consumer ${number}`)
     const consumer = Consumer.decode(parent, key, value)
@@ -132,7 +123,7 @@ export class OwnedRead implements LongRead<VisitPending> {
     for (const last = page.keyAt(page.count - 1); id !== undefined && compareIds(id, last) <= 0; id = ids.id) {
       const index = page.indexOf(id)
       if (index < 0) throw brokenPel(id)
-      visit(this.#owners.record(page, index))
+      visit(pendingAt(page, index, this.#owners))
       ids.advance()
     }
     return id !== undefined

@@ -7,7 +7,9 @@ import { StreamIdList } from '../../../base/stream-id-list.js'
 import type { PageNode } from '../../../storage/btree/page-node.js'
 import type { PageTree, Position } from '../../../storage/btree/page-tree.js'
 import type { RecordPage } from '../../../storage/pages/record-page.js'
-import type { Located, Pending } from './pending.js'
+import { lowerBoundFrom } from '../id-order.js'
+import { pendingAt } from './pending.js'
+import type { Located, Owners, Pending } from './pending.js'
 import { consumerAt, deliveredMsAt, RELEASED } from './pel-record.js'
 
 type Tree = PageTree<StreamId, RecordPage>
@@ -55,19 +57,6 @@ interface Bounds {
   readonly intactFrom: StreamId | undefined
 }
 
-/** How the PEL reads a record. */
-export type ReadRecord = (page: RecordPage, index: number) => Pending
-
-export function search(
-  tree: Tree,
-  read: ReadRecord,
-  entries: EntryLookup,
-  query: PelSearch,
-  bounds: Bounds,
-): PelMatches {
-  return new Walk(tree, read, entries, query, bounds).run()
-}
-
 /**
  * Those of `ids`, which ascend, that have a record: a step for each record between them or for each of them, whichever
  * are fewer.
@@ -80,7 +69,7 @@ export function recordsAmong(tree: Tree, ids: readonly StreamId[]): StreamIdList
     const page = tree.page(position.node)
     let { index } = position
     while (index < page.count && at < ids.length) {
-      if (page.compareAt(index, ids[at]) > 0) at = firstFrom(ids, at, page, index)
+      if (page.compareAt(index, ids[at]) > 0) at = lowerBoundFrom(ids, page.keyAt(index), at + 1)
       if (at < ids.length && page.compareAt(index, ids[at]) === 0) found.push(ids[at++])
       if (at === ids.length) break
       // Mostly the next record, or a later page.
@@ -91,24 +80,7 @@ export function recordsAmong(tree: Tree, ids: readonly StreamId[]): StreamIdList
   return found
 }
 
-/** The first of `ids` from place `from` on that is not below record `index`; ids[from] is. */
-function firstFrom(ids: readonly StreamId[], from: number, page: RecordPage, index: number): number {
-  let low = from
-  let step = 1
-  while (low + step < ids.length && page.compareAt(index, ids[low + step]) > 0) {
-    low += step
-    step *= 2
-  }
-  let high = Math.min(low + step, ids.length)
-  while (high - low > 1) {
-    const middle = (low + high) >>> 1
-    if (page.compareAt(index, ids[middle]) > 0) low = middle
-    else high = middle
-  }
-  return high
-}
-
-class Walk {
+export class IdleSearch {
   readonly #claims: Pick<Located, 'row'>[] = []
   readonly #deletedIds: StreamId[] = []
   #rowsLeft: number
@@ -116,7 +88,7 @@ class Walk {
 
   constructor(
     readonly tree: Tree,
-    readonly read: ReadRecord,
+    readonly owners: Owners,
     readonly entries: EntryLookup,
     readonly query: PelSearch,
     readonly bounds: Bounds,
@@ -208,7 +180,7 @@ class Walk {
 
   #take(page: RecordPage, index: number): void {
     const { intactFrom } = this.bounds
-    const row = this.#isIdle(page, index) ? this.read(page, index) : undefined
+    const row = this.#isIdle(page, index) ? pendingAt(page, index, this.owners) : undefined
     if (row !== undefined && this.query.accepts?.(row) !== false) return void this.#claims.push({ row })
     if (intactFrom !== undefined && page.compareAt(index, intactFrom) >= 0) return
     if (!this.entries.has(page.bytes, page.keyOffsetAt(index))) this.#deletedIds.push(page.keyAt(index))

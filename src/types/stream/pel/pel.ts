@@ -20,22 +20,12 @@ import type { EntryRun } from '../entries/entry-run.js'
 import { appendDelivery, appendRecent } from './pel-delivery.js'
 import { LOOSE_PAGES_MAX, oldestFirst } from './pel-oldest.js'
 import type { IsGone } from './pel-oldest.js'
-import {
-  consumerAt,
-  deliveredMsAt,
-  deliveriesAt,
-  HELD,
-  PEL_RECORD_BYTES,
-  pelCodec,
-  putPelRecord,
-  RELEASED,
-} from './pel-record.js'
-import { search, recordsAmong } from './pel-search.js'
+import { consumerAt, deliveredMsAt, HELD, PEL_RECORD_BYTES, pelCodec, putPelRecord, RELEASED } from './pel-record.js'
+import { IdleSearch, recordsAmong } from './pel-search.js'
 import type { EntryLookup, PelMatches, PelSearch } from './pel-search.js'
-import { ownedIdle } from './pel-owned.js'
 import { OwnedRead, pelRead, spanOf } from './pel-read.js'
 import type { Span, VisitPending } from './pel-read.js'
-import { Pending } from './pending.js'
+import { Pending, pendingAt } from './pending.js'
 import type { Claimable, Located, PelObserver, PelState, Redelivery, Releases } from './pending.js'
 import { brokenPel, insertId, insertIdsOf, removeRunOf } from './pel-trees.js'
 import type { LongRead } from '../../long-read.js'
@@ -151,7 +141,7 @@ export class Pel {
       show: formatId,
       each: (page, { what }) => {
         for (let i = 0; i < page.count; i++) {
-          const { id, owner } = this.#read(page, i) as Pending & { owner?: Consumer }
+          const { id, owner } = pendingAt(page, i, this.#consumers) as Pending & { owner?: Consumer }
           if (owner !== undefined && whole.has(owner) && owner.owned().find(id) === undefined) {
             inspection.found(`${what} has ${formatId(id)} for consumer '${owner.name}', who does not own it`)
           }
@@ -160,15 +150,11 @@ export class Pel {
     })
   }
 
-  get(id: StreamId): Pending | undefined {
-    return this.find(id)?.row
-  }
-
   find(id: StreamId): Located | undefined {
     const [recent, pages] = [this.#recent, this.#pages]
     if (!recent.covers(id)) {
       const place = pages.find(id)
-      return place && { row: this.#read(pages.page(place.node), place.index), place }
+      return place && { row: pendingAt(pages.page(place.node), place.index, this.#consumers), place }
     }
     const index = recent.indexOf(id)
     if (index < 0) return undefined
@@ -293,18 +279,14 @@ export class Pel {
     return isNew
   }
 
-  /** As disown(), for an entry that an extension holds. */
-  hold(id: StreamId, deliveries: Count): boolean {
-    return this.set(id, undefined, HELD, deliveries)
-  }
-
   /** The held entries, ascending. */
   *held(): Generator<Pending> {
     for (let node = this.#tree.first(); node !== undefined; node = this.#tree.next(node)) {
       const page = this.#tree.page(node)
       for (let i = 0; i < page.count; i++) {
         const at = page.payloadAt(i)
-        if (consumerAt(page.bytes, at) === RELEASED && deliveredMsAt(page.bytes, at) === HELD) yield this.#read(page, i)
+        if (consumerAt(page.bytes, at) === RELEASED && deliveredMsAt(page.bytes, at) === HELD)
+          yield pendingAt(page, i, this.#consumers)
       }
     }
   }
@@ -456,7 +438,7 @@ export class Pel {
     let removed = 0
     do {
       ids.clear()
-      for (const row of this.range(start, end)) {
+      for (const row of this.idleRange(start, end, Infinity)) {
         ids.push(row.id)
         if (ids.count === REMOVED_AT_ONCE) break
       }
@@ -491,33 +473,10 @@ export class Pel {
     }
   }
 
-  /** Pending entries with start <= id <= end, ascending. They may change while they are taken. */
-  *range(start: StreamId, end: StreamId): Generator<Pending> {
-    let from: StreamId | undefined = start
-    while (from !== undefined) {
-      const position = this.#tree.seek(from)
-      if (position === undefined) return
-      const version = this.#version
-      let { index } = position
-      from = undefined
-      for (let node: RecordNode | undefined = position.node; node !== undefined; node = this.#tree.next(node)) {
-        const page = this.#tree.page(node)
-        for (; index < page.count; index++) {
-          const pending = this.#read(page, index)
-          if (compareIds(pending.id, end) > 0) return
-          yield pending
-          if (version !== this.#version) {
-            from = nextId(pending.id)
-            break
-          }
-        }
-        if (version !== this.#version) break
-        index = 0
-      }
-    }
-  }
-
-  /** As range(), of those released, or delivered at `deliveredMaxMs` or before; pages without any are not read. */
+  /**
+   * The entries of [start, end] that were released, or delivered at `deliveredMaxMs` or before, ascending. Pages
+   * without any are not read. They may change while they are taken.
+   */
   *idleRange(start: StreamId, end: StreamId, deliveredMaxMs: number): Generator<Pending> {
     const tree = this.#tree
     const summaryMax = this.#summaryMax(deliveredMaxMs)
@@ -540,7 +499,7 @@ export class Pel {
           continue
         }
         found = true
-        const pending = this.#read(page, index)
+        const pending = pendingAt(page, index, this.#consumers)
         yield pending
         if (version !== this.#version) {
           from = nextId(pending.id)
@@ -571,7 +530,7 @@ export class Pel {
   /** What an XAUTOCLAIM finds. */
   search(query: PelSearch, entries: EntryLookup, intactFrom: StreamId | undefined): PelMatches {
     const summaryMax = this.#summaryMax(query.deliveredMaxMs)
-    return search(this.#tree, (page, index) => this.#read(page, index), entries, query, { summaryMax, intactFrom })
+    return new IdleSearch(this.#tree, this.#consumers, entries, query, { summaryMax, intactFrom }).run()
   }
 
   /**
@@ -580,7 +539,7 @@ export class Pel {
    */
   *oldest(deliveredMaxMs: number): Generator<Pending> {
     const query = { deliveredMaxMs, placesEnd: this.#placesEnd, hidden: true }
-    for (const { page, index } of oldestFirst(this.#tree, query)) yield this.#read(page, index)
+    for (const { page, index } of oldestFirst(this.#tree, query)) yield pendingAt(page, index, this.#consumers)
   }
 
   /**
@@ -595,7 +554,7 @@ export class Pel {
   ): Generator<Claimable<E>> {
     const query = { deliveredMaxMs, placesEnd: this.#placesEnd, hidden: false, isGone }
     for (const { page, index } of oldestFirst(this.#tree, query)) {
-      const row = this.#read(page, index)
+      const row = pendingAt(page, index, this.#consumers)
       const entry = entryOf(row.id)
       if (entry === undefined) page.hide(index)
       else yield { row, entry }
@@ -634,15 +593,34 @@ export class Pel {
     return new OwnedRead(this.#tree, this.#consumers, consumer.owned(), max, from)
   }
 
-  /** As idleRange(), of what `consumer` owns. */
-  ownedIdleRange(consumer: Consumer, start: StreamId, end: StreamId, deliveredMaxMs: number): Iterable<Pending> {
-    const query = { owned: consumer.owned(), start, end, deliveredMaxMs }
-    return ownedIdle(
-      this.#tree,
-      (page, index) => this.#read(page, index),
-      () => this.#version,
-      query,
-    )
+  /** As idleRange(), of what `consumer` owns. A page that holds nothing idle is passed over with all IDs in it. */
+  *ownedIdleRange(consumer: Consumer, start: StreamId, end: StreamId, deliveredMaxMs: number): Generator<Pending> {
+    const [owned, tree] = [consumer.owned(), this.#tree]
+    let from: StreamId | undefined = start
+    while (from !== undefined) {
+      const position = owned.seek(from)
+      if (position === undefined) return
+      const ids: RecordPage = owned.page(position.node)
+      let id: StreamId = ids.keyAt(position.index)
+      if (compareIds(id, end) > 0) return
+      const node = tree.nodeFor(id)
+      if (node !== undefined && node.summary > deliveredMaxMs) {
+        from = tree.nextWithSummaryAtMost(node, deliveredMaxMs)?.firstKey
+        continue
+      }
+      const page = node && tree.page(node)
+      let index = page?.indexOf(id) ?? -1
+      if (page === undefined || index < 0) throw brokenPel(id)
+      // What was delivered together lies side by side in both trees.
+      for (let at = position.index, version = this.#version; ;) {
+        const row = pendingAt(page, index, this.#consumers)
+        id = row.id
+        if (row.deliveredMs <= deliveredMaxMs) yield row
+        if (version !== this.#version || ++at === ids.count || ++index === page.count) break
+        if (!page.isAt(index, ids.keyAt(at)) || page.compareAt(index, end) > 0) break
+      }
+      from = nextId(id)
+    }
   }
 
   /** As it is now. */
@@ -653,15 +631,6 @@ export class Pel {
   /** Whether nothing has changed since `state`. */
   isAt(state: PelState): boolean {
     return state.pel === this && state.version === this.#version
-  }
-
-  #read(page: RecordPage, index: number): Pending {
-    const at = page.payloadAt(index)
-    const { bytes } = page
-    const number = consumerAt(bytes, at)
-    if (number === RELEASED) return new Pending(page.keyAt(index), undefined, 0, deliveriesAt(bytes, at))
-    const owner = this.#consumers.numbered(number)
-    return new Pending(page.keyAt(index), owner, deliveredMsAt(bytes, at), deliveriesAt(bytes, at))
   }
 }
 

@@ -4,6 +4,7 @@ import type { StreamId } from '../../../base/stream-id.js'
 import type { Position } from '../../../storage/btree/ordered-pages.js'
 import type { RecordPage } from '../../../storage/pages/record-page.js'
 import type { Count } from '../count.js'
+import { consumerAt, deliveredMsAt, deliveriesAt, RELEASED } from './pel-record.js'
 
 export interface GroupConsumer {
   /** latin1. */
@@ -45,6 +46,21 @@ export class Pending {
   isIdle(nowMs: number, idleMsMin: number): boolean {
     return idleMsMin <= 0 || this.owner === undefined || nowMs - this.deliveredMs >= idleMsMin
   }
+}
+
+/** Finds the owner that a record names. */
+export interface Owners {
+  /** @throws CorruptionError when it is nobody's number */
+  numbered(number: number): GroupConsumer
+}
+
+/** Reads a record of a group's tree. */
+export function pendingAt(page: RecordPage, index: number, owners: Owners): Pending {
+  const { bytes } = page
+  const at = page.payloadAt(index)
+  const number = consumerAt(bytes, at)
+  if (number === RELEASED) return new Pending(page.keyAt(index), undefined, 0, deliveriesAt(bytes, at))
+  return new Pending(page.keyAt(index), owners.numbered(number), deliveredMsAt(bytes, at), deliveriesAt(bytes, at))
 }
 
 /** A pending entry's new count of deliveries. */

@@ -3,6 +3,8 @@
 
 import { sameBytes } from '../../../base/copy-bytes.js'
 import { readInt64 } from '../../../base/numbers.js'
+import { WireCursor } from '../../../storage/pages/wire-cursor.js'
+import { fieldsOfEntry } from '../entries/entry-run.js'
 
 /** Header and terminator of an empty listpack. */
 export const LISTPACK_EMPTY_BYTES = 7
@@ -140,26 +142,16 @@ function matches(bytes: Buffer, from: number, to: number, text: string, textAt: 
 export function fieldNames(pairs: number, bytes: Buffer, from: number): string {
   // Joined, not added up: a sum of strings stays a tree, and each character is looked for through it.
   const names: string[] = []
-  let at = from
-  for (let i = 0; i < pairs; i++) {
-    const end = bulkEnd(bytes, at)
-    names.push(bytes.toString('latin1', at, end))
-    at = bulkEnd(bytes, end)
+  for (const cursor = new WireCursor(bytes, from); names.length < pairs; cursor.bulk()) {
+    const { at } = cursor
+    cursor.bulk()
+    names.push(bytes.toString('latin1', at, cursor.at))
   }
   return names.join('')
 }
 
 /** As fieldNames(), of a stored entry: '*2', its ID, '*<2 * pairs>', fields and values. */
 export function fieldNamesOfEntry(bytes: Buffer, at: number): string {
-  let count = 0
-  let digit = bulkEnd(bytes, at + '*2\r\n'.length) + 1
-  for (; bytes[digit] !== CR; digit++) count = count * 10 + bytes[digit] - ZERO
-  return fieldNames(count / 2, bytes, digit + 2)
-}
-
-function bulkEnd(bytes: Uint8Array, header: number): number {
-  let at = header + 1
-  let length = 0
-  for (; bytes[at] !== CR; at++) length = length * 10 + bytes[at] - ZERO
-  return at + 2 + length + 2
+  const { pairs, fieldsFrom } = fieldsOfEntry(bytes, at)
+  return fieldNames(pairs, bytes, fieldsFrom)
 }

@@ -65,19 +65,8 @@ export class MacroNodes {
     return (this.closed?.count ?? 0) + (this.open === undefined ? 0 : 1)
   }
 
-  /** All nodes, ascending. They must not change meanwhile. */
-  *all(): Generator<MacroNode> {
-    for (const page of this.closed?.pages() ?? []) {
-      for (let i = 0; i < page.count; i++) {
-        const live = page.bytes.readUInt32BE(page.payloadAt(i) + CLOSED_NODE.LIVE)
-        yield { firstId: page.keyAt(i), live, masterFields: undefined }
-      }
-    }
-    if (this.open !== undefined) yield this.open
-  }
-
-  /** As all(), with their counts. A closed one has no field names. */
-  *inFull(): Generator<OpenNode> {
+  /** All nodes, ascending. A closed one has no field names. They must not change meanwhile. */
+  *all(): Generator<OpenNode> {
     for (const page of this.closed?.pages() ?? []) for (let i = 0; i < page.count; i++) yield closedNodeAt(page, i, '')
     if (this.open !== undefined) yield this.open
   }

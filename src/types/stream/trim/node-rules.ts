@@ -26,14 +26,8 @@ export interface NodeLimits {
   bytesMax: number
 }
 
-/** A node as it is told to others. */
-export interface MacroNode {
-  /** Of the first entry ever in it. */
-  readonly firstId: StreamId
-  readonly live: number
-  /** Field names of that entry as RESP bulk strings, in a latin1 string; undefined when they were not kept. */
-  readonly masterFields: string | undefined
-}
+/** A node as it is told to others. Its field names are empty when they were not kept. */
+export type MacroNode = Pick<OpenNode, 'firstId' | 'live' | 'masterFields'>
 
 export type NodeCounts = Pick<OpenNode, 'live' | 'deleted' | 'bytes'>
 

@@ -17,7 +17,7 @@ import { extensionType } from '../extension-type.js'
 import { GROUPS_MIN, searchGroups } from '../groups/group-search.js'
 import type { GroupSearch } from '../groups/group-search.js'
 import { neededAmong, reachOf } from '../groups/unread.js'
-import { eachAmong } from '../id-order.js'
+import { eachAmong, lowerBoundFrom } from '../id-order.js'
 import type { PelState } from '../pel/pending.js'
 import type { StreamGroup, StreamValue } from '../stream-value.js'
 import type { Trim } from './trim.js'
@@ -78,7 +78,7 @@ interface Chunk {
   /** Ascending, and their places. */
   ids: StreamId[]
   places: number[]
-  readonly groups: Iterator<StreamGroup>
+  readonly groups: Iterator<StreamGroup, undefined>
   /** Whose turn it is; it stays so when it has to be read in parts. */
   group: StreamGroup | undefined
 }
@@ -234,7 +234,7 @@ class TrimSearch implements GroupSearch {
         left -= this.#chunk.ids.length / ROWS_PER_GROUP
       }
       const chunk = this.#chunk
-      const group = chunk.ids.length === 0 ? undefined : nextGroup(chunk)
+      const group = chunk.ids.length === 0 ? undefined : (chunk.group ??= chunk.groups.next().value)
       if (group === undefined) {
         for (const place of chunk.places) if (this.#looked.references(place) === 0) this.#looked.free++
         this.#chunk = undefined
@@ -272,11 +272,12 @@ class TrimSearch implements GroupSearch {
     const allowed = (query.seenMax ?? Infinity) - seen
     this.#isCut = allowed <= 0 && query.mayHold?.(seen, free) !== true
     if (this.#isCut) return []
-    const { groupCount } = query.stream
+    const { stream } = query
+    const { groupCount } = stream
     const max = groupCount < GROUPS_MIN ? CHUNK_MAX : Math.min(Math.max(groupCount, CHUNK_MAX), CHUNK_MAX_MANY_GROUPS)
     this.#chunkSize = Math.min(Math.max(needed * 2, this.#chunkSize * 2, CHUNK_MIN), max)
     const count = allowed > 0 ? Math.min(this.#chunkSize, allowed) : this.#chunkSize
-    const ids = query.stream.idsIn(pastUnread(query.stream, from), end, count)
+    const ids = stream.idsIn(stream.isExtended ? extensionType().pastUnread(stream, from) : from, end, count)
     const last = ids.at(-1)
     if (last !== undefined) this.#from = nextId(last)
     return ids
@@ -293,7 +294,9 @@ class TrimSearch implements GroupSearch {
     const enough = new Set<number>()
     let at = 0
     for (let i = 0; i < pending.count; i++) {
-      at = indexOfId(chunk.ids, pending.at(i), at)
+      const id = pending.at(i)
+      at = lowerBoundFrom(chunk.ids, id, at)
+      assert(at < chunk.ids.length && equalIds(chunk.ids[at], id), 'what is pending was asked about')
       const place = chunk.places[at]
       needed.places.push(place)
       if (this.#looked.add(place, this.#referencesMax)) enough.add(at)
@@ -374,17 +377,6 @@ function lastFinishedId(query: TrimQuery): StreamId | undefined {
   return count === 0 ? undefined : stream.idAtRank(count - 1)
 }
 
-function pastUnread(stream: StreamValue, from: StreamId): StreamId {
-  return stream.isExtended ? extensionType().pastUnread(stream, from) : from
-}
-
-function nextGroup(chunk: Chunk): StreamGroup | undefined {
-  if (chunk.group !== undefined) return chunk.group
-  const next = chunk.groups.next()
-  if (next.done !== true) chunk.group = next.value
-  return chunk.group
-}
-
 function grown(bytes: Uint8Array): Uint8Array {
   const twice = new Uint8Array(bytes.length * 2)
   twice.set(bytes)
@@ -401,28 +393,9 @@ function removableOf({ stream, trim, added }: TrimQuery): number {
 /** The last ID that all groups have come to and `trim` may take; undefined when there is none. */
 function lastFreeId({ stream, trim }: TrimQuery): StreamId | undefined {
   let end: StreamId | undefined = trim.by === 'minid' ? previousId(trim.id) : ID_MAX
-  const groups = stream.eachGroup()
-  for (let next = groups.next(); next.done !== true; next = groups.next()) {
-    const reach = reachOf(next.value)
+  for (const group of stream.eachGroup()) {
+    const reach = reachOf(group)
     if (end !== undefined && compareIds(reach, end) < 0) end = reach
   }
   return end
-}
-
-/** Where `id` stands among `ids`, which ascend, from place `from` on. */
-function indexOfId(ids: readonly StreamId[], id: StreamId, from: number): number {
-  let step = 1
-  let low = from
-  while (low + step < ids.length && compareIds(ids[low + step], id) <= 0) {
-    low += step
-    step *= 2
-  }
-  let high = Math.min(low + step, ids.length)
-  while (high - low > 1) {
-    const middle = (low + high) >>> 1
-    if (compareIds(ids[middle], id) <= 0) low = middle
-    else high = middle
-  }
-  assert(equalIds(ids[low], id), 'what is pending was asked about')
-  return low
 }

@@ -2,25 +2,15 @@
 
 import type { StreamId } from '../../../base/stream-id.js'
 
-export type Trim = TrimToLength | TrimToId
-
-export interface TrimToLength {
-  readonly by: 'maxlen'
-  /** Entries that shall remain. */
-  readonly length: number
+export type Trim = TrimTarget & {
   /** Whole macro nodes only. */
   readonly approximate: boolean
   /** Entries that may be removed at most; 0 = any number. */
   readonly limit: number
 }
 
-export interface TrimToId {
-  readonly by: 'minid'
-  /** Entries below it go. */
-  readonly id: StreamId
-  readonly approximate: boolean
-  readonly limit: number
-}
+/** The entries that shall remain, or the ID below which entries go. */
+type TrimTarget = { readonly by: 'maxlen'; readonly length: number } | { readonly by: 'minid'; readonly id: StreamId }
 
 export interface TrimPlan {
   /** Closed macro nodes to remove, from the front. */

@@ -4,7 +4,7 @@
 import t from 'tap'
 import { formatId, ID_MAX, ID_MIN, idOf, previousId } from '../../../../src/base/stream-id.js'
 import { MemoryRows } from '../../../support/memory-rows.js'
-import { referencedAmong } from '../../../../src/types/stream/groups/references.js'
+import { referencedAmong } from '../../../../src/types/stream/groups/reference-search.js'
 import { Stream } from '../../../../src/types/stream/stream.js'
 import { SLOW } from '../../../support/slow.js'
 import { append, entryWire, reopened, textOf } from './stream-fixture.js'

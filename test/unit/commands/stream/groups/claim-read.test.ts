@@ -1,6 +1,6 @@
 // XREADGROUP CLAIM: what is taken over, in which order and shape, the journal, and how long a client waits for it.
 
-import { Stream } from '../../../../../src/types/stream/stream.js'
+import { Entries } from '../../../../../src/types/stream/entries/entries.js'
 import t from '../../../../support/both-forms.js'
 import { Streams, valueOf } from '../stream-fixture.js'
 
@@ -85,12 +85,12 @@ t.test('many deleted entries are looked for once, not at every call, and XAUTOCL
   streams.ask('XTRIM s MAXLEN 2')
   streams.ctx.clock.advance(50)
   let looks = 0
-  const { peek } = Stream.prototype
-  Stream.prototype.peek = function (id) {
+  const { peek } = Entries.prototype
+  Entries.prototype.peek = function (id) {
     looks++
     return peek.call(this, id)
   }
-  t.teardown(() => void (Stream.prototype.peek = peek))
+  t.teardown(() => void (Entries.prototype.peek = peek))
   const claims = () => {
     looks = 0
     return entriesOf(streams.ask('XREADGROUP GROUP g bob CLAIM 10 COUNT 1 STREAMS s >')).length
