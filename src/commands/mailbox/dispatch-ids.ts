@@ -12,7 +12,8 @@ import { NO_OFFSET } from './mailbox-arguments.js'
 import { textOf } from './mailbox-state.js'
 import { setShardFields } from './shard-fields.js'
 
-export interface DispatchKeys {
+export interface ShardKeys {
+  readonly watermarks: string
   readonly claims: string
   readonly earlier: string
   readonly periods: string
@@ -21,7 +22,7 @@ export interface DispatchKeys {
 
 export class DispatchIds {
   readonly #ctx: CommandContext
-  readonly #keys: DispatchKeys
+  readonly #keys: ShardKeys
   readonly #claims: ZsetValue | undefined
   readonly #earlier: ZsetValue | undefined
   readonly #hashes: readonly (HashValue | undefined)[]
@@ -33,7 +34,7 @@ export class DispatchIds {
   readonly #watermark: number
 
   /** @param watermark ids above this offset are ignored: they predate a restore of the watermarks from a copy */
-  constructor(ctx: CommandContext, keys: DispatchKeys, watermark: number) {
+  constructor(ctx: CommandContext, keys: ShardKeys, watermark: number) {
     const periods = hashToWrite(ctx, keys.periods)
     this.#ctx = ctx
     this.#keys = keys

@@ -4,6 +4,7 @@
 import { ReplyError, unlessCorrupt } from '../../base/errors.js'
 import { equalIds } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
+import { fieldsOfEntry } from '../../types/stream/entries/entry-run.js'
 import { preloadDeletion } from '../../types/stream/preload.js'
 import type { PackedStream, StreamValue, WireSlice } from '../../types/stream/stream-api.js'
 import { putStream, withRoom } from '../stream/forms.js'
@@ -133,9 +134,7 @@ function entriesIn({ stream }: Mailbox, start: StreamId, end: StreamId): EventEn
 
 /** @throws ReplyError MBXCORRUPT for an entry that is no event */
 function entryOf({ bytes, from, to, firstId }: WireSlice): EventEntry {
-  // The entry is '*2', '$<bytes>', the ID, '*<strings>', and the strings.
-  let at = from
-  for (let lines = 0; lines < 3; lines++) at = bytes.indexOf(LINE_FEED, at) + 1
-  if (bytes.latin1Slice(at, at + 4) !== '*2\r\n') throw corrupt('the stream has an entry that is no event')
-  return { id: firstId, bytes, from: at + 4, to }
+  const { pairs, fieldsFrom } = fieldsOfEntry(bytes, from)
+  if (pairs !== 1) throw corrupt('the stream has an entry that is no event')
+  return { id: firstId, bytes, from: fieldsFrom, to }
 }

@@ -5,6 +5,7 @@ import type { EncodedArguments } from '../../base/bulk.js'
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import type { Reply } from '../../resp/reply.js'
+import { takeBetween } from '../stream/arguments.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { Flag } from '../table/spec.js'
@@ -18,7 +19,6 @@ import {
   eventId,
   OFFSET_MAX,
   takeAhead,
-  takeBetween,
   takeEpoch,
 } from './mailbox-arguments.js'
 import type { Place } from './mailbox-arguments.js'

@@ -4,6 +4,7 @@ import { ReplyError } from '../../base/errors.js'
 import { previousId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { isLocal } from '../shared/local-client.js'
+import { takeBetween } from '../stream/arguments.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { withDefaults } from '../table/spec.js'
@@ -24,13 +25,6 @@ export interface Place {
   readonly stateKey: string
   readonly streamKey: string
   readonly epoch: number
-}
-
-/** @throws ReplyError */
-export function takeBetween(a: Args, name: string, min: number, max: number): number {
-  const value = a.integer()
-  if (value < min || value > max) throw new ReplyError(`ERR ${name} must be between ${min} and ${max}`)
-  return value
 }
 
 export function takeOffset(a: Args, name: string): number {

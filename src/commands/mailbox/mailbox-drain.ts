@@ -11,6 +11,7 @@ import type { StreamId } from '../../base/stream-id.js'
 import { KEY_BYTES_MAX } from '../../keyspace/key-directory.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import { requirePrefixAccess } from '../acl/implied-access.js'
+import { takeBetween } from '../stream/arguments.js'
 import { streamAt, streamIfAny } from '../stream/lookup.js'
 import { takeTimeoutMs } from '../stream/read/options.js'
 import type { Args } from '../table/args.js'
@@ -23,16 +24,8 @@ import { decodeRecord } from './log-record.js'
 import type { LogRecord, Mailboxes } from './log-record.js'
 import { EFFECT_FRAMING_BYTES, GROUPS_MAX, preloadGroups, takeRetention, writeGroup } from './mailbox-append.js'
 import type { Group, Groups } from './mailbox-append.js'
-import {
-  checkAhead,
-  defineMailboxCommand,
-  OFFSET_MAX,
-  takeAhead,
-  takeBetween,
-  takeEpoch,
-  takeOffset,
-} from './mailbox-arguments.js'
-import { fencedWatermarks, ownerKeysOf, SHARD_KEYS } from './mailbox-materialize.js'
+import { checkAhead, defineMailboxCommand, OFFSET_MAX, takeAhead, takeEpoch, takeOffset } from './mailbox-arguments.js'
+import { fencedWatermarks, SHARD_KEYS, shardKeysOf } from './mailbox-materialize.js'
 import type { Owner } from './mailbox-materialize.js'
 import { setShardFields } from './shard-fields.js'
 
@@ -68,7 +61,7 @@ function parse(a: Args): Drain {
     const isMailbox = i <= SHARD_KEYS && (key.startsWith(statePrefix) || key.startsWith(streamPrefix))
     if (isMailbox || keys.includes(key, i + 1)) throw new ReplyError('MBXMALFORMED a key of the shard is named twice')
   }
-  const { watermarksKey, dispatchKeys } = ownerKeysOf(keys)
+  const shard = shardKeysOf(keys)
   const [epoch, previous, retentionS] = [takeEpoch(a), takeOffset(a, 'previous'), takeRetention(a)]
   const count = a.take('COUNT') ? takeBetween(a, 'COUNT', 1, GROUPS_MAX) : COUNT_DEFAULT
   const movedLanes = new Set<number>()
@@ -78,19 +71,7 @@ function parse(a: Args): Drain {
   }
   const aheadS = takeAhead(a)
   a.end()
-  return {
-    watermarksKey,
-    dispatchKeys,
-    logKey,
-    statePrefix,
-    streamPrefix,
-    epoch,
-    previous,
-    retentionS,
-    count,
-    movedLanes,
-    aheadS,
-  }
+  return { shard, logKey, statePrefix, streamPrefix, epoch, previous, retentionS, count, movedLanes, aheadS }
 }
 
 /** The request does not name the mailboxes, so admission has not checked their slot or the user's access to them. */
@@ -174,7 +155,7 @@ function drainInto(counts: Counts, ctx: CommandContext, drain: Drain): Stop {
   const batch = { retentionS: drain.retentionS, aheadS: drain.aheadS, groups: records.flatMap(({ groups }) => groups) }
   preloadGroups(ctx.db, batch)
   promoteInSteps(ctx, batch.groups)
-  const known = new DispatchIds(ctx, drain.dispatchKeys, drain.previous)
+  const known = new DispatchIds(ctx, drain.shard, drain.previous)
   const isKnown: boolean[] = []
   ctx.keyspace.rows.misses.readFirst(records.length, i => {
     isKnown[i] = known.isDuplicate(records[i].dispatchId, records[i].offset)
@@ -190,7 +171,7 @@ function drainInto(counts: Counts, ctx: CommandContext, drain: Drain): Stop {
   }
   if (counts.records === 0) return 'stuck'
   known.add(added, drain.epoch)
-  setShardFields(ctx, drain.watermarksKey, marks.fieldsAfter(records[0].offset, records[counts.records - 1].offset))
+  setShardFields(ctx, drain.shard.watermarks, marks.fieldsAfter(records[0].offset, records[counts.records - 1].offset))
   return counts.records < records.length ? 'stuck' : stop
 }
 

@@ -5,10 +5,10 @@
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { Database } from '../../keyspace/keyspace.js'
-import type { Reply } from '../../resp/reply.js'
 import type { WireSlice } from '../../types/stream/stream-api.js'
 import { requireKeyAccess } from '../acl/implied-access.js'
 import { hashAt } from '../hash/hash-store.js'
+import { takeBetween } from '../stream/arguments.js'
 import { ownerOf, setToExtend, takeClientId } from '../stream/follow/follow.js'
 import { State } from '../stream/follow/follow-set.js'
 import type { FollowSet } from '../stream/follow/follow-set.js'
@@ -16,7 +16,7 @@ import { preloadAfter } from '../stream/follow/stream-follow.js'
 import { Source } from '../stream/follow/turn.js'
 import type { Turn } from '../stream/follow/turn.js'
 import type { ReadBudget } from '../stream/read/budget.js'
-import { writeEntries } from '../stream/read/replies.js'
+import { bytesIn } from '../stream/read/replies.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { Flag } from '../table/spec.js'
@@ -29,7 +29,6 @@ import {
   lastIdOf,
   NO_OFFSET,
   takeAhead,
-  takeBetween,
   takeEpoch,
   takeOffset,
 } from './mailbox-arguments.js'
@@ -179,7 +178,8 @@ class MailboxFollow extends Source implements Place {
 }
 
 class MailboxTurn implements Turn {
-  #slices: readonly WireSlice[] = []
+  slices: readonly WireSlice[] = []
+  readonly hasGap = false
   #covered = 0
 
   constructor(
@@ -201,15 +201,8 @@ class MailboxTurn implements Turn {
         ? { covered: watermark, events: count }
         : pageOf(mailbox, { place: follow, after, count }, watermark)
     this.#covered = covered
-    this.#slices = [...stream.range(start, lastIdOf(epoch, covered), events)]
-    budget.takes(this.#slices.reduce((bytes, { from, to }) => bytes + to - from, 0))
-  }
-
-  write(reply: Reply): void {
-    reply.array(3)
-    reply.latin1(this.follow.key)
-    writeEntries(reply, this.#slices)
-    reply.integer(0)
+    this.slices = [...stream.range(start, lastIdOf(epoch, covered), events)]
+    budget.takes(bytesIn(this.slices))
   }
 
   commit(): boolean {

@@ -9,7 +9,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { Flag } from '../table/spec.js'
 import { DispatchIds } from './dispatch-ids.js'
-import type { DispatchKeys } from './dispatch-ids.js'
+import type { ShardKeys } from './dispatch-ids.js'
 import { promoteInSteps } from './group-entries.js'
 import { Watermarks } from './lane-watermark.js'
 import {
@@ -31,8 +31,7 @@ export const SHARD_KEYS = 6
 const LEGACY_FIELDS = 192
 
 export interface Owner {
-  readonly watermarksKey: string
-  readonly dispatchKeys: DispatchKeys
+  readonly shard: ShardKeys
   readonly epoch: number
   /** The watermark that the first record expects. Each later record expects the offset of its predecessor. */
   readonly previous: number
@@ -60,19 +59,17 @@ function parse(a: Args): Batch {
     groups.push(parseGroup(a, keys[i], keys[i + 1], epoch))
   }
   a.end()
-  const { watermarksKey, dispatchKeys } = ownerKeysOf(keys)
-  return { watermarksKey, dispatchKeys, epoch, previous, retentionS, aheadS, dispatchIds, groups }
+  return { shard: shardKeysOf(keys), epoch, previous, retentionS, aheadS, dispatchIds, groups }
 }
 
 /** From the first SHARD_KEYS keys of a request. */
-export function ownerKeysOf(keys: readonly string[]): Pick<Owner, 'watermarksKey' | 'dispatchKeys'> {
-  const dispatchKeys = { claims: keys[1], earlier: keys[2], periods: keys[3], ids: [keys[4], keys[5]] } as const
-  return { watermarksKey: keys[0], dispatchKeys }
+export function shardKeysOf([watermarks, claims, earlier, periods, ids0, ids1]: readonly string[]): ShardKeys {
+  return { watermarks, claims, earlier, periods, ids: [ids0, ids1] }
 }
 
 /** @throws ReplyError unless the shard is in the owner's epoch */
-export function fencedWatermarks(ctx: CommandContext, { watermarksKey, epoch }: Owner): Watermarks {
-  const hash = hashToWrite(ctx, watermarksKey)
+export function fencedWatermarks(ctx: CommandContext, { shard, epoch }: Owner): Watermarks {
+  const hash = hashToWrite(ctx, shard.watermarks)
   if (hash?.count === LEGACY_FIELDS) throw new ReplyError('MBXLEGACY the watermarks are in the layout of 192 fields')
   const marks = new Watermarks(hash)
   marks.requireEpoch(epoch)
@@ -86,7 +83,7 @@ function run(ctx: CommandContext, batch: Batch): void {
   promoteInSteps(ctx, groups)
   const marks = fencedWatermarks(ctx, batch)
   const { lowest, isUniform } = marks
-  const known = new DispatchIds(ctx, batch.dispatchKeys, lowest)
+  const known = new DispatchIds(ctx, batch.shard, lowest)
   const isKnown: boolean[] = []
   ctx.keyspace.rows.misses.readFirst(groups.length, i => {
     isKnown[i] = known.isDuplicate(dispatchIds[i], groups[i].offset)
@@ -114,7 +111,7 @@ function run(ctx: CommandContext, batch: Batch): void {
     }
   }
   known.add(added, batch.epoch)
-  if (reached !== lowest) setShardFields(ctx, batch.watermarksKey, marks.fieldsAfter(first, reached))
+  if (reached !== lowest) setShardFields(ctx, batch.shard.watermarks, marks.fieldsAfter(first, reached))
   writeOutcomes(ctx.reply, outcomes)
 }
 

@@ -6,7 +6,7 @@ import type { Database } from '../../keyspace/keyspace.js'
 import type { Reply } from '../../resp/reply.js'
 import type { HashValue } from '../../types/hash/hash-value.js'
 import { hashAt } from '../hash/hash-store.js'
-import { COUNT_ALL } from '../stream/arguments.js'
+import { COUNT_ALL, takeBetween } from '../stream/arguments.js'
 import { BLOCK_NOT, takeTimeoutMs } from '../stream/read/options.js'
 import { rangeOf, replyRange } from '../stream/read/read.js'
 import type { Args } from '../table/args.js'
@@ -21,7 +21,6 @@ import {
   lastIdOf,
   offsetOf,
   takeAhead,
-  takeBetween,
   takeEpoch,
   takeOffset,
   takePlace,

@@ -1,9 +1,10 @@
 // MBTRIM and MBINFO: removing a mailbox's old events, and asking what it has lost and holds.
 
 import { writeValue } from '../shared/reply-fields.js'
+import { takeBetween } from '../stream/arguments.js'
 import type { Args } from '../table/args.js'
 import { Flag, keysAt } from '../table/spec.js'
-import { checkAhead, defineMailboxCommand, OFFSET_MAX, takeAhead, takeBetween, takePlace } from './mailbox-arguments.js'
+import { checkAhead, defineMailboxCommand, OFFSET_MAX, takeAhead, takePlace } from './mailbox-arguments.js'
 import type { Place } from './mailbox-arguments.js'
 import { Mailbox, preloadMailbox } from './mailbox.js'
 

@@ -2,6 +2,7 @@
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { KeptName } from '../../keyspace/key-lookup.js'
+import { takeBetween } from '../stream/arguments.js'
 import type { Args } from '../table/args.js'
 import { countedKeys, Flag, withDefaults } from '../table/spec.js'
 
@@ -23,15 +24,9 @@ export type Key = KeptName
 /** By the bytes of the keys in a request. */
 const keptLists = new Map<string, readonly Key[]>()
 
-export function takeCount(a: Args, name: string, min: number, max: number): number {
-  const count = a.integer()
-  if (count < min || count > max) throw new ReplyError(`ERR ${name} must be between ${min} and ${max}`)
-  return count
-}
-
 /** The same lists of keys come again and again, so their names are made and hashed only once. */
 export function takeKeys(a: Args, min: number, max: number): readonly Key[] {
-  const count = takeCount(a, 'numkeys', min, max)
+  const count = takeBetween(a, 'numkeys', min, max)
   if (count >= a.remaining) throw new ReplyError(replyErrors.syntax)
   const { request, at } = a
   const [from, to] = [request.headerOf(at), request.headerOf(at + count)]

@@ -6,10 +6,11 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import { replyBeforeChange } from '../../resp/reply.js'
 import type { ZsetValue } from '../../types/zset/zset-value.js'
 import { settleRemoval } from '../shared/fields-store.js'
+import { takeBetween } from '../stream/arguments.js'
 import { replyContent } from '../string/string-store.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { defineMessageCommand, MESSAGES_MAX, takeCount, takeKeys } from './arguments.js'
+import { defineMessageCommand, MESSAGES_MAX, takeKeys } from './arguments.js'
 import type { Key } from './arguments.js'
 import { MESSAGE_FRAMING_BYTES, StorageAccess, wholeNumber } from './storage-access.js'
 
@@ -42,7 +43,7 @@ interface Move {
 function parse(a: Args): Fetch {
   const [meta, queues, msgs, idle, consuming, confirmed, deliveries] = takeKeys(a, KEYS, KEYS)
   const queue = a.text()
-  const count = takeCount(a, 'count', 0, MESSAGES_MAX)
+  const count = takeBetween(a, 'count', 0, MESSAGES_MAX)
   if (a.remaining % 2 === 1) throw new ReplyError(replyErrors.syntax)
   if (a.remaining > 2 * MESSAGES_MAX) throw new ReplyError(`ERR a fetch takes at most ${MESSAGES_MAX} confirms`)
   const uids: string[] = []

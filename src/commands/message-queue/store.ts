@@ -10,10 +10,11 @@ import type { Request } from '../../resp/request.js'
 import type { Content } from '../../types/hashed/fields.js'
 import { TEXT_BYTES_MAX } from '../../types/string/string-row.js'
 import { publishMessage } from '../connection/pubsub.js'
+import { takeBetween } from '../stream/arguments.js'
 import { storeContent, stringEntryToWrite, stringOf } from '../string/string-store.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { defineMessageCommand, MESSAGES_MAX, takeCount, takeKeys } from './arguments.js'
+import { defineMessageCommand, MESSAGES_MAX, takeKeys } from './arguments.js'
 import type { Key } from './arguments.js'
 import { countable, MESSAGE_FRAMING_BYTES, StorageAccess, wholeNumber } from './storage-access.js'
 
@@ -69,7 +70,7 @@ function parse(a: Args): Store {
   const keys = takeKeys(a, STORAGE_KEYS, KEYS_BEFORE_ROUTES + ROUTE_KEYS * ROUTES_MAX)
   const log = { msgs: keys[1], counter: keys[2], times: keys[3], channel: a.text() }
   const [producerField, sequence] = [`p:${a.text()}`, a.text()]
-  const count = takeCount(a, 'numroutes', 0, ROUTES_MAX)
+  const count = takeBetween(a, 'numroutes', 0, ROUTES_MAX)
   if (keys.length !== (count === 0 ? STORAGE_KEYS : KEYS_BEFORE_ROUTES + ROUTE_KEYS * count)) {
     throw new ReplyError('ERR numkeys does not match numroutes')
   }

@@ -26,10 +26,10 @@ export function takeId(a: Args): StreamId {
   return id
 }
 
-/** All arguments that are left, as IDs. @throws ReplyError */
-export function takeIds(a: Args): StreamId[] {
+/** The next `count` arguments, or all that are left, as IDs. @throws ReplyError */
+export function takeIds(a: Args, count = a.remaining): StreamId[] {
   const ids: StreamId[] = []
-  while (a.remaining > 0) ids.push(takeId(a))
+  while (ids.length < count) ids.push(takeId(a))
   return ids
 }
 
@@ -115,4 +115,11 @@ export function subcommandSyntax(container: string, a: Args): ReplyError {
 /** @throws ReplyError naming `what` */
 export function takeInRange(a: Args, what: string, min: number, max: number): number {
   return a.integerIn(min, max, `ERR ${what} must be an integer from ${min} to ${max}`)
+}
+
+/** As takeInRange(), with Redis' error for what is no integer. @throws ReplyError */
+export function takeBetween(a: Args, name: string, min: number, max: number): number {
+  const value = a.integer()
+  if (value < min || value > max) throw new ReplyError(`ERR ${name} must be between ${min} and ${max}`)
+  return value
 }

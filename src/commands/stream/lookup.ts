@@ -2,6 +2,7 @@
 
 import { ReplyError } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
+import type { KeyEntry } from '../../keyspace/keyspace.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 import { commandExtension, extensionOf } from './extension.js'
@@ -35,8 +36,12 @@ export function streamToWrite(ctx: CommandContext, key: string): StreamValue | u
 
 /** The stream of a key if it is one now: for somebody who waits no other type is an error, and no look-up counts. */
 export function streamIfAny(ctx: CommandContext, key: string): StreamValue | undefined {
-  const entry = ctx.db.peek(key)
-  return entry?.type === 'stream' ? noted(ctx, key, entry.value as StreamValue) : undefined
+  return noted(ctx, key, streamOf(ctx.db.peek(key)))
+}
+
+/** A key of another type counts as missing. */
+export function streamOf(entry: KeyEntry | undefined): StreamValue | undefined {
+  return entry?.type === 'stream' ? (entry.value as StreamValue) : undefined
 }
 
 /** Both, or the error of XPENDING, XCLAIM and XAUTOCLAIM. @throws ReplyError NOGROUP, WRONGTYPE */

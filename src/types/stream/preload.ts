@@ -20,6 +20,7 @@ import { PackedStream } from './packed/packed-stream.js'
 import type { GroupConsumer, Pending } from './pel/pending.js'
 import type { StreamGroup, StreamValue } from './stream-value.js'
 import type { Stream } from './stream.js'
+import { countWanted } from './trim/trim.js'
 import type { Trim } from './trim/trim.js'
 
 export type { Requests }
@@ -239,8 +240,7 @@ export function preloadDeletion(stream: StreamValue, ids: readonly StreamId[], p
 
 /** Before trimWithReferences(), once `added` more entries are there. */
 export function preloadTrimWithReferences(stream: Stream, trim: Trim, added: number): void {
-  const wanted = trim.by === 'maxlen' ? stream.length + added - trim.length : stream.rank(trim.id)
-  const count = Math.min(wanted, trim.limit > 0 ? trim.limit : Infinity, stream.length)
+  const count = Math.min(countWanted(stream, trim, added), stream.length)
   if (count <= 0) return
   stream.prepareTrim({ by: 'maxlen', length: stream.length - count, approximate: false, limit: 0 }, 0)
   if (stream.groupCount > 0) preloadReferences(stream, stream.idsIn(ID_MIN, ID_MAX, Math.min(count, TRIMMED_IDS_MAX)))

@@ -1,7 +1,6 @@
 // XFOLLOW and XUNFOLLOW: they change the set of streams that a connection follows, which may be another connection.
 
 import { ReplyError, replyErrors } from '../../../base/errors.js'
-import { streamErrors } from '../../../base/stream-errors.js'
 import { equalIds } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Request } from '../../../resp/request.js'
@@ -10,7 +9,7 @@ import { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import type { Session } from '../../table/session.js'
 import { Flag, withDefaults } from '../../table/spec.js'
-import { ID_DOLLAR, ID_LAST, ID_MALFORMED, ID_NEW, takeReadId } from '../read/options.js'
+import { ID_DOLLAR, ID_LAST, requireReadId, takeReadId } from '../read/options.js'
 import { cutOffText, stepEntries, stepRows } from '../steps.js'
 import { FollowSet, State } from './follow-set.js'
 import { preloadAfter, StreamFollow } from './stream-follow.js'
@@ -80,10 +79,7 @@ export function setToExtend({ db }: CommandContext, owner: Session): FollowSet {
 
 /** @throws ReplyError */
 function idAt({ request }: CommandContext, { keysAt, count }: Change, i: number): StreamId {
-  const id = takeReadId(new Args(request, keysAt + count + i))
-  if (id === ID_NEW) throw new ReplyError(streamErrors.newInRead)
-  if (id === ID_MALFORMED) throw new ReplyError(streamErrors.invalidId)
-  return id
+  return requireReadId(takeReadId(new Args(request, keysAt + count + i)))
 }
 
 /** Checks the keys [from, to) without loading any, and adds what they need to `growth`. @throws ReplyError */

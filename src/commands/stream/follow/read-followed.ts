@@ -11,6 +11,7 @@ import { Flag } from '../../table/spec.js'
 import { COUNT_ALL, takeCount } from '../arguments.js'
 import { ReadBudget } from '../read/budget.js'
 import { BLOCK_NOT, takeTimeoutMs } from '../read/options.js'
+import { writeEntries } from '../read/replies.js'
 import { defineFollowCommand } from './follow.js'
 import type { Follow, FollowSet } from './follow-set.js'
 import type { Followers } from './followers.js'
@@ -53,6 +54,8 @@ function parseOptions(a: Args): Options {
 /** The last report of a key that can no longer be read here. Its reason is a string, since some clients would throw. */
 class Dropped implements Turn {
   readonly available = 0
+  readonly slices = []
+  readonly hasGap = true
 
   constructor(
     readonly follow: Follow,
@@ -61,14 +64,6 @@ class Dropped implements Turn {
 
   read(_count: number, budget: ReadBudget): void {
     budget.takes(this.reason.length)
-  }
-
-  write(reply: Reply): void {
-    reply.array(4)
-    reply.latin1(this.follow.key)
-    reply.array(0)
-    reply.integer(1)
-    reply.latin1(this.reason)
   }
 
   commit(): boolean {
@@ -172,8 +167,15 @@ function answer(ctx: CommandContext, set: FollowSet, options: Options, mayPause:
     return taken
   })
   if (turns.length === 0) return false
-  ctx.reply.array(turns.length)
-  for (const turn of turns) turn.write(ctx.reply)
+  const { reply } = ctx
+  reply.array(turns.length)
+  for (const turn of turns) {
+    reply.array(turn instanceof Dropped ? 4 : 3)
+    reply.latin1(turn.follow.key)
+    writeEntries(reply, turn.slices)
+    reply.integer(turn.hasGap ? 1 : 0)
+    if (turn instanceof Dropped) reply.latin1(turn.reason)
+  }
   const { followers } = ctx.server
   const { size } = set
   for (const turn of turns) {

@@ -3,19 +3,18 @@
 // While a stream is followed, counting is exact: the entries ever added, less those that lie after the position, change
 // only by a read unless an unread entry went. When following begins, nothing was counted, so only the IDs can tell.
 
-import { compareIds, equalIds, ID_MAX, ID_MIN, isZeroId, nextId, previousId } from '../../../base/stream-id.js'
+import { compareIds, equalIds, ID_MAX, ID_MIN, isZeroId, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Database, KeyEntry } from '../../../keyspace/keyspace.js'
-import type { Reply } from '../../../resp/reply.js'
 import { addCounts, subtractCounts } from '../../../types/stream/count.js'
 import type { Count } from '../../../types/stream/count.js'
-import { firstIdOf, lastIdOf } from '../../../types/stream/entries/entry-run.js'
+import { countEntries, lastIdOf } from '../../../types/stream/entries/entry-run.js'
 import { preloadRange } from '../../../types/stream/preload.js'
 import type { StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
+import { streamOf } from '../lookup.js'
 import type { ReadBudget } from '../read/budget.js'
-import { ID_DOLLAR, ID_LAST } from '../read/options.js'
-import { writeEntries } from '../read/replies.js'
+import { positionOf } from '../read/options.js'
 import { State } from './follow-set.js'
 import type { FollowSet } from './follow-set.js'
 import { Source } from './turn.js'
@@ -38,7 +37,7 @@ export class StreamFollow extends Source {
   /** @param id as XREAD takes it @throws PageMiss, CorruptionError */
   static at(set: FollowSet, db: Database, key: string, id: StreamId): StreamFollow {
     const follow = new StreamFollow(set, key)
-    const stream = streamIn(db, key)
+    const stream = streamOf(db.peek(key))
     const position = positionOf(stream, id)
     const available = stream?.countAfter(position) ?? 0
     follow.#moveTo(position, passedOf(stream, available))
@@ -82,7 +81,7 @@ export class StreamFollow extends Source {
   }
 
   override turn({ db }: CommandContext): Turn | undefined {
-    const stream = streamIn(db, this.key)
+    const stream = streamOf(db.peek(this.key))
     const { position } = this
     const available = stream?.countAfter(position) ?? 0
     // An expired key is hidden on a replica and during a pause. Its removal will make the follow ready again.
@@ -113,7 +112,7 @@ export class StreamFollow extends Source {
 }
 
 class StreamTurn implements Turn {
-  #slices: readonly WireSlice[] = []
+  slices: readonly WireSlice[] = []
 
   constructor(
     readonly follow: StreamFollow,
@@ -126,23 +125,15 @@ class StreamTurn implements Turn {
   read(count: number, budget: ReadBudget): void {
     const { stream, follow } = this
     if (this.available === 0) return void budget.takes(0)
-    this.#slices = budget.read(stream!, nextId(follow.position)!, Math.min(count, this.available))
-  }
-
-  write(reply: Reply): void {
-    reply.array(3)
-    reply.latin1(this.follow.key)
-    writeEntries(reply, this.#slices)
-    reply.integer(this.hasGap ? 1 : 0)
+    this.slices = budget.read(stream!, nextId(follow.position)!, Math.min(count, this.available))
   }
 
   commit(): boolean {
     const { follow, stream } = this
-    let taken = 0
-    for (const { entries } of this.#slices) taken += entries
+    const taken = countEntries(this.slices)
     const passed = addCounts(this.passed, taken)
     if (taken < this.available) {
-      const position = lastIdOf(this.#slices.at(-1)!)
+      const position = lastIdOf(this.slices.at(-1)!)
       follow.advance(position, passed, this.hasGap && compareIds(stream!.maxDeletedId, position) > 0, false)
       return true
     }
@@ -154,20 +145,8 @@ class StreamTurn implements Turn {
   }
 }
 
-/** A key of another type counts as missing, as it does for a blocked XREAD. */
-function streamIn(db: Database, key: string): StreamValue | undefined {
-  const entry = db.peek(key)
-  return entry?.type === 'stream' ? (entry.value as StreamValue) : undefined
-}
-
 function passedOf(stream: StreamValue | undefined, available: number): Count {
   return stream === undefined ? 0 : subtractCounts(stream.entriesAdded, available)
-}
-
-function positionOf(stream: StreamValue | undefined, id: StreamId): StreamId {
-  if (id !== ID_DOLLAR && id !== ID_LAST) return id
-  const last = id === ID_LAST ? stream?.last() : undefined
-  return last === undefined ? (stream?.lastId ?? ID_MIN) : previousId(firstIdOf(last))!
 }
 
 /** Whether entries after `position` may be gone, judged by the stream as it is now. */
@@ -183,9 +162,8 @@ function mayHaveLost(stream: StreamValue | undefined, position: StreamId): boole
 
 /** Reads what following the key from `id` needs, and `count` entries. @throws PageMiss, CorruptionError */
 export function preloadAfter(db: Database, key: string, id: StreamId, count: number): void {
-  const entry = db.findEvenExpired(key)
-  if (entry?.type !== 'stream') return
-  const stream = entry.value as StreamValue
+  const stream = streamOf(db.findEvenExpired(key))
+  if (stream === undefined) return
   const position = positionOf(stream, id)
   if (stream.countAfter(position) === 0) return
   if (count === 0) void stream.firstId

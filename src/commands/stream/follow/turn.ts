@@ -2,7 +2,7 @@
 // commit() may move a position.
 
 import type { Database } from '../../../keyspace/keyspace.js'
-import type { Reply } from '../../../resp/reply.js'
+import type { WireSlice } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import type { ReadBudget } from '../read/budget.js'
 import { Follow } from './follow-set.js'
@@ -28,7 +28,9 @@ export interface Turn {
   readonly available: number
   /** Takes at most `count` entries, as the budget allows. @throws as Source.turn() */
   read(count: number, budget: ReadBudget): void
-  write(reply: Reply): void
+  /** What read() has taken. */
+  readonly slices: readonly WireSlice[]
+  readonly hasGap: boolean
   /** The reply is written. Must not read or throw. Returns whether the follow stays ready. */
   commit(): boolean
 }

@@ -15,6 +15,7 @@ import { ConsumerGroup } from '../../../types/stream/stream-api.js'
 import type { Count, PelMatches, Pending, StreamValue } from '../../../types/stream/stream-api.js'
 import { JoinedReply, ListedReply, ShortReply } from '../../shared/long-reply.js'
 import type { LongReply } from '../../shared/long-reply.js'
+import { writeValue } from '../../shared/reply-fields.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineStreamCommand, Flag, keysAt } from '../../table/spec.js'
@@ -214,8 +215,7 @@ function runAutoClaim(ctx: CommandContext, options: AutoClaimOptions): void {
   if (options.justId) for (const id of ids) reply.streamId(id)
   else if (areHeld(entries)) writeAllFound(reply, ids, entries)
   else return ctx.stream(withDeleted(streamedEntries(found, listedIds(ids)), deletedIds))
-  reply.array(deletedIds.length)
-  for (const id of deletedIds) reply.streamId(id)
+  writeValue(reply, deletedIds)
 }
 
 function claimSome(ctx: CommandContext, found: FoundGroup, options: AutoClaimOptions, progress: Progress): void {
@@ -254,7 +254,7 @@ function runStep(ctx: CommandContext, found: FoundGroup, options: AutoClaimOptio
   const ids = options.justId || removedFrom(found.stream) === progress.removed ? claimed : existing(found, claimed)
   writeHead(ctx.reply, progress.next, ids.count)
   ctx.stream(
-    withDeleted(options.justId ? new ListedReply(ids, writeId) : streamedEntries(found, listedIds(ids)), deleted),
+    withDeleted(options.justId ? new ListedReply(ids, writeValue) : streamedEntries(found, listedIds(ids)), deleted),
   )
 }
 
@@ -271,15 +271,11 @@ function writeHead(reply: Reply, next: StreamId | undefined, claimed: number): v
   reply.array(claimed)
 }
 
-function writeId(reply: Reply, id: StreamId): void {
-  reply.streamId(id)
-}
-
 function withDeleted(claimed: LongReply, deleted: IdList): LongReply {
   return new JoinedReply([
     claimed,
     new ShortReply(reply => reply.array(deleted.length)),
-    new ListedReply(deleted, writeId),
+    new ListedReply(deleted, writeValue),
   ])
 }
 

@@ -4,8 +4,8 @@
 
 import { buffersFit, UNCHECKED_BYTES } from '../../../base/working-memory.js'
 import type { Reply } from '../../../resp/reply.js'
-import { STORED_HEAD_BYTES } from '../../../types/stream/entries/entry-run.js'
-import type { Claimable, StreamGroup, StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
+import { countEntries, STORED_HEAD_BYTES } from '../../../types/stream/entries/entry-run.js'
+import type { Claimable, StreamGroup, WireSlice } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import type { StreamReply } from '../read/replies.js'
 import type { ReadBudget } from '../read/budget.js'
@@ -58,14 +58,8 @@ export class MemoryBudget {
  * Milliseconds until something may be idle long enough that is not so now. What is delivered meanwhile cannot be due
  * before a whole `idleMsMin` has passed, so it need not be heard of.
  */
-export function nextClaimMs(
-  stream: StreamValue | undefined,
-  groupName: string,
-  nowMs: number,
-  idleMsMin: number,
-): number {
+export function nextClaimMs(group: StreamGroup | undefined, nowMs: number, idleMsMin: number): number {
   const laterMs = Math.max(idleMsMin, RETRY_MS_MIN)
-  const group = stream?.group(groupName)
   if (group === undefined) return laterMs
   const dueMs = group.claimableSinceMs() + idleMsMin
   // Due already, and not taken: the bound was loose, and is tight when it is looked at again.
@@ -85,14 +79,8 @@ export class DeliveriesReply implements StreamReply {
     return this.claimed.map(({ entry }) => entry).concat(this.fresh)
   }
 
-  get count(): number {
-    let entries = this.claimed.length
-    for (const { entries: some } of this.fresh) entries += some
-    return entries
-  }
-
   write(reply: Reply): void {
-    reply.array(this.count)
+    reply.array(this.claimed.length + countEntries(this.fresh))
     for (const { row, entry } of this.claimed) {
       // Redis counts from the time of a released entry, which is 0.
       writeDelivery(reply, entry, row.owner === undefined ? this.nowMs : row.idleMs(this.nowMs), row.deliveries)

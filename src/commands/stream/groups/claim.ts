@@ -6,6 +6,7 @@ import { compareIds, ID_MIN, idKey } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { oneMore } from '../../../types/stream/count.js'
 import { listedIds } from '../../../types/stream/id-source.js'
+import type { Redelivery } from '../../../types/stream/pel/pending.js'
 import type { Count, Pending } from '../../../types/stream/stream-api.js'
 import { findPending } from '../../../types/stream/preload.js'
 import { ascends } from '../../../types/stream/stream-api.js'
@@ -22,7 +23,6 @@ import type { FoundEntry } from '../read/entries-by-id.js'
 import { tryParse, unwrap, idAt, takeId } from '../arguments.js'
 import { commit } from './commit.js'
 import { DeliveryPlan } from './delivery-plan.js'
-import type { Claim as PlannedClaim } from './delivery-plan.js'
 import { preloadPipeline } from './pipeline-preload.js'
 import type { PipelinedClaim } from './pipeline-preload.js'
 
@@ -127,7 +127,7 @@ function planClaim(ctx: CommandContext, target: KeyedGroup, options: ClaimOption
   const rows = findPending(group, ids, group.consumer(options.consumer))
   const found = entriesOf(ctx, target, claim, rows)
   const rules = extensionOf(target.stream)?.claimRules(ctx, target, options.consumer, claim.justId)
-  const [claims, removed, entries]: [PlannedClaim[], StreamId[], FoundEntry[]] = [[], [], []]
+  const [claims, removed, entries]: [Redelivery[], StreamId[], FoundEntry[]] = [[], [], []]
   const claimedMs = deliveryTimeMs(claim, ctx.nowMs)
   /** The count of deliveries that each ID has got so far, if it was claimed. */
   const named = ascends(ids) ? undefined : new Map<string, Count | undefined>()

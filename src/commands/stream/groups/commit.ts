@@ -2,7 +2,7 @@
 
 import type { GroupConsumer } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
-import { useConsumer } from './consumers.js'
+import { noteSeen } from './consumers.js'
 import type { DeliveryPlan } from './delivery-plan.js'
 import { ClaimOutcome, journalDelivery, reserveOutcomes } from './outcomes.js'
 
@@ -19,7 +19,9 @@ export function commit(ctx: CommandContext, plan: DeliveryPlan): void {
   const outcome = changes > 0 || plan.lastId !== undefined ? new ClaimOutcome(ctx, key, recipient, changes) : undefined
   if (outcome === undefined) reserveOutcomes(ctx, key, recipient, 0)
   try {
-    const { consumer, created } = useConsumer(ctx, key, group, recipient.consumer)
+    const { consumer, created } = group.ensureConsumer(recipient.consumer, ctx.nowMs)
+    if (created) ctx.notify('t', 'xgroup-createconsumer', key)
+    noteSeen(ctx, consumer)
     ctx.keyspace.rows.misses.disarm()
     if (created && !(plan.impliesConsumer && (outcome !== undefined || plan.unread > 0)))
       ctx.effect('XGROUP', 'CREATECONSUMER', key, recipient.group, recipient.consumer)

@@ -2,8 +2,9 @@
 // reads what the changes will need, so it may miss a page or meet a corrupt one. commit() then carries it out.
 
 import type { StreamId } from '../../../base/stream-id.js'
+import type { Redelivery } from '../../../types/stream/pel/pending.js'
 import { mayBeCold, preloadAppend } from '../../../types/stream/preload.js'
-import type { Count, WireSlice } from '../../../types/stream/stream-api.js'
+import type { WireSlice } from '../../../types/stream/stream-api.js'
 import type { ReadBudget } from '../read/budget.js'
 import type { ReadOptions } from '../read/options.js'
 import type { StreamReply } from '../read/replies.js'
@@ -15,12 +16,6 @@ export interface Recipient {
   readonly group: string
   readonly consumer: string
   readonly noAck?: boolean
-}
-
-/** A pending entry as it will be. */
-export interface Claim {
-  readonly id: StreamId
-  readonly deliveries: Count
 }
 
 /** The changes that a group's extension makes with a plan. It journals them itself. */
@@ -43,7 +38,7 @@ export class DeliveryPlan {
   noAck = false
   /** Those entries, if the plan holds them. */
   runs: readonly WireSlice[] = NONE
-  claims: readonly Claim[] = NONE
+  claims: readonly Redelivery[] = NONE
   /** Pending entries that end, because their entries are deleted. */
   removed: readonly StreamId[] = NONE
   /** The delivery time of the claims, if that is not now. */

@@ -19,9 +19,10 @@ import { streamToWrite } from '../lookup.js'
 import type { KeyedGroup } from '../target.js'
 import { isOverdrawn, requireConsumerRoom, requireGroupRoom } from './disk-limits.js'
 import { PAGED_ROW_BYTES, stepEntries, takesSteps } from '../steps.js'
-import { tryParse, unwrap, idAt, rangeIdAt, subcommandSyntax } from '../arguments.js'
+import { rangeIdAt, subcommandSyntax, takeId, tryParse, unwrap } from '../arguments.js'
 import { ClaimOutcome } from './outcomes.js'
 
+const OPTIONS_AT = 5
 const CREATE_ARGC_MAX = 8
 const SETID_ARGC_MAX = 7
 /** Bounds the work of an extension when a consumer is deleted in one run. */
@@ -49,7 +50,7 @@ function parseGroupOptions(a: Args, argcMax: number, readId: (a: Args) => Stream
     entriesRead: undefined,
     excess: a.request.argc > argcMax ? subcommandSyntax('XGROUP', a) : undefined,
   }
-  a.at++
+  a.at = OPTIONS_AT
   while (a.remaining > 0) {
     if (argcMax === CREATE_ARGC_MAX && a.take('MKSTREAM')) {
       options.makeStream = true
@@ -64,13 +65,7 @@ function parseGroupOptions(a: Args, argcMax: number, readId: (a: Args) => Stream
   return options
 }
 
-/** Strict: '-' and '+' are no IDs for CREATE, though they are for SETID. */
-function plainId(a: Args): StreamId {
-  const id = idAt(a.request, a.at)
-  if (id === undefined) throw new ReplyError(streamErrors.invalidId)
-  return id
-}
-
+/** '-' and '+' are IDs for SETID, though not for CREATE. */
 function rangeId(a: Args): StreamId {
   return rangeIdAt(a.request, a.at, 0)
 }
@@ -115,7 +110,7 @@ const create = defineStreamCommand<GroupOptions>({
   keys: keysAt(['RW', 'insert'], 2),
   summary: 'Creates a consumer group that has read up to an ID, and the stream if asked.',
   complexity: 'O(1)',
-  parse: a => parseGroupOptions(a, CREATE_ARGC_MAX, plainId),
+  parse: a => parseGroupOptions(a, CREATE_ARGC_MAX, takeId),
   run: runCreate,
 })
 
@@ -226,9 +221,7 @@ function dropSome(ctx: CommandContext, target: KeyedGroup, name: string): number
 }
 
 function firstOwned(consumer: GroupConsumer | undefined, max: number): StreamId[] {
-  const ids: StreamId[] = []
-  for (const id of consumer?.pendingCount ? consumer.ownedIds() : []) if (ids.push(id) === max) break
-  return ids
+  return consumer?.pendingCount ? Iterator.from(consumer.ownedIds()).take(max).toArray() : []
 }
 
 const deleteConsumer = defineStreamCommand<ConsumerOptions>({

@@ -5,14 +5,13 @@ import type { StreamId } from '../../../base/stream-id.js'
 import type { Reply } from '../../../resp/reply.js'
 import { oneMore } from '../../../types/stream/count.js'
 import { listedIds } from '../../../types/stream/id-source.js'
-import type { Pending, WireSlice } from '../../../types/stream/stream-api.js'
-import type { LongReply } from '../../shared/long-reply.js'
+import type { Pending } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { extensionOf } from '../extension.js'
 import type { ClaimRules } from '../extension.js'
 import { areHeld, findEntries, streamedEntries, writeAllFound } from '../read/entries-by-id.js'
 import type { FoundEntry } from '../read/entries-by-id.js'
-import type { StreamReply } from '../read/replies.js'
+import { streamedReply } from '../read/replies.js'
 import type { KeyedGroup, ReadTarget } from '../target.js'
 import { DeliveryPlan } from './delivery-plan.js'
 import type { ReadBudget } from '../read/budget.js'
@@ -108,33 +107,12 @@ export function planHistory(
   const ids = history.rows.map(({ id }) => id)
   const entries = findEntries(ctx, target, ids, 'send')
   const plan = planOf(options, target, history, entries)
-  plan.reply = areHeld(entries)
-    ? new HistoryReply(key, ids, entries)
-    : () => new StreamedReply(key, ids.length, streamedEntries(target, listedIds(ids)))
+  if (areHeld(entries)) {
+    const write = (reply: Reply): void => {
+      reply.array(ids.length)
+      writeAllFound(reply, ids, entries)
+    }
+    plan.reply = { key, write }
+  } else plan.reply = () => streamedReply(key, ids.length, streamedEntries(target, listedIds(ids)))
   return plan
-}
-
-class HistoryReply implements StreamReply {
-  constructor(
-    readonly key: string,
-    private readonly ids: readonly StreamId[],
-    private readonly entries: readonly (WireSlice | undefined)[],
-  ) {}
-
-  write(reply: Reply): void {
-    reply.array(this.ids.length)
-    writeAllFound(reply, this.ids, this.entries)
-  }
-}
-
-export class StreamedReply implements StreamReply {
-  constructor(
-    readonly key: string,
-    private readonly count: number,
-    readonly rest: LongReply | undefined,
-  ) {}
-
-  write(reply: Reply): void {
-    reply.array(this.count)
-  }
 }

@@ -15,6 +15,7 @@ import type { CommandSpec } from '../../table/spec.js'
 import { withRoom } from '../forms.js'
 import { groupOf, streamToWrite } from '../lookup.js'
 import type { KeyedGroup } from '../target.js'
+import type { Recipient } from './delivery-plan.js'
 
 /** Offsets in the last argument of XDELIVERED. On disk, so frozen. */
 export const DELIVERED = { LAST_ID: 0, ENTRIES_READ: 16, COUNT: 24, NO_ACK: 32, BYTES: 33 } as const
@@ -26,18 +27,13 @@ const UNKNOWN_ENTRIES_READ = -1
 /** An upper bound for the effects on one stream, without their names and entries. */
 const FRAMING_BYTES = 256
 
-interface Names {
-  readonly group: string
-  readonly consumer: string
-}
-
-interface Outcome extends Names {
+interface Outcome extends Recipient {
   readonly key: string
   readonly bytes: Buffer
 }
 
 /** Makes room for a claim of `entries` and a delivery. @throws ReplyError as CommandContext.reserveEffects() */
-export function reserveOutcomes(ctx: CommandContext, key: string, names: Names, entries: number): void {
+export function reserveOutcomes(ctx: CommandContext, key: string, names: Recipient, entries: number): void {
   const nameBytes = key.length + names.group.length + names.consumer.length
   ctx.reserveEffects(FRAMING_BYTES + 2 * nameBytes + entries * CLAIMED_ENTRY.BYTES)
 }
@@ -64,12 +60,12 @@ export function journalDelivery(
 export class ClaimOutcome {
   readonly #ctx: CommandContext
   readonly #key: string
-  readonly #names: Names
+  readonly #names: Recipient
   readonly #bytes: Buffer
   #end: number = CLAIMED.ENTRIES
 
   /** Before the first change. @throws ReplyError when the journal has no room for `entriesMax` changes */
-  constructor(ctx: CommandContext, key: string, names: Names, entriesMax: number) {
+  constructor(ctx: CommandContext, key: string, names: Recipient, entriesMax: number) {
     reserveOutcomes(ctx, key, names, entriesMax)
     this.#ctx = ctx
     this.#key = key
@@ -93,18 +89,17 @@ export class ClaimOutcome {
   }
 
   /**
-   * Journals the changes; false when there were none.
+   * Journals the changes, if there are any.
    * @param active whether the consumer's active time was set
    * @param lastId the group's last delivered ID, if the command raised it
    */
-  journal(deliveredMs: number, active: boolean, lastId?: StreamId): boolean {
-    if (this.#end === CLAIMED.ENTRIES && lastId === undefined) return false
+  journal(deliveredMs: number, active: boolean, lastId?: StreamId): void {
+    if (this.#end === CLAIMED.ENTRIES && lastId === undefined) return
     const bytes = this.#bytes.subarray(0, this.#end)
     putId(bytes, CLAIMED.LAST_ID, lastId ?? ID_MIN)
     putCount(bytes, CLAIMED.TIME, deliveredMs)
     bytes[CLAIMED.ACTIVE] = active ? 1 : 0
     this.#ctx.effect('XCLAIMED', this.#key, this.#names.group, this.#names.consumer, bytes)
-    return true
   }
 }
 

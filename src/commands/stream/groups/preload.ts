@@ -15,6 +15,7 @@ import {
 import type { PackedGroup } from '../../../types/stream/packed/packed-group.js'
 import type { Consumer, ConsumerGroup, Pending, StreamValue } from '../../../types/stream/stream-api.js'
 import type { Database } from '../../../keyspace/keyspace.js'
+import { streamOf } from '../lookup.js'
 import type { FoundGroup } from '../target.js'
 import { claimable } from './claim-read.js'
 import { ReadBudget } from '../read/budget.js'
@@ -26,11 +27,9 @@ const LISTED_MAX = 10_000
 
 /** Opens a group without counting a lookup or expiring the key. */
 export function openGroup(db: Database, key: string, name: string): FoundGroup | undefined {
-  const entry = db.findEvenExpired(key)
-  if (entry?.type !== 'stream') return undefined
-  const stream = entry.value as StreamValue
-  const group = stream.group(name)
-  return group && { stream, group }
+  const stream = streamOf(db.findEvenExpired(key))
+  const group = stream?.group(name)
+  return group && { stream: stream!, group }
 }
 
 /** Suspends an XREADGROUP of one stream if its next entries are cold. If true, the command must return at once. */
@@ -82,7 +81,5 @@ function likelyCount(stream: StreamValue, { count, countMax = count, sizeMax }: 
 
 /** The IDs of the first `max` of `pending`, or of as many as are worth preloading. */
 export function firstIds(pending: Iterable<Pending>, max: number): StreamId[] {
-  const ids: StreamId[] = []
-  for (const { id } of pending) if (ids.push(id) >= Math.min(max, LISTED_MAX)) break
-  return ids
+  return Array.from(Iterator.from(pending).take(Math.min(max, LISTED_MAX)), ({ id }) => id)
 }

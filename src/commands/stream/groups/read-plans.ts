@@ -2,6 +2,7 @@
 
 import { nextId } from '../../../base/stream-id.js'
 import { oneMore } from '../../../types/stream/count.js'
+import { countEntries } from '../../../types/stream/entries/entry-run.js'
 import { preloadClaims } from '../../../types/stream/preload.js'
 import type { CommandContext } from '../../table/context.js'
 import type { ReadBudget } from '../read/budget.js'
@@ -44,9 +45,7 @@ export function planRead(
 /** How many of the next `max` entries fit the budget. They are charged to it. */
 export function upcoming({ stream, group }: FoundGroup, max: number, budget: ReadBudget, extraBytes: number): number {
   const start = nextId(group.lastDeliveredId)
-  let entries = 0
-  if (start !== undefined) for (const slice of budget.read(stream, start, max, extraBytes)) entries += slice.entries
-  return entries
+  return start === undefined ? 0 : countEntries(budget.read(stream, start, max, extraBytes))
 }
 
 /** CLAIM: idle entries first, then new ones, and COUNT of both together. */

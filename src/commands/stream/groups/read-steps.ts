@@ -13,7 +13,7 @@ import type { Consumer, ConsumerGroup, Stream } from '../../../types/stream/stre
 import type { CommandContext } from '../../table/context.js'
 import { commit } from './commit.js'
 import { DeliveryPlan } from './delivery-plan.js'
-import { LongEntriesReply } from '../read/replies.js'
+import { longEntriesReply, streamedReply } from '../read/replies.js'
 import type { StreamReply } from '../read/replies.js'
 import type { Covered, ReadTarget } from '../target.js'
 import { newEntriesMax } from './disk-limits.js'
@@ -28,7 +28,7 @@ import {
   stepRows,
   takesSteps,
 } from '../steps.js'
-import { findHistory, planRedelivery, StreamedReply } from './history.js'
+import { findHistory, planRedelivery } from './history.js'
 import { ID_NEW } from '../read/options.js'
 import type { ReadOptions } from '../read/options.js'
 import { isLong, rangeOf } from '../read/read.js'
@@ -256,18 +256,15 @@ export function coveredReply(
 ): StreamReply | undefined {
   const { key, id } = target
   const [stream, group] = [target.stream as Stream, target.group as ConsumerGroup]
-  if (count === 0) return id === ID_NEW ? undefined : new StreamedReply(key, 0, undefined)
+  if (count === 0) return id === ID_NEW ? undefined : streamedReply(key, 0)
   if (id === ID_NEW) {
     const range = rangeOf(stream, nextId(after)!, last, count, false)
     const replyOf = options.withDelivery ? longNumberedReply : undefined
-    return range.to > range.from ? new LongEntriesReply(key, stream, range, replyOf) : undefined
+    return range.to > range.from ? longEntriesReply(key, stream, range, replyOf) : undefined
   }
   const consumer: Consumer | undefined = group.consumer(options.consumer)
-  if (consumer === undefined || consumer.pendingCount === 0) return new StreamedReply(key, 0, undefined)
+  if (consumer === undefined || consumer.pendingCount === 0) return streamedReply(key, 0)
   const { from, to } = group.pendingSpan(nextId(after)!, last, options.count, consumer)
-  return new StreamedReply(
-    key,
-    to - from,
-    to > from ? streamedEntries(target, ownedIds(consumer.owned(), from, to)) : undefined,
-  )
+  if (to === from) return streamedReply(key, 0)
+  return streamedReply(key, to - from, streamedEntries(target, ownedIds(consumer.owned(), from, to)))
 }

@@ -56,15 +56,10 @@ export class ReadGroupWait implements Wait {
     const last = shared?.value
     if (shared !== undefined) shared.value = undefined
     const stream = withRoom(ctx, key, streamIfAny(ctx, key), options.consumer.length)
-    if (stream === undefined) {
-      ctx.reply.error(
-        ctx.db.peek(key) === undefined ? streamErrors.noGroupInRead(key, options.group) : replyErrors.wrongType,
-      )
-      return true
-    }
-    const group = stream.group(options.group)
-    if (group === undefined) {
-      ctx.reply.error(streamErrors.noGroupInRead(key, options.group))
+    const group = stream?.group(options.group)
+    if (stream === undefined || group === undefined) {
+      const hasOtherType = stream === undefined && ctx.db.peek(key) !== undefined
+      ctx.reply.error(hasOtherType ? replyErrors.wrongType : streamErrors.noGroupInRead(key, options.group))
       return true
     }
     const target = { key, stream, group, id: ID_NEW }
@@ -105,7 +100,7 @@ export class ReadGroupWait implements Wait {
     const { claimIdleMs, group: name } = this.options
     const stream = streamIfAny(ctx, key)
     const group = stream?.group(name)
-    const claimMs = claimIdleMs === undefined ? Infinity : nextClaimMs(stream, name, ctx.nowMs, claimIdleMs)
+    const claimMs = claimIdleMs === undefined ? Infinity : nextClaimMs(group, ctx.nowMs, claimIdleMs)
     return (group && extensionOf(stream)?.nextPollMs(ctx, group, this.options, claimMs)) ?? claimMs
   }
 

@@ -8,7 +8,7 @@ import { ID_MAX, ID_MIN } from '../../../base/stream-id.js'
 import type { Reply } from '../../../resp/reply.js'
 import { ConsumerGroup } from '../../../types/stream/stream-api.js'
 import type { Consumer, GroupConsumer, StreamGroup, Pending, StreamValue } from '../../../types/stream/stream-api.js'
-import { writeField } from '../../shared/reply-fields.js'
+import { writeField, writeMap } from '../../shared/reply-fields.js'
 import type { CommandContext } from '../../table/context.js'
 import { JoinedReply, ReadReply, ShortReply, SteppedReply } from '../../shared/long-reply.js'
 import type { LongReply, WritePart } from '../../shared/long-reply.js'
@@ -111,84 +111,56 @@ function* partsOf(
   const many = inChunks ? LISTED_AT_ONCE : Infinity
   for (const group of groups) {
     const consumers = group.dropped ? [] : group.consumers()
-    yield reply => writeGroup(reply, group, facts, count, many)
+    yield reply => {
+      writeGroup(reply, group, facts)
+      return writePending(reply, group, undefined, count, many)
+    }
     yield reply => {
       reply.latin1('consumers')
       return void reply.array(consumers.length)
     }
-    for (const consumer of consumers) yield reply => writeConsumer(reply, group, consumer, count, many)
+    for (const consumer of consumers) {
+      yield reply => {
+        group.catchUp()
+        const { name, seenMs, activeMs = NEVER, pendingCount } = consumer
+        writeMap(reply, { name, 'seen-time': seenMs, 'active-time': activeMs, 'pel-count': pendingCount }, 1)
+        return writePending(reply, group, consumer, count, many)
+      }
+    }
   }
 }
 
-/** @param many more rows than so many are left to be written a page at a time */
-function writeGroup(
-  reply: Reply,
-  group: StreamGroup,
-  facts: InfoFacts,
-  count: number,
-  many: number,
-): LongReply | undefined {
+function writeGroup(reply: Reply, group: StreamGroup, facts: InfoFacts): void {
   reply.map(8)
   writeField(reply, 'name', group.name)
   writeField(reply, 'last-delivered-id', group.lastDeliveredId)
   writeProgress(reply, group, facts)
   writeField(reply, 'pel-count', group.pendingCount)
   writeField(reply, 'nacked-count', group.releasedCount)
-  reply.latin1('pending')
-  const rows = group.dropped ? 0 : Math.min(group.pendingCount, count)
-  reply.array(rows)
-  if (rows > many && group instanceof ConsumerGroup) {
-    return new ReadReply(group.pendingRead(rows), out => row => writeRow(out, row))
-  }
-  for (const row of firstRows(group, rows)) writeRow(reply, row)
-  return undefined
 }
 
-function writeRow(reply: Reply, row: Pending): void {
-  reply.array(4)
-  reply.streamId(row.id)
-  reply.latin1(row.ownerName)
-  reply.integer(row.deliveredMs)
-  reply.integer(row.deliveries)
-}
-
-function writeConsumer(
+/** Those of `owner`, or of all. @param many more rows than so many are left to be written a page at a time */
+function writePending(
   reply: Reply,
   group: StreamGroup,
-  consumer: GroupConsumer,
+  owner: GroupConsumer | undefined,
   count: number,
   many: number,
 ): LongReply | undefined {
-  group.catchUp()
-  reply.map(5)
-  writeField(reply, 'name', consumer.name)
-  writeField(reply, 'seen-time', consumer.seenMs)
-  writeField(reply, 'active-time', consumer.activeMs ?? NEVER)
-  writeField(reply, 'pel-count', consumer.pendingCount)
+  const rows = group.dropped ? 0 : Math.min((owner ?? group).pendingCount, count)
+  const rowWriter = (out: Reply) => (row: Pending) => {
+    out.array(owner === undefined ? 4 : 3)
+    out.streamId(row.id)
+    if (owner === undefined) out.latin1(row.ownerName)
+    out.integer(row.deliveredMs)
+    out.integer(row.deliveries)
+  }
   reply.latin1('pending')
-  const rows = group.dropped ? 0 : Math.min(consumer.pendingCount, count)
   reply.array(rows)
-  if (rows > many && group instanceof ConsumerGroup) {
-    return new ReadReply(group.pendingRead(rows, consumer as Consumer), out => row => writeOwnRow(out, row))
-  }
-  for (const row of firstRows(group, rows, consumer)) writeOwnRow(reply, row)
+  if (rows > many && group instanceof ConsumerGroup)
+    return new ReadReply(group.pendingRead(rows, owner as Consumer | undefined), rowWriter)
+  if (rows === 0) return undefined
+  const all = Iterator.from(group.pendingRange(ID_MIN, ID_MAX, owner))
+  all.take(rows).forEach(rowWriter(reply))
   return undefined
-}
-
-function writeOwnRow(reply: Reply, row: Pending): void {
-  reply.array(3)
-  reply.streamId(row.id)
-  reply.integer(row.deliveredMs)
-  reply.integer(row.deliveries)
-}
-
-/** The first `count`, which are there. */
-function firstRows(group: StreamGroup, count: number, consumer?: GroupConsumer): Pending[] {
-  const rows: Pending[] = []
-  if (count === 0) return rows
-  for (const row of group.pendingRange(ID_MIN, ID_MAX, consumer)) {
-    rows.push(row)
-    if (rows.length === count) break
-  }
-  return rows
 }

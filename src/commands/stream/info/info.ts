@@ -6,7 +6,8 @@ import { streamErrors } from '../../../base/stream-errors.js'
 import { versionNumber } from '../../../base/version.js'
 import type { Reply } from '../../../resp/reply.js'
 import type { GroupConsumer, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
-import { writeField, writeFields } from '../../shared/reply-fields.js'
+import { writeField, writeFields, writeMap } from '../../shared/reply-fields.js'
+import type { ReplyFields } from '../../shared/reply-fields.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineContainer } from '../../shared/container.js'
@@ -47,44 +48,37 @@ function parseFullCount(a: Args): number | undefined {
   return count === 0 ? COUNT_ALL : Math.min(count, COUNT_ALL)
 }
 
-/** The fields that both forms of XINFO STREAM begin with; how many says streamFields(). */
-function writeStreamFields(ctx: CommandContext, stream: StreamValue): void {
-  const { reply } = ctx
-  writeField(reply, 'length', stream.length)
-  writeField(reply, 'radix-tree-keys', stream.nodeCount)
-  writeField(reply, 'radix-tree-nodes', stream.nodeCount + 1)
-  writeField(reply, 'last-generated-id', stream.lastId)
-  writeField(reply, 'max-deleted-entry-id', stream.maxDeletedId)
-  writeField(reply, 'entries-added', stream.entriesAdded)
-  writeField(reply, 'recorded-first-entry-id', stream.firstId)
-  if (showsIdempotence(ctx, stream)) writeIdempotence(ctx, stream)
-}
-
-/** Some clients of earlier versions count the fields, or refuse those that they do not know. */
-function showsIdempotence({ server }: CommandContext, stream: StreamValue): boolean {
-  return stream.usesIdempotence || versionNumber(server.config.values.reportedRedisVersion) >= IDEMPOTENCE_SINCE
-}
-
-function writeIdempotence(ctx: CommandContext, stream: StreamValue): void {
-  const { reply } = ctx
+/** The fields that both forms of XINFO STREAM begin with. */
+function streamFields(ctx: CommandContext, stream: StreamValue): ReplyFields {
+  const fields = {
+    length: stream.length,
+    'radix-tree-keys': stream.nodeCount,
+    'radix-tree-nodes': stream.nodeCount + 1,
+    'last-generated-id': stream.lastId,
+    'max-deleted-entry-id': stream.maxDeletedId,
+    'entries-added': stream.entriesAdded,
+    'recorded-first-entry-id': stream.firstId,
+  }
+  // Some clients of earlier versions count the fields, or refuse those that they do not know.
+  const { reportedRedisVersion } = ctx.server.config.values
+  if (!stream.usesIdempotence && versionNumber(reportedRedisVersion) < IDEMPOTENCE_SINCE) return fields
   const defaults = idempotenceDefaults(ctx)
   const { durationS, sizeMax, producers, ids, added, duplicates } = stream.usesIdempotence
     ? stream.idempotence.figures(ctx.nowMs, defaults)
     : { ...defaults, producers: 0, ids: 0, added: 0, duplicates: 0 }
-  writeField(reply, 'idmp-duration', durationS)
-  writeField(reply, 'idmp-maxsize', sizeMax)
-  writeField(reply, 'pids-tracked', producers)
-  writeField(reply, 'iids-tracked', ids)
-  writeField(reply, 'iids-added', added)
-  writeField(reply, 'iids-duplicates', duplicates)
+  return Object.assign(fields, {
+    'idmp-duration': durationS,
+    'idmp-maxsize': sizeMax,
+    'pids-tracked': producers,
+    'iids-tracked': ids,
+    'iids-added': added,
+    'iids-duplicates': duplicates,
+  })
 }
-
-const streamFields = (ctx: CommandContext, stream: StreamValue): number => (showsIdempotence(ctx, stream) ? 13 : 7)
 
 function writeShort(ctx: CommandContext, stream: StreamValue): void {
   const { reply } = ctx
-  reply.map(streamFields(ctx, stream) + 3)
-  writeStreamFields(ctx, stream)
+  writeMap(reply, streamFields(ctx, stream), 3)
   writeField(reply, 'groups', stream.groupCount)
   reply.latin1('first-entry')
   writeEntry(reply, stream.first())
@@ -93,10 +87,8 @@ function writeShort(ctx: CommandContext, stream: StreamValue): void {
 }
 
 function writeFull(ctx: CommandContext, stream: StreamValue, count: number): void {
-  const { reply } = ctx
   const { streamCapacity } = ctx.server.config.values
-  reply.map(streamFields(ctx, stream) + (streamCapacity ? 3 : 2))
-  writeStreamFields(ctx, stream)
+  writeMap(ctx.reply, streamFields(ctx, stream), streamCapacity ? 3 : 2)
   writeInFull(ctx, stream, count, out => {
     if (streamCapacity) writeCapacity(out, stream)
   })

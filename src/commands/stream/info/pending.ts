@@ -8,6 +8,7 @@ import type { Reply } from '../../../resp/reply.js'
 import type { LongRead } from '../../../types/long-read.js'
 import { ConsumerGroup } from '../../../types/stream/stream-api.js'
 import type { Consumer, StreamGroup, Pending } from '../../../types/stream/stream-api.js'
+import { writeValue } from '../../shared/reply-fields.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { FilteredReply } from '../../shared/filtered-reply.js'
@@ -76,22 +77,10 @@ function writeSummary(ctx: CommandContext, group: StreamGroup): void {
   reply.streamId(first)
   reply.streamId(last)
   // As they are now: together they make up the count.
-  const owners: Owner[] = []
-  for (const { name, pendingCount } of group.owners()) owners.push({ name, pendingCount })
+  const owners = group.owners().map(({ name, pendingCount }) => [name, String(pendingCount)])
   reply.array(owners.length)
-  if (owners.length > LISTED_AT_ONCE && ctx.mayStream) return ctx.stream(new ListedReply(owners, writeOwner))
-  for (const owner of owners) writeOwner(reply, owner)
-}
-
-interface Owner {
-  readonly name: string
-  readonly pendingCount: number
-}
-
-function writeOwner(reply: Reply, { name, pendingCount }: Owner): void {
-  reply.array(2)
-  reply.latin1(name)
-  reply.latin1(String(pendingCount))
+  if (owners.length > LISTED_AT_ONCE && ctx.mayStream) return ctx.stream(new ListedReply(owners, writeValue))
+  for (const owner of owners) writeValue(reply, owner)
 }
 
 function writeRows(ctx: CommandContext, group: StreamGroup, options: PendingOptions): void {
@@ -161,12 +150,6 @@ function writeRow(reply: Reply, row: Pending, nowMs: number): void {
   reply.integer(row.deliveries)
 }
 
-function runPending(ctx: CommandContext, options: PendingOptions): void {
-  const { group } = groupAt(ctx, options.key, options.group)
-  if (options.summary) writeSummary(ctx, group)
-  else writeRows(ctx, group, options)
-}
-
 export const xpending = defineStreamCommand<PendingOptions>({
   name: 'xpending',
   arity: -3,
@@ -176,5 +159,9 @@ export const xpending = defineStreamCommand<PendingOptions>({
   complexity: 'O(log N) to find the start, then O(1) per entry; O(C) in the owners for the summary',
   tips: ['nondeterministic_output'],
   parse: parsePending,
-  run: runPending,
+  run(ctx, options) {
+    const { group } = groupAt(ctx, options.key, options.group)
+    if (options.summary) writeSummary(ctx, group)
+    else writeRows(ctx, group, options)
+  },
 })

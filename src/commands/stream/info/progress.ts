@@ -38,6 +38,5 @@ export function writeAges(reply: Reply, group: StreamGroup, { nowMs }: InfoFacts
 }
 
 function oldestDeliveryMs(group: StreamGroup): number | undefined {
-  for (const row of group.oldestUnheld(Number.MAX_SAFE_INTEGER)) if (row.owner !== undefined) return row.deliveredMs
-  return undefined
+  return Iterator.from(group.oldestUnheld(Number.MAX_SAFE_INTEGER)).find(row => row.owner !== undefined)?.deliveredMs
 }

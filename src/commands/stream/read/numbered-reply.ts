@@ -1,7 +1,7 @@
 // The option WITHDELIVERY of group reads: each entry is followed by the number of its delivery and by flags.
 
 import type { Reply } from '../../../resp/reply.js'
-import { endOfEntry, STORED_HEAD_BYTES } from '../../../types/stream/entries/entry-run.js'
+import { countEntries, endOfEntry, STORED_HEAD_BYTES } from '../../../types/stream/entries/entry-run.js'
 import type { Count, Stream, WireSlice } from '../../../types/stream/stream-api.js'
 import { ReadReply } from '../../shared/long-reply.js'
 import type { LongReply } from '../../shared/long-reply.js'
@@ -37,7 +37,7 @@ export class NumberedReply extends EntriesReply {
   }
 
   override write(reply: Reply): void {
-    reply.array(this.count)
+    reply.array(countEntries(this.slices))
     for (const slice of this.slices) {
       if (slice.entries > 1) writeFirstAttempts(reply, slice)
       else writeNumbered(reply, slice.bytes, slice.from, slice.to, this.attempts.get(slice))

@@ -3,8 +3,10 @@
 
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
-import { ID_MIN } from '../../../base/stream-id.js'
+import { ID_MIN, previousId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { firstIdOf } from '../../../types/stream/entries/entry-run.js'
+import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
 import { COUNT_ALL, idAt, takeCount } from '../arguments.js'
 import { ReadBudget } from './budget.js'
@@ -88,8 +90,7 @@ export function parseRead(a: Args, grouped: boolean): ReadOptions {
       if (grouped && !groupGiven) throw new ReplyError(streamErrors.groupMissing)
       return options
     } else if (hasValue && a.take('COUNT')) {
-      const count = takeCount(a)
-      options.count = count === 0 ? COUNT_ALL : count
+      options.count = takeCount(a) || COUNT_ALL
     } else if (hasValue && a.take('BLOCK')) {
       options.blockMs = takeTimeoutMs(a)
     } else if (hasValue && takeNewerOption(a, options, grouped)) {
@@ -170,4 +171,18 @@ export function takeReadId(a: Args): StreamId {
     if (sign === PLUS) return ID_LAST
   }
   return idAt(request, i) ?? ID_MALFORMED
+}
+
+/** For a read without a group. @throws ReplyError unless it is an ID, '$' or '+' */
+export function requireReadId(id: StreamId): StreamId {
+  if (id === ID_NEW) throw new ReplyError(streamErrors.newInRead)
+  if (id === ID_MALFORMED) throw new ReplyError(streamErrors.invalidId)
+  return id
+}
+
+/** The ID after which such a read begins, now that the stream is known. */
+export function positionOf(stream: StreamValue | undefined, id: StreamId): StreamId {
+  if (id !== ID_DOLLAR && id !== ID_LAST) return id
+  const last = id === ID_LAST ? stream?.last() : undefined
+  return last === undefined ? (stream?.lastId ?? ID_MIN) : previousId(firstIdOf(last))!
 }

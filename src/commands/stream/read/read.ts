@@ -10,8 +10,9 @@ import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { LONG_REPLY_BYTES } from '../../shared/long-reply.js'
 import { defineStreamCommand, Flag, keysAt } from '../../table/spec.js'
+import type { CommandSpec } from '../../table/spec.js'
 import { COUNT_ALL, endAt, startAt, takeCount } from '../arguments.js'
-import { streamAt } from '../lookup.js'
+import { streamAt, streamOf } from '../lookup.js'
 import { entriesReply, writeEntries, rangeReply } from './replies.js'
 import type { RankRange } from './replies.js'
 import { atOnceBytesMax, requireRangeFits } from './reply-size.js'
@@ -77,13 +78,6 @@ function parseRange(a: Args, reverse: boolean): RangeOptions {
   return { key, start, end, count }
 }
 
-function runRange(ctx: CommandContext, options: RangeOptions, reverse: boolean): void {
-  const stream = streamAt(ctx, options.key)
-  if (stream === undefined) return ctx.reply.array(0)
-  if (options.count === 0) return ctx.reply.nullArray()
-  replyRange(ctx, stream, options, options.count, reverse)
-}
-
 /** Writes up to `count` entries as an array. Call last: it may stream the reply or suspend the command. */
 export function replyRange(
   ctx: CommandContext,
@@ -109,30 +103,32 @@ export function replyRange(
 }
 
 export function preloadRangeOf(db: Database, key: string, start: StreamId, end: StreamId, count: number): void {
-  const entry = db.findEvenExpired(key)
-  if (entry?.type === 'stream') preloadRange(entry.value as StreamValue, start, end, count)
+  const stream = streamOf(db.findEvenExpired(key))
+  if (stream !== undefined) preloadRange(stream, start, end, count)
 }
 
-export const xrange = defineStreamCommand<RangeOptions>({
-  name: 'xrange',
-  arity: -4,
-  flags: Flag.ReadOnly,
-  keys: keysAt(['RO', 'access'], 1),
-  summary: 'Entries between two IDs, ascending.',
-  complexity: 'O(log N) to find the start, then a copy of the bytes of the entries',
-  parse: a => parseRange(a, false),
-  preload: (db, { key, start, end, count }) => preloadRangeOf(db, key, start, end, count),
-  run: (ctx, options) => runRange(ctx, options, false),
-})
+function rangeCommand(name: string, summary: string, reverse: boolean): CommandSpec<never> {
+  return defineStreamCommand<RangeOptions>({
+    name,
+    arity: -4,
+    flags: Flag.ReadOnly,
+    keys: keysAt(['RO', 'access'], 1),
+    summary,
+    complexity: 'O(log N) to find the start, then a copy of the bytes of the entries',
+    parse: a => parseRange(a, reverse),
+    preload: (db, { key, start, end, count }) => preloadRangeOf(db, key, start, end, reverse ? -count : count),
+    run(ctx, options) {
+      const stream = streamAt(ctx, options.key)
+      if (stream === undefined) return ctx.reply.array(0)
+      if (options.count === 0) return ctx.reply.nullArray()
+      replyRange(ctx, stream, options, options.count, reverse)
+    },
+  })
+}
 
-export const xrevrange = defineStreamCommand<RangeOptions>({
-  name: 'xrevrange',
-  arity: -4,
-  flags: Flag.ReadOnly,
-  keys: keysAt(['RO', 'access'], 1),
-  summary: 'Entries between two IDs, descending; the higher ID comes first.',
-  complexity: 'O(log N) to find the start, then a copy of the bytes of the entries',
-  parse: a => parseRange(a, true),
-  preload: (db, { key, start, end, count }) => preloadRangeOf(db, key, start, end, -count),
-  run: (ctx, options) => runRange(ctx, options, true),
-})
+export const xrange = rangeCommand('xrange', 'Entries between two IDs, ascending.', false)
+export const xrevrange = rangeCommand(
+  'xrevrange',
+  'Entries between two IDs, descending; the higher ID comes first.',
+  true,
+)

@@ -4,6 +4,7 @@ import { pooledOf } from '../../../base/buffer-pool.js'
 import { NO_COST } from '../../../base/read-cost.js'
 import type { ReadCost } from '../../../base/read-cost.js'
 import type { Reply } from '../../../resp/reply.js'
+import { countEntries } from '../../../types/stream/entries/entry-run.js'
 import type { Stream, WireSlice } from '../../../types/stream/stream-api.js'
 import { JoinedReply, LONG_REPLY_BYTES, ReadReply, ShortReply } from '../../shared/long-reply.js'
 import type { LongReply } from '../../shared/long-reply.js'
@@ -20,7 +21,8 @@ export function entriesReply(stream: Stream, { from, to }: RankRange, reverse = 
   return new ReadReply(stream.entries.longRead(from, to, reverse), reply => run => write(reply, run), true)
 }
 
-const bytesIn = (slices: readonly WireSlice[]): number => slices.reduce((sum, { from, to }) => sum + to - from, 0)
+export const bytesIn = (slices: readonly WireSlice[]): number =>
+  slices.reduce((sum, { from, to }) => sum + to - from, 0)
 
 /** Entries that a command has read, and whose buffers it keeps until they are sent. */
 class HeldReply implements LongReply {
@@ -59,10 +61,8 @@ export function rangeReply(ctx: CommandContext, key: string, slices: readonly Wi
 
 /** Writes an array of stored entries. @param reverse the entries of each slice are written from the last */
 export function writeEntries(reply: Reply, slices: readonly WireSlice[], reverse = false): void {
-  let entries = 0
-  for (let i = 0; i < slices.length; i++) entries += slices[i].entries
   if (slices.length > 1) reply.expect?.(slices)
-  reply.array(entries)
+  reply.array(countEntries(slices))
   for (let i = 0; i < slices.length; i++) (reverse ? writeReversed : writeSlice)(reply, slices[i])
 }
 
@@ -83,7 +83,7 @@ function writeReversed(reply: Reply, slice: WireSlice): void {
 /** Writes a stored entry, or the bulk null for none. */
 export function writeEntry(reply: Reply, slice: WireSlice | undefined): void {
   if (slice === undefined) reply.nullBulk()
-  else reply.wire(slice.bytes, slice.from, slice.to)
+  else writeSlice(reply, slice)
 }
 
 /** What one stream gives to the reply of XREAD or XREADGROUP. */
@@ -134,15 +134,9 @@ export class EntriesReply implements StreamReply {
     readonly rest: LongReply | undefined = undefined,
   ) {}
 
-  get count(): number {
-    let entries = 0
-    for (let i = 0; i < this.slices.length; i++) entries += this.slices[i].entries
-    return entries
-  }
-
   write(reply: Reply): void {
     if (this.rest === undefined) writeEntries(reply, this.slices)
-    else reply.array(this.count)
+    else reply.array(countEntries(this.slices))
   }
 }
 
@@ -152,23 +146,11 @@ export function closeReplies(replies: readonly StreamReply[]): void {
 }
 
 /** The entries of one stream, to be sent as the client takes them. */
-export class LongEntriesReply implements StreamReply {
-  readonly rest: LongReply
+export function streamedReply(key: string, count: number, rest?: LongReply): StreamReply {
+  return { key, rest, write: reply => reply.array(count) }
+}
 
-  constructor(
-    readonly key: string,
-    stream: Stream,
-    readonly range: RankRange,
-    replyOf = entriesReply,
-  ) {
-    this.rest = replyOf(stream, range)
-  }
-
-  get count(): number {
-    return this.range.to - this.range.from
-  }
-
-  write(reply: Reply): void {
-    reply.array(this.count)
-  }
+/** As streamedReply(), for a range. */
+export function longEntriesReply(key: string, stream: Stream, range: RankRange, replyOf = entriesReply): StreamReply {
+  return streamedReply(key, range.to - range.from, replyOf(stream, range))
 }

@@ -55,7 +55,7 @@ export function requireRangeFits(
   const [first, heapBytesEach] = reverse ? [end, SLICE_BYTES] : [start, 0]
   const bytesMax = stream.entryBytes <= SMALL_STREAM_BYTES ? stream.entryBytes : stream.bytesFrom(first, count, reverse)
   if (bytesMax + Math.min(count, stream.length) * heapBytesEach <= UNCHECKED_BYTES) return
-  const entries = Math.min(count, stream.length - stream.rank(start) - countAfter(stream, end))
+  const entries = Math.min(count, stream.length - stream.rank(start) - stream.countAfter(end))
   if (!buffersFit(stream.bytesFrom(first, entries, reverse)) || !fitsInHeap(entries * heapBytesEach))
     throw new ReplyError(replyErrors.noMemory)
 }
@@ -147,9 +147,8 @@ function bytesOf(source: Source, options: ReadOptions, count: number): number {
     return options.claimIdleMs === undefined ? unread : Math.max(unread, mean)
   }
   if (!(stream instanceof Stream)) return mean
-  const ids: StreamId[] = []
-  for (const row of group.pendingRange(nextId(id)!, ID_MAX, group.consumer(options.consumer)))
-    if (ids.push(row.id) >= count) break
+  const rows = group.pendingRange(nextId(id)!, ID_MAX, group.consumer(options.consumer))
+  const ids = Array.from(Iterator.from(rows).take(count), row => row.id)
   const { entryBytes, pageBytes } = stream.entries.list(ids)
   return Math.max(entryBytes, pageBytes)
 }
@@ -160,11 +159,11 @@ function isStreamed(source: Source): boolean {
 }
 
 function countOf(source: Source, options: ReadOptions, nowMs: number, max: number): number {
-  if ('after' in source) return Math.min(countAfter(source.stream, source.after), max)
+  if ('after' in source) return Math.min(source.stream?.countAfter(source.after) ?? 0, max)
   const { stream, group, id } = source
   if (id === ID_NEW) {
     const { claimIdleMs } = options
-    const unread = countAfter(stream, group.lastDeliveredId)
+    const unread = stream.countAfter(group.lastDeliveredId)
     if (claimIdleMs === undefined || stream.length === 0) return Math.min(unread, max)
     const idle = group.pendingIdleRange(stream.firstId, ID_MAX, nowMs - claimIdleMs)
     return Math.min(countUpTo(idle, Math.min(max, itemsThatFit(CHANGED_ROW_BYTES) + 1)) + unread, max)
@@ -177,15 +176,8 @@ function countOf(source: Source, options: ReadOptions, nowMs: number, max: numbe
 }
 
 function countUpTo(items: Iterable<unknown>, max: number): number {
-  const iterator = items[Symbol.iterator]()
-  let count = 0
-  while (count < max && iterator.next().done !== true) count++
-  return count
-}
-
-function countAfter(stream: StreamValue | undefined, id: StreamId): number {
-  const next = nextId(id)
-  return stream === undefined || next === undefined ? 0 : stream.length - stream.rank(next)
+  const taken = Iterator.from(items).take(max)
+  return taken.reduce<number>(count => count + 1, 0)
 }
 
 function meanBytes({ entryBytes, length }: StreamValue): number {

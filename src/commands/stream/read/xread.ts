@@ -1,34 +1,30 @@
 // XREAD, and its wait for new entries.
 
-import { ReplyError } from '../../../base/errors.js'
-import { streamErrors } from '../../../base/stream-errors.js'
-import { compareIds, equalIds, ID_MAX, ID_MIN, nextId, previousId } from '../../../base/stream-id.js'
+import { compareIds, equalIds, ID_MAX, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Database } from '../../../keyspace/keyspace.js'
 import type { Reply } from '../../../resp/reply.js'
-import { firstIdOf } from '../../../types/stream/entries/entry-run.js'
 import { Stream } from '../../../types/stream/stream-api.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext, SharedResult, Wait } from '../../table/context.js'
 import { defineStreamCommand, Flag } from '../../table/spec.js'
 import { streamAt, streamIfAny } from '../lookup.js'
-import { BLOCK_NOT, budgetOf, ID_DOLLAR, ID_LAST, ID_MALFORMED, ID_NEW, parseRead } from './options.js'
+import {
+  BLOCK_NOT,
+  budgetOf,
+  ID_DOLLAR,
+  ID_LAST,
+  ID_MALFORMED,
+  ID_NEW,
+  parseRead,
+  positionOf,
+  requireReadId,
+} from './options.js'
 import type { ReadOptions } from './options.js'
-import { closeReplies, EntriesReply, LongEntriesReply, writeStreamReplies, rangeReply } from './replies.js'
+import { closeReplies, EntriesReply, longEntriesReply, writeStreamReplies, rangeReply } from './replies.js'
 import type { StreamReply } from './replies.js'
 import { atOnceBytesMax, requireReadFits } from './reply-size.js'
 import { preloadRangeOf, rangeOf } from './read.js'
-
-/** The ID after which a stream is read, now that the stream is known. @throws ReplyError */
-function readAfter(stream: StreamValue | undefined, id: StreamId): StreamId {
-  if (id === ID_DOLLAR) return stream === undefined ? ID_MIN : stream.lastId
-  if (id === ID_NEW) throw new ReplyError(streamErrors.newInRead)
-  if (id === ID_MALFORMED) throw new ReplyError(streamErrors.invalidId)
-  if (id !== ID_LAST) return id
-  const last = stream?.last()
-  if (last === undefined) return stream === undefined ? ID_MIN : stream.lastId
-  return previousId(firstIdOf(last))!
-}
 
 interface ReadSource {
   readonly key: string
@@ -38,7 +34,7 @@ interface ReadSource {
 
 /** @throws ReplyError when `id` is none for XREAD */
 function sourceOf(key: string, stream: StreamValue | undefined, id: StreamId): ReadSource {
-  return { key, stream, after: readAfter(stream, id) }
+  return { key, stream, after: positionOf(stream, requireReadId(id)) }
 }
 
 /** Replies with the entries that were found. False when no stream has any. */
@@ -71,7 +67,7 @@ function findEntries(
           ? stream.readRange({ start, end: ID_MAX, count, reverse: false, bytesMax })
           : budget.read(stream, start, count)
       if (found === undefined)
-        replies.push(new LongEntriesReply(key, stream as Stream, rangeOf(stream, start, ID_MAX, count, false)))
+        replies.push(longEntriesReply(key, stream as Stream, rangeOf(stream, start, ID_MAX, count, false)))
       else if (!Array.isArray(found)) missed.push(found)
       else if (found.length > 0)
         replies.push(budget === undefined ? rangeReply(ctx, key, found) : new EntriesReply(key, found))
@@ -106,13 +102,15 @@ class ReadWait implements Wait {
   readonly kind = 'stream'
   readonly keys: readonly string[]
   readonly timeoutMs: number
+  readonly after: readonly StreamId[]
   #served = 0
   #positions: Map<string, StreamId[]> | undefined
 
   constructor(
     readonly options: ReadOptions,
-    readonly after: readonly StreamId[],
+    sources: readonly ReadSource[],
   ) {
+    this.after = sources.map(source => source.after)
     this.keys = options.keys.length === 1 ? options.keys : [...new Set(options.keys)]
     this.timeoutMs = options.blockMs
   }
@@ -138,10 +136,7 @@ class ReadWait implements Wait {
   #positionsIn(key: string): readonly StreamId[] {
     const { keys } = this.options
     if (this.#served++ === 0) return this.after.filter((_, i) => keys[i] === key)
-    if (this.#positions === undefined) {
-      const positions = (this.#positions = new Map(this.keys.map(name => [name, [] as StreamId[]])))
-      keys.forEach((name, i) => positions.get(name)!.push(this.after[i]))
-    }
+    this.#positions ??= Map.groupBy(this.after, (_, i) => keys[i])
     return this.#positions.get(key)!
   }
 
@@ -175,11 +170,6 @@ export const xread = defineStreamCommand<ReadOptions>({
     const sources = keys.map((key, i) => sourceOf(key, streamAt(ctx, key), ids[i]))
     if (answer(ctx, findEntries(ctx, sources, options))) return
     if (options.blockMs === BLOCK_NOT || !ctx.mayBlock) return ctx.reply.nullArray()
-    ctx.block(
-      new ReadWait(
-        options,
-        sources.map(source => source.after),
-      ),
-    )
+    ctx.block(new ReadWait(options, sources))
   },
 })

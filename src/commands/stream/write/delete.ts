@@ -9,6 +9,7 @@ import type { StreamId } from '../../../base/stream-id.js'
 import { dropReferences, eachAmong, eachOnce, referencedAmong } from '../../../types/stream/stream-api.js'
 import type { ReferencePolicy, StreamValue } from '../../../types/stream/stream-api.js'
 import { hasChunks, preloadDeletion, preloadPending } from '../../../types/stream/preload.js'
+import { writeValue } from '../../shared/reply-fields.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineStreamCommand, Flag, keysAt } from '../../table/spec.js'
@@ -17,7 +18,7 @@ import { extensionOf } from '../extension.js'
 import { acknowledge } from '../groups/ack.js'
 import { openGroup } from '../groups/preload.js'
 import { noteRemoval } from '../forms.js'
-import { streamToWrite } from '../lookup.js'
+import { streamOf, streamToWrite } from '../lookup.js'
 import type { FoundGroup } from '../target.js'
 import { idsOfBlock, takeIdBlock, takePolicy } from './reference-policy.js'
 import type { IdBlock } from './reference-policy.js'
@@ -89,11 +90,6 @@ function countDeleted(answers: readonly number[]): number {
   return answers.reduce((count, answer) => count + Number(answer === ANSWER.deleted), 0)
 }
 
-function writeAnswers(ctx: CommandContext, answers: readonly number[]): void {
-  ctx.reply.array(answers.length)
-  for (const answer of answers) ctx.reply.integer(answer)
-}
-
 const allAbsent = (count: number): number[] => Array<number>(count).fill(ANSWER.absent)
 
 export const xdel = defineStreamCommand({
@@ -105,8 +101,8 @@ export const xdel = defineStreamCommand({
   complexity: 'O(log N) per ID',
   parse: a => ({ key: a.key(), ids: tryParse(a, takeIds) }),
   preload(db, options) {
-    const entry = db.findEvenExpired(options.key)
-    if (entry?.type === 'stream') preloadDeletion(entry.value as StreamValue, unwrap(options.ids), 'keep')
+    const stream = streamOf(db.findEvenExpired(options.key))
+    if (stream !== undefined) preloadDeletion(stream, unwrap(options.ids), 'keep')
   },
   run(ctx, options) {
     const stream = streamToWrite(ctx, options.key)
@@ -134,9 +130,9 @@ export const xdelex = defineStreamCommand<DeleteOptions>({
   run(ctx, { key, deletion }) {
     const stream = streamToWrite(ctx, key)
     const { policy, count, ids } = unwrap(deletion)
-    if (stream === undefined) return writeAnswers(ctx, allAbsent(count))
+    if (stream === undefined) return writeValue(ctx.reply, allAbsent(count))
     preloadDeletion(stream, unwrap(ids), policy)
-    writeAnswers(ctx, deleteEntries(ctx, key, stream, unwrap(ids), policy))
+    writeValue(ctx.reply, deleteEntries(ctx, key, stream, unwrap(ids), policy))
   },
 })
 
@@ -167,7 +163,7 @@ export const xackdel = defineStreamCommand<AckDeleteOptions>({
     const { policy, count, ids: given } = unwrap(deletion)
     const group = stream?.group(name)
     const answers = allAbsent(count)
-    if (stream === undefined || group === undefined) return writeAnswers(ctx, answers)
+    if (stream === undefined || group === undefined) return writeValue(ctx.reply, answers)
     const ids = unwrap(given)
     preloadAckDelete({ stream, group }, unwrap(deletion))
     // All reads come before the acknowledgement, because among very many groups the command yields and is retried.
@@ -185,6 +181,6 @@ export const xackdel = defineStreamCommand<AckDeleteOptions>({
       for (const [k, i] of acked.entries()) answers[i] = deleted[k] === ANSWER.absent ? ANSWER.deleted : deleted[k]
       return countDeleted(deleted)
     })
-    writeAnswers(ctx, answers)
+    writeValue(ctx.reply, answers)
   },
 })

@@ -5,7 +5,7 @@
 import { TIMESTAMP_MIN_MS } from 'millrace-client/shared/clock'
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
-import { compareIds, formatId, idOf } from '../../../base/stream-id.js'
+import { compareIds, formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { xxh3 } from '../../../base/xxh3.js'
 import type { Request } from '../../../resp/request.js'
@@ -126,7 +126,8 @@ function runRecord(ctx: CommandContext, { key, producer, idempotentId, id }: Rec
   if (known !== undefined && compareIds(known, id) !== 0) throw new ReplyError(streamErrors.recordDiffers)
   ctx.reply.ok()
   if (known !== undefined) return
-  const addedMs = addedMsOf(id, ctx.nowMs)
+  // When the entry was added, as far as its ID tells.
+  const addedMs = Math.min(id.msHi * 2 ** 32 + id.msLo, ctx.nowMs)
   const limits = stream.idempotence.limits ?? idempotenceDefaults(ctx)
   if (addedMs >= TIMESTAMP_MIN_MS || ctx.replaying) {
     stream.idempotence.add(producer, digest, id, addedMs, limits)
@@ -136,12 +137,6 @@ function runRecord(ctx: CommandContext, { key, producer, idempotentId, id }: Rec
   inPages(ctx, key, stream).idempotence.add(producer, digest, id, ctx.nowMs, limits)
   ctx.effect('XCFGSET', key, 'IDMP-DURATION', limits.durationS, 'IDMP-MAXSIZE', limits.sizeMax)
   ctx.effect('XIMPORT', key, 'PRODUCER', producer, digest, formatId(id), ctx.nowMs)
-}
-
-/** When an entry was added, as far as its ID tells: not later than now. */
-function addedMsOf(id: StreamId, nowMs: number): number {
-  const now = idOf(nowMs)
-  return compareIds(id, now) < 0 ? id.msHi * 2 ** 32 + id.msLo : nowMs
 }
 
 export const xidmprecord = defineStreamCommand<RecordOptions>({

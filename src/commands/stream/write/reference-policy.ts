@@ -4,7 +4,7 @@ import { ReplyError } from '../../../base/errors.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { ReferencePolicy } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
-import { takeId } from '../arguments.js'
+import { takeIds } from '../arguments.js'
 
 /** Takes the next argument if it is one of the three words. */
 export function takePolicy(a: Args): ReferencePolicy | undefined {
@@ -37,7 +37,5 @@ export function takeIdBlock(a: Args, errors: { notPositive: string; mismatch: st
 /** Its IDs, which Redis reads when all other arguments are right. @throws ReplyError */
 export function idsOfBlock(a: Args, { from, count }: IdBlock): StreamId[] {
   a.at = from
-  const ids: StreamId[] = []
-  for (let i = 0; i < count; i++) ids.push(takeId(a))
-  return ids
+  return takeIds(a, count)
 }

@@ -10,6 +10,7 @@ import { hasChunks, mayBeCold, preloadDeletion, preloadTrimWithReferences } from
 import { findUnreferenced, trimUnreferenced, trimWithReferences } from '../../../types/stream/stream-api.js'
 import type { NodeLimits, ReferencePolicy, SearchRange, StreamValue } from '../../../types/stream/stream-api.js'
 import type { Trim, Trimmable } from '../../../types/stream/stream-api.js'
+import { countWanted } from '../../../types/stream/trim/trim.js'
 import type { Args } from '../../table/args.js'
 import { COUNT_ALL, takeId } from '../arguments.js'
 import { takePolicy } from './reference-policy.js'
@@ -21,7 +22,8 @@ const LIMIT_DEFAULT_MAX = 1_000_000
 const LIMIT_ABSENT = -1
 
 export class TrimClause {
-  #removed = 0
+  /** Earlier steps have removed so many entries, which count towards LIMIT. */
+  removedEarlier = 0
   #by: 'none' | 'maxlen' | 'minid' = 'none'
   #length = 0
   #id: StreamId = ID_MIN
@@ -41,7 +43,7 @@ export class TrimClause {
 
   /** Takes the next argument and its value if it is an option of the clause. @throws ReplyError */
   take(a: Args): boolean {
-    if (this.#takePolicy(a)) return true
+    if (this.#policy === undefined && (this.#policy = takePolicy(a)) !== undefined) return true
     if (a.remaining < 2) return false
     if (a.take('MAXLEN')) {
       this.#takeStrategy(a)
@@ -63,12 +65,6 @@ export class TrimClause {
     return true
   }
 
-  #takePolicy(a: Args): boolean {
-    if (this.#policy !== undefined) return false
-    this.#policy = takePolicy(a)
-    return this.#policy !== undefined
-  }
-
   #takeStrategy(a: Args): void {
     if (this.#by !== 'none') throw new ReplyError(streamErrors.twoStrategies)
     if (a.remaining < 2) return
@@ -85,17 +81,10 @@ export class TrimClause {
     if (this.#limit !== LIMIT_ABSENT && !this.#approximate) throw new ReplyError(streamErrors.limitWithoutTilde)
   }
 
-  /** Earlier steps have removed so many entries, which count towards LIMIT. */
-  discount(removed: number): void {
-    this.#removed = removed
-  }
-
   /** How many entries a DELREF trim removes once `added` more are there; 0 for other trims, and without groups. */
   droppedCount(stream: StreamValue, limits: NodeLimits, added: number): number {
     if (this.#policy !== 'drop' || this.#by === 'none' || stream.groupCount === 0) return 0
-    const { limit } = this.trim(limits)
-    const wanted = this.#by === 'maxlen' ? stream.length + added - this.#length : stream.rank(this.#id)
-    return Math.min(wanted, limit > 0 ? limit : Infinity)
+    return countWanted(stream, this.trim(limits), added)
   }
 
   /**
@@ -134,7 +123,7 @@ export class TrimClause {
   trim(limits: NodeLimits): Trim {
     const approximate = this.#approximate
     const whole = !approximate ? 0 : this.#limit === LIMIT_ABSENT ? defaultLimit(limits) : this.#limit
-    const limit = whole === 0 ? 0 : Math.max(whole - this.#removed, 1)
+    const limit = whole === 0 ? 0 : Math.max(whole - this.removedEarlier, 1)
     return this.#by === 'maxlen'
       ? { by: 'maxlen', length: this.#length, approximate, limit }
       : { by: 'minid', id: this.#id, approximate, limit }

@@ -52,7 +52,7 @@ function removedEarlier(ctx: CommandContext): number {
 function planTrim(ctx: CommandContext, trim: TrimClause, stream: StreamValue, added: number): Trimmable | undefined {
   const limits = nodeLimits(ctx)
   const { removed, from: searchFrom } = (ctx.progress ?? NO_PROGRESS) as Progress
-  trim.discount(removed)
+  trim.removedEarlier = removed
   if (trim.policy === 'drop') {
     const step = stepEntries(ctx)
     const count = trim.droppedCount(stream, limits, added)

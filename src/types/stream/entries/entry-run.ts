@@ -43,6 +43,12 @@ export function fieldsOfEntry(bytes: Buffer, at: number): { pairs: number; field
   return { pairs: cursor.header() / 2, fieldsFrom: cursor.at }
 }
 
+export function countEntries(slices: readonly WireSlice[]): number {
+  let entries = 0
+  for (let i = 0; i < slices.length; i++) entries += slices[i].entries
+  return entries
+}
+
 export function eachEntry(run: EncodedEntries, visit: VisitEntry): void {
   for (let i = 0; i < run.count; i++) {
     const { pairs, fieldsFrom } = fieldsOfEntry(run.bytes, run.startOf(i))

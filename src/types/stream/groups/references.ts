@@ -4,6 +4,7 @@
 
 import { compareIds, equalIds, ID_MAX, ID_MIN, nextId, previousId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { countWanted } from '../trim/trim.js'
 import type { DroppedReferences } from './dropped-references.js'
 import { ascending } from '../id-order.js'
 import type { StreamValue } from '../stream-value.js'
@@ -50,8 +51,7 @@ export function dropReferences(stream: StreamValue, ids: readonly StreamId[]): n
  * References to entries that were gone before stay: XAUTOCLAIM has yet to tell of them. Returns how many entries went.
  */
 export function trimWithReferences(stream: StreamValue, trim: Trim): number {
-  const wanted = trim.by === 'maxlen' ? Math.max(stream.length - trim.length, 0) : stream.rank(trim.id)
-  const count = trim.limit > 0 ? Math.min(wanted, trim.limit) : wanted
+  const count = countWanted(stream, trim)
   let left = count
   while (left > 0 && stream.groupCount > 0 && compareIds(stream.firstId, stream.maxDeletedId) <= 0) {
     const ids = stream.idsIn(stream.firstId, ID_MAX, Math.min(left, CHUNK_ENTRIES))

@@ -20,3 +20,9 @@ export interface TrimPlan {
   /** Live entries of all those nodes. */
   entries: number
 }
+
+/** How many entries `trim` asks for once `added` more are there, if it goes entry by entry. */
+export function countWanted(stream: { length: number; rank(id: StreamId): number }, trim: Trim, added = 0): number {
+  const wanted = trim.by === 'maxlen' ? Math.max(stream.length + added - trim.length, 0) : stream.rank(trim.id)
+  return trim.limit > 0 ? Math.min(wanted, trim.limit) : wanted
+}
