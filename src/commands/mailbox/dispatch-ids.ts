@@ -6,11 +6,11 @@
 import type { HashValue } from '../../types/hash/hash-value.js'
 import type { ZsetValue } from '../../types/zset/zset-value.js'
 import { hashToWrite } from '../hash/hash-store.js'
+import { setFields } from '../shared/set-fields.js'
 import type { CommandContext } from '../table/context.js'
 import { zsetToWrite } from '../zset/zset-store.js'
 import { NO_OFFSET } from './mailbox-arguments.js'
 import { textOf } from './mailbox-state.js'
-import { setShardFields } from './shard-fields.js'
 
 export interface ShardKeys {
   readonly watermarks: string
@@ -61,8 +61,7 @@ export class DispatchIds {
   /** @param offsets the log offset of each id, in decimal */
   add(offsets: ReadonlyMap<string, string>, epoch: number): void {
     if (offsets.size === 0) return
-    if (!this.#hasPeriods)
-      setShardFields(this.#ctx, this.#keys.periods, Object.entries({ current: '0', epoch: `${epoch}` }))
-    setShardFields(this.#ctx, this.#keys.ids[this.#current], offsets)
+    if (!this.#hasPeriods) setFields(this.#ctx, this.#keys.periods, ['current', 'epoch'], ['0', `${epoch}`])
+    setFields(this.#ctx, this.#keys.ids[this.#current], [...offsets.keys()], [...offsets.values()])
   }
 }

@@ -4,6 +4,8 @@
 import { assert } from '../../base/assert.js'
 import { ReplyError } from '../../base/errors.js'
 import type { ReadableHash } from '../../types/hash/unexpired-hash.js'
+import { setFields } from '../shared/set-fields.js'
+import type { CommandContext } from '../table/context.js'
 import { NO_OFFSET } from './mailbox-arguments.js'
 import { numberAt, textOf } from './mailbox-state.js'
 
@@ -58,18 +60,15 @@ export class Watermarks {
     return blob.length === LANE.BYTES || blob.endsWith(blob.slice(0, -LANE.BYTES))
   }
 
-  /** The fields to write when uniform lanes advance over the log records from offset `first` to `last`. */
-  fieldsAfter(first: number, last: number): [field: string, value: string][] {
+  /** Stores that uniform lanes have advanced over the log records from offset `first` to `last`. */
+  advance(ctx: CommandContext, key: string, first: number, last: number): void {
     assert(this.isUniform && first > this.offsetOf(0), 'all lanes advance from one watermark')
     const floor = this.offsetOf(0) === NO_OFFSET ? first : numberAt(this.#blob, LANE.FLOOR)
     record[LANE.PRESENCE] = 1
     record.writeUIntBE(last, LANE.W, OFFSET_BYTES)
     record.writeUIntBE(floor, LANE.FLOOR, OFFSET_BYTES)
     record.writeUIntBE(last, LANE.RECOMPUTED, OFFSET_BYTES)
-    return [
-      ['wm_layout', 'packed-v2'],
-      ['wm_blob', record.latin1Slice()],
-    ]
+    setFields(ctx, key, ['wm_layout', 'wm_blob'], ['packed-v2', record.latin1Slice()])
   }
 }
 

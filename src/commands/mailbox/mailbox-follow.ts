@@ -36,13 +36,7 @@ import type { Place } from './mailbox-arguments.js'
 import { pageOf } from './mailbox-read.js'
 import { Mailbox, preloadMailbox } from './mailbox.js'
 
-interface Request {
-  readonly watermarksKey: string
-  readonly epoch: number
-  readonly clientId: number | undefined
-  readonly aheadS: number
-  readonly positions: readonly (Place & { readonly lane: number; readonly after: number })[]
-}
+type Request = ReturnType<typeof parse>
 
 /** @throws ReplyError unless the shard is in this epoch */
 function watermarksOf(ctx: CommandContext, key: string, epoch: number): Watermarks {
@@ -212,7 +206,7 @@ class MailboxTurn implements Turn {
   }
 }
 
-function parse(a: Args): Request {
+function parse(a: Args) {
   const [watermarksKey, ...keys] = takeKeys(a, 1)
   if (keys.includes(watermarksKey)) throw new ReplyError('MBXMALFORMED a key of the shard is named twice')
   const [epoch, clientId, aheadS] = [takeEpoch(a), takeClientId(a), takeAhead(a)]

@@ -24,7 +24,6 @@ import {
 } from './mailbox-append.js'
 import type { Group, Groups } from './mailbox-append.js'
 import { checkAhead, defineMailboxCommand, NO_OFFSET, takeAhead, takeEpoch, takeOffset } from './mailbox-arguments.js'
-import { setShardFields } from './shard-fields.js'
 
 export const SHARD_KEYS = 6
 /** The number of fields in the layout that only `millrace mailbox convert` reads. */
@@ -111,7 +110,7 @@ function run(ctx: CommandContext, batch: Batch): void {
     }
   }
   known.add(added, batch.epoch)
-  if (reached !== lowest) setShardFields(ctx, batch.shard.watermarks, marks.fieldsAfter(first, reached))
+  if (reached !== lowest) marks.advance(ctx, batch.shard.watermarks, first, reached)
   writeOutcomes(ctx.reply, outcomes)
 }
 

@@ -5,16 +5,9 @@ import { takeBetween } from '../stream/arguments.js'
 import type { Args } from '../table/args.js'
 import { Flag, keysAt } from '../table/spec.js'
 import { checkAhead, defineMailboxCommand, OFFSET_MAX, takeAhead, takePlace } from './mailbox-arguments.js'
-import type { Place } from './mailbox-arguments.js'
 import { Mailbox, preloadMailbox } from './mailbox.js'
 
-interface Options {
-  readonly place: Place
-  readonly before: number
-  readonly aheadS: number
-}
-
-function parse(a: Args, takesBefore: boolean): Options {
+function parse(a: Args, takesBefore: boolean) {
   const place = takePlace(a)
   const before = takesBefore && a.take('BEFORE') ? takeBetween(a, 'BEFORE', 0, OFFSET_MAX) : 0
   const aheadS = takeAhead(a)
@@ -28,7 +21,7 @@ function writeRetention(mailbox: Mailbox): void {
   writeValue(mailbox.ctx.reply, [state.gapAt(nowS), state.trim, state.highest, days.toSorted((a, b) => a - b)])
 }
 
-export const mbtrim = defineMailboxCommand<Options>({
+export const mbtrim = defineMailboxCommand({
   name: 'mbtrim',
   arity: -4,
   flags: Flag.Write | Flag.Frees,
@@ -54,7 +47,7 @@ export const mbtrim = defineMailboxCommand<Options>({
   },
 })
 
-export const mbinfo = defineMailboxCommand<Options>({
+export const mbinfo = defineMailboxCommand({
   name: 'mbinfo',
   arity: -4,
   flags: Flag.ReadOnly | Flag.Fast,

@@ -17,20 +17,7 @@ import { MESSAGE_FRAMING_BYTES, StorageAccess, wholeNumber } from './storage-acc
 const KEYS = 7
 const LEASE = /"leaseMs":(\d+)/
 
-interface Fetch {
-  readonly meta: Key
-  readonly queues: Key
-  readonly msgs: Key
-  readonly idle: Key
-  readonly consuming: Key
-  readonly confirmed: Key
-  readonly deliveries: Key
-  readonly queue: string
-  readonly count: number
-  /** The deliveries to confirm, and the receipt of each. */
-  readonly uids: string[]
-  readonly receiptsUs: readonly number[]
-}
+type Fetch = ReturnType<typeof parse>
 
 /** Messages that go from one state to another at one time. */
 interface Move {
@@ -40,12 +27,13 @@ interface Move {
   readonly timesUs: readonly number[]
 }
 
-function parse(a: Args): Fetch {
+function parse(a: Args) {
   const [meta, queues, msgs, idle, consuming, confirmed, deliveries] = takeKeys(a, KEYS, KEYS)
   const queue = a.text()
   const count = takeBetween(a, 'count', 0, MESSAGES_MAX)
   if (a.remaining % 2 === 1) throw new ReplyError(replyErrors.syntax)
   if (a.remaining > 2 * MESSAGES_MAX) throw new ReplyError(`ERR a fetch takes at most ${MESSAGES_MAX} confirms`)
+  // The deliveries to confirm, and the receipt of each.
   const uids: string[] = []
   const receiptsUs: number[] = []
   while (a.remaining > 0) {

@@ -8,7 +8,8 @@ import { requestOf } from '../../resp/request.js'
 import type { HashValue } from '../../types/hash/hash-value.js'
 import type { Content } from '../../types/hashed/fields.js'
 import type { ZsetValue } from '../../types/zset/zset-value.js'
-import { createHash, hashToWrite, listpackLimits } from '../hash/hash-store.js'
+import { hashToWrite } from '../hash/hash-store.js'
+import { setFields } from '../shared/set-fields.js'
 import type { CommandContext } from '../table/context.js'
 import { createZset, zsetLimits, zsetToWrite } from '../zset/zset-store.js'
 import type { Key } from './arguments.js'
@@ -83,18 +84,7 @@ export class StorageAccess {
   setFields(named: Key, fields: string[], values: readonly Content[]): void {
     const { ctx } = this
     const key = ctx.db.expect(named)
-    ctx.db.fenced(key, () => {
-      const hash = hashToWrite(ctx, key) ?? createHash(ctx, key)
-      const limits = listpackLimits(ctx)
-      const words: Content[] = []
-      for (let i = 0; i < fields.length; i++) {
-        hash.set(fields[i], values[i], limits)
-        words.push(fields[i], values[i])
-      }
-      ctx.effect('HSET', key, words)
-    })
-    ctx.signalModified(key)
-    ctx.notify('h', 'hset', key, ctx.db, fields)
+    ctx.db.fenced(key, () => setFields(ctx, key, fields, values))
   }
 
   /** As setFields(), for a sorted set. */

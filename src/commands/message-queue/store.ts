@@ -38,17 +38,7 @@ interface Route extends Log {
   readonly verdicts: string
 }
 
-interface Store {
-  readonly meta: Key
-  readonly log: Log
-  readonly queues: Key
-  readonly watermarks: Key
-  readonly producerField: string
-  readonly sequence: string
-  readonly routes: readonly Route[]
-  /** The position of the first body in the request. The others follow it to the end. */
-  readonly bodiesAt: number
-}
+type Store = ReturnType<typeof parse>
 
 /** The messages that a log will get. */
 interface Addition {
@@ -66,7 +56,7 @@ interface Routing {
   readonly lastUs: number
 }
 
-function parse(a: Args): Store {
+function parse(a: Args) {
   const keys = takeKeys(a, STORAGE_KEYS, KEYS_BEFORE_ROUTES + ROUTE_KEYS * ROUTES_MAX)
   const log = { msgs: keys[1], counter: keys[2], times: keys[3], channel: a.text() }
   const [producerField, sequence] = [`p:${a.text()}`, a.text()]
@@ -82,6 +72,7 @@ function parse(a: Args): Store {
   }
   if (a.remaining < 1 || a.remaining > MESSAGES_MAX)
     throw new ReplyError(`ERR a store takes 1 to ${MESSAGES_MAX} bodies`)
+  // The bodies are the rest of the request.
   return { meta: keys[0], log, queues: keys[4], watermarks: keys[5], producerField, sequence, routes, bodiesAt: a.at }
 }
 

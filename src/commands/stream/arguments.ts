@@ -7,6 +7,7 @@ import type { StreamId } from '../../base/stream-id.js'
 import { StreamIdList } from '../../base/stream-id-list.js'
 import type { Request } from '../../resp/request.js'
 import type { Args } from '../table/args.js'
+import type { KeySpec } from '../table/spec.js'
 
 /** More entries than any stream has: "no COUNT". */
 export const COUNT_ALL = Number.MAX_SAFE_INTEGER
@@ -122,4 +123,9 @@ export function takeBetween(a: Args, name: string, min: number, max: number): nu
   const value = a.integer()
   if (value < min || value > max) throw new ReplyError(`ERR ${name} must be between ${min} and ${max}`)
   return value
+}
+
+/** The keys of a command that ends in STREAMS, its keys, and an ID for each. */
+export function keysAfterStreams(flags: KeySpec['flags'], startFrom: number, locate?: KeySpec['locate']): KeySpec[] {
+  return [{ flags, begin: { keyword: 'STREAMS', startFrom }, find: { lastKey: -1, step: 1, limit: 2 }, locate }]
 }

@@ -232,10 +232,8 @@ export interface StreamGroup {
   searchIdle(query: PelSearch): PelMatches
   /** Those of `ids`, which ascend, that are pending. */
   pendingAmong(ids: readonly StreamId[]): StreamIdList
-  /** For a search that spans commands. Undefined is a state that it is never at. */
+  /** For a search that spans commands. Equal states mean that nothing pending has changed; undefined equals none. */
   pelState(): PelState | undefined
-  /** Whether nothing that is pending can have changed since pelState(). */
-  isAt(state: PelState | undefined): boolean
 
   ack(id: StreamId): boolean
   /** Returns how many were pending. */

@@ -9,6 +9,7 @@ import { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import type { Session } from '../../table/session.js'
 import { Flag, withDefaults } from '../../table/spec.js'
+import { keysAfterStreams } from '../arguments.js'
 import { ID_DOLLAR, ID_LAST, requireReadId, takeReadId } from '../read/options.js'
 import { cutOffText, stepEntries, stepRows } from '../steps.js'
 import { FollowSet, State } from './follow-set.js'
@@ -28,20 +29,16 @@ interface Change {
   readonly count: number
 }
 
-/** The keys that are new to a set. */
-interface Growth {
-  readonly added: number
-  readonly nameBytes: number
-}
-
 /** How many keys the steps of an XFOLLOW have checked and followed. */
 interface Progress {
   readonly checked: number
-  readonly growth: Growth
+  /** Of the checked keys, those that are new to the set. */
+  readonly added: number
+  readonly nameBytes: number
   readonly followed: number
 }
 
-const NO_PROGRESS: Progress = { checked: 0, growth: { added: 0, nameBytes: 0 }, followed: 0 }
+const NO_PROGRESS: Progress = { checked: 0, added: 0, nameBytes: 0, followed: 0 }
 
 /** Takes `CLIENT id`, if it is there. @throws ReplyError */
 export function takeClientId(a: Args): number | undefined {
@@ -82,12 +79,12 @@ function idAt({ request }: CommandContext, { keysAt, count }: Change, i: number)
   return requireReadId(takeReadId(new Args(request, keysAt + count + i)))
 }
 
-/** Checks the keys [from, to) without loading any, and adds what they need to `growth`. @throws ReplyError */
-function check(ctx: CommandContext, owner: Session, change: Change, from: number, to: number, growth: Growth): Growth {
+/** Checks the next keys, up to `to`, without loading any. @throws ReplyError */
+function check(ctx: CommandContext, owner: Session, change: Change, progress: Progress, to: number): Progress {
   const { db, request, server } = ctx
   const set = setToExtend(ctx, owner)
-  let { added, nameBytes } = growth
-  for (let i = from; i < to; i++) {
+  let { added, nameBytes } = progress
+  for (let i = progress.checked; i < to; i++) {
     const key = request.text(change.keysAt + i)
     if (i >= DECLARED_KEYS_MAX) requireKeyAccess(ctx, 'XFOLLOW', key, 'R')
     const redirection = server.cluster?.router.keyRefusal(owner, key)
@@ -100,7 +97,7 @@ function check(ctx: CommandContext, owner: Session, change: Change, from: number
     nameBytes += key.length
   }
   server.followers.requireRoom(set, added, nameBytes)
-  return { added, nameBytes }
+  return { checked: to, added, nameBytes, followed: 0 }
 }
 
 /** New follows of the keys [from, to). They are in no set yet. @throws PageMiss, CorruptionError */
@@ -143,9 +140,8 @@ function runFollow(ctx: CommandContext, change: Change): void {
   const owner = ownerOf(ctx, change.clientId)
   const progress = (ctx.progress as Progress | undefined) ?? NO_PROGRESS
   if (progress.checked < count) {
-    const checked = Math.min(count, progress.checked + stepEntries(ctx))
-    const growth = check(ctx, owner, change, progress.checked, checked, progress.growth)
-    if (count > stepRows(ctx)) return ctx.continueWith({ checked, growth, followed: 0 } satisfies Progress, false)
+    const next = check(ctx, owner, change, progress, Math.min(count, progress.checked + stepEntries(ctx)))
+    if (count > stepRows(ctx)) return ctx.continueWith(next, false)
   }
   const set = setToExtend(ctx, owner)
   const followed = Math.min(count, progress.followed + stepRows(ctx))
@@ -167,14 +163,7 @@ export const xfollow = defineFollowCommand<Change>({
   name: 'xfollow',
   arity: -4,
   flags: Flag.ReadOnly | Flag.MovableKeys | Flag.NoScript,
-  keys: [
-    {
-      flags: ['RO', 'access', 'incomplete'],
-      begin: { keyword: 'STREAMS', startFrom: 1 },
-      find: { lastKey: -1, step: 1, limit: 2 },
-      locate: declaredKeys,
-    },
-  ],
+  keys: keysAfterStreams(['RO', 'access', 'incomplete'], 1, declaredKeys),
   summary: 'Adds streams to those that a connection follows, or moves their positions; returns how many it follows.',
   complexity: 'O(log N) for each stream',
   syntax: '[CLIENT client-id] STREAMS key [key ...] id [id ...]',

@@ -31,13 +31,9 @@ const PRELOADED_MIN = 128
 const NEXT_STEP_MS = 1
 const LOADING_RETRY_MS = 50
 
-interface Options {
-  count: number
-  sizeMax: number
-  blockMs: number
-}
+type Options = ReturnType<typeof parseOptions>
 
-function parseOptions(a: Args): Options {
+function parseOptions(a: Args) {
   const options = { count: COUNT_DEFAULT, sizeMax: SIZE_DEFAULT, blockMs: BLOCK_NOT }
   while (a.remaining > 1) {
     if (a.take('COUNT')) options.count = takeCount(a) || COUNT_ALL

@@ -2,7 +2,6 @@
 
 import type { StreamIdList } from '../../../base/stream-id-list.js'
 import { mayBeCold, preloadAcks } from '../../../types/stream/preload.js'
-import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/metadata.js'
 import { defineStreamCommand, keysAt } from '../../table/spec.js'
@@ -33,20 +32,14 @@ export function acknowledge(
   return count
 }
 
-interface AckOptions {
-  key: string
-  group: string
-  /** Read only after the key was looked up, which may replay another XACK. */
-  ids: Args
-}
-
-export const xack = defineStreamCommand<AckOptions>({
+export const xack = defineStreamCommand({
   name: 'xack',
   arity: -4,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
   keys: keysAt(['RW', 'update'], 1),
   summary: 'Acknowledges pending entries and returns how many were acknowledged.',
   complexity: 'O(log N) per ID',
+  // The IDs are read only after the key was looked up, which may replay another XACK.
   parse: a => ({ key: a.key(), group: a.text(), ids: a }),
   preload(db, options) {
     const found = openGroup(db, options.key, options.group)

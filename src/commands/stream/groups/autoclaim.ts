@@ -32,15 +32,7 @@ import { commit } from './commit.js'
 import { DeliveryPlan } from './delivery-plan.js'
 import { firstIds, openGroup } from './preload.js'
 
-interface AutoClaimOptions {
-  key: string
-  group: string
-  consumer: string
-  minIdleMs: number
-  start: StreamId
-  count: number
-  justId: boolean
-}
+type AutoClaimOptions = ReturnType<typeof parseAutoClaim>
 
 const AUTO_CLAIM_COUNT_DEFAULT = 100
 /** Redis' bound, which leaves room for ten times as many rows in 63 bits. */
@@ -56,8 +48,8 @@ const PRELOADED_MAX = 10_000
 /** A search that opens more pages than this in vain goes on in another step. */
 const STEP_PAGES = 256
 
-function parseAutoClaim(a: Args): AutoClaimOptions {
-  const options: AutoClaimOptions = {
+function parseAutoClaim(a: Args) {
+  const options = {
     key: a.key(),
     group: a.text(),
     consumer: a.text(),

@@ -163,17 +163,11 @@ const destroy = defineStreamCommand({
   },
 })
 
-interface ConsumerOptions {
-  key: string
-  group: string
-  consumer: string
-}
-
-function parseConsumer(a: Args): ConsumerOptions {
+function parseConsumer(a: Args) {
   return { key: a.key(), group: a.text(), consumer: a.text() }
 }
 
-const createConsumer = defineStreamCommand<ConsumerOptions>({
+const createConsumer = defineStreamCommand({
   name: 'xgroup|createconsumer',
   arity: 5,
   flags: Flag.Write | Flag.DenyOom | Flag.UsesReserve | Flag.SetsUp,
@@ -224,7 +218,7 @@ function firstOwned(consumer: GroupConsumer | undefined, max: number): StreamId[
   return consumer?.pendingCount ? Iterator.from(consumer.ownedIds()).take(max).toArray() : []
 }
 
-const deleteConsumer = defineStreamCommand<ConsumerOptions>({
+const deleteConsumer = defineStreamCommand({
   name: 'xgroup|delconsumer',
   arity: 5,
   flags: Flag.Write | Flag.Frees,

@@ -1,6 +1,5 @@
 // XNACK: pending entries are given back to the group, for anybody to claim at once.
 
-import type { ReplyError } from '../../../base/errors.js'
 import { addCounts, COUNT_MAX } from '../../../types/stream/count.js'
 import type { Count } from '../../../types/stream/stream-api.js'
 import { preloadExistence, preloadPending } from '../../../types/stream/preload.js'
@@ -13,13 +12,6 @@ import type { FoundGroup } from '../target.js'
 import { parseNack } from './nack-request.js'
 import type { Nack } from './nack-request.js'
 import { openGroup } from './preload.js'
-
-interface NackCall {
-  readonly key: string
-  readonly group: string
-  /** Redis looks for the group before it complains about what follows. */
-  readonly nack: Nack | ReplyError
-}
 
 /** @param before undefined when the entry was not pending: it counts as never delivered */
 export function deliveriesAfter({ mode, deliveries }: Nack, before: Count | undefined): Count {
@@ -46,7 +38,7 @@ export function releaseEntries({ stream, group }: FoundGroup, nack: Nack): numbe
   return released
 }
 
-export const xnack = defineStreamCommand<NackCall>({
+export const xnack = defineStreamCommand({
   name: 'xnack',
   arity: -7,
   flags: Flag.Write | Flag.Fast | Flag.Delivers,
@@ -60,6 +52,7 @@ export const xnack = defineStreamCommand<NackCall>({
   parse: a => ({
     key: a.key(),
     group: a.text(),
+    // Redis looks for the group before it complains about what follows.
     nack: tryParse(a, rest => parseNack(rest, () => commandExtension()?.nackOptions())),
   }),
   preload(db, options) {

@@ -7,6 +7,7 @@ import type { Request } from '../../../resp/request.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineStreamCommand, Flag } from '../../table/spec.js'
+import { keysAfterStreams } from '../arguments.js'
 import { withRoom } from '../forms.js'
 import { streamAt } from '../lookup.js'
 import { BLOCK_NOT, ID_DOLLAR, ID_LAST, ID_MALFORMED, ID_NEW, parseRead } from '../read/options.js'
@@ -78,14 +79,7 @@ export const xreadgroup = defineStreamCommand<ReadOptions>({
   name: 'xreadgroup',
   arity: -7,
   flags: Flag.Write | Flag.Blocking | Flag.MovableKeys | Flag.Delivers,
-  keys: [
-    {
-      flags: ['RO', 'access'],
-      begin: { keyword: 'STREAMS', startFrom: 4 },
-      find: { lastKey: -1, step: 1, limit: 2 },
-      locate: locateStreams,
-    },
-  ],
+  keys: keysAfterStreams(['RO', 'access'], 4, locateStreams),
   summary: 'New or pending entries of one or more streams for a consumer of a group; can wait for new ones.',
   complexity: 'O(log N) per stream, then a copy of the bytes of the entries and a record per entry',
   syntax:

@@ -32,12 +32,7 @@ function streamNeeded(ctx: CommandContext, key: string): StreamValue {
   return stream
 }
 
-interface StreamOptions {
-  key: string
-  /** Entries per list of the full form, COUNT_ALL for all; undefined: the short form. */
-  fullCount: number | undefined | ReplyError
-}
-
+/** Entries per list of the full form, COUNT_ALL for all; undefined: the short form. */
 function parseFullCount(a: Args): number | undefined {
   if (a.remaining === 0) return undefined
   if (!a.take('FULL')) throw subcommandSyntax('XINFO', a)
@@ -119,7 +114,7 @@ function writeListed<T>(
   for (const item of items) write(ctx.reply, item)
 }
 
-const stream = defineStreamCommand<StreamOptions>({
+const stream = defineStreamCommand({
   name: 'xinfo|stream',
   arity: -3,
   flags: Flag.ReadOnly,

@@ -60,14 +60,7 @@ export function rangeOf(
   return reverse ? { from: Math.max(from, to - count), to } : { from, to: Math.min(to, from + count) }
 }
 
-interface RangeOptions {
-  key: string
-  start: StreamId
-  end: StreamId
-  count: number
-}
-
-function parseRange(a: Args, reverse: boolean): RangeOptions {
+function parseRange(a: Args, reverse: boolean) {
   const key = a.key()
   const start = startAt(a.request, reverse ? a.at + 1 : a.at)
   const end = endAt(a.request, reverse ? a.at : a.at + 1)
@@ -82,7 +75,7 @@ function parseRange(a: Args, reverse: boolean): RangeOptions {
 export function replyRange(
   ctx: CommandContext,
   stream: StreamValue,
-  { start, end }: Pick<RangeOptions, 'start' | 'end'>,
+  { start, end }: { readonly start: StreamId; readonly end: StreamId },
   count: number,
   reverse = false,
 ): void {
@@ -108,7 +101,7 @@ export function preloadRangeOf(db: Database, key: string, start: StreamId, end: 
 }
 
 function rangeCommand(name: string, summary: string, reverse: boolean): CommandSpec<never> {
-  return defineStreamCommand<RangeOptions>({
+  return defineStreamCommand({
     name,
     arity: -4,
     flags: Flag.ReadOnly,

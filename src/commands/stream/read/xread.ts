@@ -8,6 +8,7 @@ import { Stream } from '../../../types/stream/stream-api.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext, SharedResult, Wait } from '../../table/context.js'
 import { defineStreamCommand, Flag } from '../../table/spec.js'
+import { keysAfterStreams } from '../arguments.js'
 import { streamAt, streamIfAny } from '../lookup.js'
 import {
   BLOCK_NOT,
@@ -149,13 +150,7 @@ export const xread = defineStreamCommand<ReadOptions>({
   name: 'xread',
   arity: -4,
   flags: Flag.ReadOnly | Flag.Blocking | Flag.MovableKeys,
-  keys: [
-    {
-      flags: ['RO', 'access'],
-      begin: { keyword: 'STREAMS', startFrom: 1 },
-      find: { lastKey: -1, step: 1, limit: 2 },
-    },
-  ],
+  keys: keysAfterStreams(['RO', 'access'], 1),
   summary: 'Entries after given IDs of one or more streams; can wait until there are some.',
   complexity: 'O(log N) per stream, then a copy of the bytes of the entries',
   parse: a => parseRead(a, false),

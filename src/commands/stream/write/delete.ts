@@ -34,7 +34,10 @@ interface Deletion {
   readonly ids: readonly StreamId[] | ReplyError
 }
 
-/** The rest of the arguments: a policy and a block of IDs, in either order. @throws ReplyError */
+/**
+ * The rest of the arguments: a policy and a block of IDs, in either order.
+ * @throws ReplyError, which must wait until the key's type is checked, as in Redis
+ */
 function parseDeletion(a: Args): Deletion {
   let policy: ReferencePolicy | undefined
   let block: IdBlock | undefined
@@ -112,13 +115,7 @@ export const xdel = defineStreamCommand({
   },
 })
 
-interface DeleteOptions {
-  readonly key: string
-  /** Redis looks at the key's type before it complains about what follows. */
-  readonly deletion: Deletion | ReplyError
-}
-
-export const xdelex = defineStreamCommand<DeleteOptions>({
+export const xdelex = defineStreamCommand({
   name: 'xdelex',
   arity: -5,
   flags: Flag.Write | Flag.Fast | Flag.Frees,
@@ -136,16 +133,12 @@ export const xdelex = defineStreamCommand<DeleteOptions>({
   },
 })
 
-interface AckDeleteOptions extends DeleteOptions {
-  readonly group: string
-}
-
 function preloadAckDelete({ stream, group }: FoundGroup, { ids, policy }: Deletion): void {
   preloadPending(group, unwrap(ids))
   preloadDeletion(stream, unwrap(ids), policy)
 }
 
-export const xackdel = defineStreamCommand<AckDeleteOptions>({
+export const xackdel = defineStreamCommand({
   name: 'xackdel',
   arity: -6,
   flags: Flag.Write | Flag.Fast | Flag.Frees,

@@ -33,17 +33,13 @@ export class DroppedReferences {
   /** Counts the commands that noted something; a group that has seen so many has nothing to catch up with. */
   epoch = 0
   #inherited = false
-  #ranges: DroppedRange[] = []
+  /** In the order in which they were noted. */
+  ranges: DroppedRange[] = []
   /** A round over all groups, and what each has seen when it is over. */
   #round: { groups: Iterator<CatchesUp>; epoch: number } | undefined
 
   get size(): number {
-    return this.#ranges.length
-  }
-
-  /** In the order in which they were noted. */
-  get ranges(): readonly DroppedRange[] {
-    return this.#ranges
+    return this.ranges.length
   }
 
   /** Ranges were loaded from the store, and none was noted since. */
@@ -54,21 +50,21 @@ export class DroppedReferences {
   /** Single IDs, which ascend. */
   add(ids: readonly StreamId[]): void {
     this.epoch++
-    for (const id of ids) this.#ranges.push({ first: id, last: id, epoch: this.epoch })
+    for (const id of ids) this.ranges.push({ first: id, last: id, epoch: this.epoch })
   }
 
   /** All of [first, last]. Trims that follow each other make one range, so that catching up stays cheap. */
   addRange(first: StreamId, last: StreamId): void {
     this.epoch++
-    const before = this.#ranges.at(-1)
+    const before = this.ranges.at(-1)
     const follows = before !== undefined && equalIds(nextId(before.last) ?? ID_MIN, first)
-    if (follows) this.#ranges.pop()
-    this.#ranges.push({ first: follows ? before.first : first, last, epoch: this.epoch })
+    if (follows) this.ranges.pop()
+    this.ranges.push({ first: follows ? before.first : first, last, epoch: this.epoch })
   }
 
   /** What a group that has seen `epoch` has to catch up with: ranges, and single IDs, ascending. */
   since(epoch: number): { ranges: readonly DroppedRange[]; ids: readonly StreamId[] } {
-    const missed = this.#ranges.filter(range => range.epoch > epoch)
+    const missed = this.ranges.filter(range => range.epoch > epoch)
     const isSingle = (range: DroppedRange): boolean => equalIds(range.first, range.last)
     const ids = missed.filter(isSingle).map(range => range.first)
     return { ranges: missed.filter(range => !isSingle(range)), ids: ids.sort(compareIds) }
@@ -80,7 +76,7 @@ export class DroppedReferences {
    * @param onForget called before
    */
   goRound(all: () => Iterator<CatchesUp>, max: number, onForget: () => void): void {
-    for (let left = max; left > 0 && this.#ranges.length > 0; left--) {
+    for (let left = max; left > 0 && this.ranges.length > 0; left--) {
       const round = (this.#round ??= { groups: all(), epoch: this.epoch })
       const next = round.groups.next()
       if (next.done !== true) {
@@ -88,16 +84,16 @@ export class DroppedReferences {
         continue
       }
       onForget()
-      this.#ranges = this.#ranges.filter(range => range.epoch > round.epoch)
+      this.ranges = this.ranges.filter(range => range.epoch > round.epoch)
       this.#round = undefined
     }
   }
 
   /** undefined when there is nothing. */
   encode(): Buffer | undefined {
-    if (this.#ranges.length === 0) return undefined
-    const bytes = Buffer.allocUnsafe(this.#ranges.length * DROPPED_RANGE.BYTES)
-    for (const [i, { first, last }] of this.#ranges.entries()) {
+    if (this.ranges.length === 0) return undefined
+    const bytes = Buffer.allocUnsafe(this.ranges.length * DROPPED_RANGE.BYTES)
+    for (const [i, { first, last }] of this.ranges.entries()) {
       putId(bytes, i * DROPPED_RANGE.BYTES + DROPPED_RANGE.FIRST, first)
       putId(bytes, i * DROPPED_RANGE.BYTES + DROPPED_RANGE.LAST, last)
     }
@@ -114,7 +110,7 @@ export class DroppedReferences {
       const first = getId(bytes, at + DROPPED_RANGE.FIRST)
       const last = getId(bytes, at + DROPPED_RANGE.LAST)
       if (compareIds(first, last) > 0) throw new CorruptionError(`${what} has a range of references backwards`)
-      dropped.#ranges.push({ first, last, epoch: 1 })
+      dropped.ranges.push({ first, last, epoch: 1 })
     }
     return dropped
   }

@@ -143,7 +143,12 @@ export class GroupContents implements ConsumerParent {
   dropSome(max: number): boolean {
     if (this.consumerCount === 0) return false
     this.onChange()
-    this.#dropRecords()
+    this.pelIfOpen?.clear()
+    const id = this.#storedTreeId
+    if (id !== undefined) this.rows.drop(new StoreObject(id), [id])
+    this.releases.count = 0
+    this.pelRoot = undefined
+    this.#pendingStored = 0
     let left = max
     for (const consumer of this.#consumers.drain()) {
       if (left-- <= 0) return true
@@ -154,39 +159,23 @@ export class GroupContents implements ConsumerParent {
     return false
   }
 
-  #dropRecords(): void {
-    const { rows } = this
-    this.pelIfOpen?.clear()
-    const root = this.pelRoot
-    const id = root && unlessCorrupt(() => treeIdOfRoot(root), undefined)
-    if (id !== undefined) rows.drop(new StoreObject(id), [id])
-    this.releases.count = 0
-    this.pelRoot = undefined
-    this.#pendingStored = 0
-  }
-
   /** Takes the pages of PEL and consumers out of the cache; the ids of the trees, as far as they are not corrupt. */
   #releaseTrees(): number[] {
-    const treeIds: number[] = []
-    const pel = this.pelIfOpen
-    const root = this.pelRoot
-    if (pel !== undefined) {
-      treeIds.push(pel.treeId)
-      pel.release()
-    } else if (root !== undefined) {
-      const id = unlessCorrupt(() => treeIdOfRoot(root), undefined)
-      if (id !== undefined) treeIds.push(id)
+    const treeIds = [this.pelIfOpen?.treeId ?? this.#storedTreeId]
+    this.pelIfOpen?.release()
+    const releaseConsumers = (): void => {
+      for (const consumer of this.#consumers.drain()) {
+        treeIds.push(unlessCorrupt(() => consumer.releaseTree(), undefined))
+        consumer.release()
+      }
     }
-    if (this.consumerCount > 0) unlessCorrupt(() => this.#releaseConsumerTrees(treeIds), undefined)
-    return treeIds
+    if (this.consumerCount > 0) unlessCorrupt(releaseConsumers, undefined)
+    return treeIds.filter(id => id !== undefined)
   }
 
-  #releaseConsumerTrees(treeIds: number[]): void {
-    for (const consumer of this.#consumers.drain()) {
-      const id = unlessCorrupt(() => consumer.releaseTree(), undefined)
-      if (id !== undefined) treeIds.push(id)
-      consumer.release()
-    }
+  /** Undefined also if the root is corrupt. */
+  get #storedTreeId(): number | undefined {
+    return this.pelRoot && unlessCorrupt(() => treeIdOfRoot(this.pelRoot!), undefined)
   }
 
   memoryUsage(): number {

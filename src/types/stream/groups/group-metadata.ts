@@ -76,20 +76,10 @@ export abstract class GroupMetadata extends Row {
   }
 
   encodeRow(): Buffer {
-    const { consumers, nextConsumer, pending, released, nextRelease, pelRoot } = this.contents.stored()
-    return encodeGroupRow({
-      consumers,
-      nextConsumer,
-      pending,
-      released,
-      nextRelease,
-      pelRoot,
-      lastDeliveredId: this.lastDeliveredId,
-      entriesRead: this.entriesRead,
-      position: this.position,
-      name: this.name,
-      extension: this.extensionRecord?.encode(),
-    })
+    const { lastDeliveredId, entriesRead, position, name } = this
+    const stored = this.contents.stored()
+    const extension = this.extensionRecord?.encode()
+    return encodeGroupRow(Object.assign(stored, { lastDeliveredId, entriesRead, position, name, extension }))
   }
 
   rowBytes(): number {

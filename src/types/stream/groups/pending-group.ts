@@ -303,10 +303,6 @@ export abstract class PendingGroup extends GroupMetadata {
     return this.held.pelIfOpen?.state()
   }
 
-  isAt(state: PelState | undefined): boolean {
-    return state !== undefined && this.held.pelIfOpen?.isAt(state) === true
-  }
-
   pendingAmong(ids: readonly StreamId[]): StreamIdList {
     return this.pendingCount > 0 ? this.held.pel().among(ids) : new StreamIdList()
   }

@@ -62,26 +62,21 @@ export function lagOf(
 }
 
 /** A run of entries handed to a group. */
-export interface Delivery {
-  readonly firstId: StreamId
-  readonly lastId: StreamId
-  readonly entries: number
-  /** Those at or below the stream's maxDeletedId. */
-  readonly entriesInHoles: number
-}
+export type Delivery = ReturnType<typeof describeDelivery>
 
 export function describeDelivery(
   stream: StreamCounters & { countRange(start: StreamId, end: StreamId): number },
   firstId: StreamId,
   lastId: StreamId,
   entries: number,
-): Delivery {
+) {
   const { maxDeletedId } = stream
   const holed = compareIds(maxDeletedId, firstId) >= 0
   return {
     firstId,
     lastId,
     entries,
+    /** Those at or below the stream's maxDeletedId. */
     entriesInHoles: holed ? Math.min(entries, stream.countRange(firstId, maxDeletedId)) : 0,
   }
 }

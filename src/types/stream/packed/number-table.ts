@@ -172,7 +172,7 @@ export class NumberTable {
   #encode(values: readonly number[]): void {
     const [record, columns] = [this.#record, this.#columns]
     const rows = values.length / columns
-    const frames: Frame[] = []
+    const frames: ReturnType<typeof frameOf>[] = []
     for (let column = 0; column < columns; column++) frames.push(frameOf(values, column, columns))
     const rowBytes = frames.reduce((sum, { width }) => sum + width, 0)
     const at = this.#splice(record, this.#offset, this.end - this.#offset, this.#headBytes + rows * rowBytes)
@@ -190,12 +190,7 @@ export class NumberTable {
   }
 }
 
-interface Frame {
-  readonly base: number
-  readonly width: number
-}
-
-function frameOf(values: readonly number[], column: number, columns: number): Frame {
+function frameOf(values: readonly number[], column: number, columns: number): { base: number; width: number } {
   let min = values[column]
   let max = min
   for (let i = column + columns; i < values.length; i += columns) {

@@ -139,10 +139,6 @@ export abstract class PackedPel extends GroupCursor {
     return undefined
   }
 
-  isAt(): boolean {
-    return false
-  }
-
   ack(id: StreamId): boolean {
     const rank = this.#find(id)
     if (rank !== ABSENT) this.#remove(rank, rank + 1)

@@ -627,11 +627,6 @@ export class Pel {
   state(): PelState {
     return { pel: this, version: this.#version }
   }
-
-  /** Whether nothing has changed since `state`. */
-  isAt(state: PelState): boolean {
-    return state.pel === this && state.version === this.#version
-  }
 }
 
 function write(page: RecordPage, index: number, owner: Consumer | undefined, time: number, deliveries: Count): void {

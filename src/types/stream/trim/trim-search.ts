@@ -323,7 +323,8 @@ class TrimSearch implements GroupSearch {
     const again: number[] = []
     const isEntry = (id: StreamId): boolean => this.query.stream.has(id)
     for (const [group, found] of this.#found) {
-      if (!group.dropped && group.isAt(found.state)) continue
+      const now = group.dropped ? undefined : group.pelState()
+      if (now !== undefined && now.pel === found.state?.pel && now.version === found.state.version) continue
       for (const needed of changedAmong(group, found.chunks)) {
         const ids = needed.places.map(place => this.#looked.idAt(place))
         const isThere = group.dropped || ids.length === 0 ? [] : eachAmong(ids, neededAmong(group, ids))
