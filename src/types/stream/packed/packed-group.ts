@@ -206,8 +206,7 @@ export class PackedGroup extends PackedPel implements StreamGroup {
   }
 
   #advance(from: number, to: number, owner: GroupConsumer | undefined, nowMs: number): void {
-    const stream = this.stream
-    const { record, lastDeliveredId } = this
+    const { stream, record, lastDeliveredId } = this
     const delivery = describeDelivery(stream, idAtRank(record, from), idAtRank(record, to - 1), to - from)
     const entriesRead = entriesReadAfter(stream, this.entriesRead, delivery)
     this.#setProgress(delivery.lastId, entriesRead, positionAfter(stream, this.position, lastDeliveredId, delivery))

@@ -1,10 +1,10 @@
 import t from 'tap'
 import { compareIds, formatId, ID_MAX, ID_MIN, idOf } from '../../../../../src/base/stream-id.js'
+import { referencedAmong } from '../../../../../src/types/stream/groups/reference-search.js'
 import { MemoryRows } from '../../../../support/memory-rows.js'
 import {
   dropReferences,
   trimWithReferences,
-  referencedAmong,
   trimUnreferenced,
 } from '../../../../../src/types/stream/groups/references.js'
 import { Stream } from '../../../../../src/types/stream/stream.js'
