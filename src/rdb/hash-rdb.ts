@@ -14,7 +14,7 @@ import { EmptyValueError, PayloadError } from './payload-error.js'
 import { RDB_VERSION } from './rdb-dialect.js'
 import type { RdbReader } from './rdb-reader.js'
 import type { RdbWriter } from './rdb-writer.js'
-import { VALKEY_TYPES } from './value-codec.js'
+import { filled, VALKEY_TYPES } from './value-codec.js'
 import type { Steps, ValueCodec } from './value-codec.js'
 
 const HASH = 4
@@ -53,19 +53,14 @@ export const hashCodec: ValueCodec = {
 
   write(writer, value) {
     const hash = value as HashValue
-    if (hash.soonestExpiryMs !== 0) {
-      if (writer.dialect.version === RDB_VERSION.VALKEY) return writeForValkey(writer, hash)
-      if (writer.dialect.fieldExpiry) return writeExpiring(writer, hash)
+    const soonestMs = hash.soonestExpiryMs
+    if (soonestMs !== 0) {
+      if (writer.dialect.version === RDB_VERSION.VALKEY) return writeFields(writer, hash, VALKEY_EXPIRING)
+      if (writer.dialect.fieldExpiry) return writeFields(writer, hash, EXPIRING, soonestMs)
       writer.onLoss?.(FIELD_EXPIRY)
     }
-    if (hash.encoding !== 'hashtable' && !hasBoundaryElement(hash)) return writeListpack(writer, hash)
-    writer.type(HASH)
-    writer.length(hash.count)
-    hash.each((field, content) => {
-      writer.text(field)
-      if (typeof content === 'string') writer.text(content)
-      else writer.string(content)
-    })
+    if (hash.encoding !== 'hashtable' && !hasBoundaryElement(hash)) writeListpack(writer, hash)
+    else writeFields(writer, hash, HASH)
   },
 
   *read(reader, code, rows, packing) {
@@ -77,7 +72,7 @@ export const hashCodec: ValueCodec = {
       if (expireAtMs !== 0) hash.setExpiry(field, expireAtMs)
     }
     const setAll = (bytes: Buffer): void => readListpack(bytes, listpack => set(listpack.text(), listpack.content()))
-    try {
+    return yield* filled(hash, function* () {
       if (code === LISTPACK) setAll(reader.string())
       else if (code === ZIPLIST) setAll(ziplistToListpack(reader.string()))
       else if (code === ZIPMAP) setAll(zipmapToListpack(reader.string()))
@@ -85,11 +80,7 @@ export const hashCodec: ValueCodec = {
       else if (TEMPLATE_TYPES.includes(code)) yield* readWithTemplate(reader, code, set)
       else yield* readFields(reader, code, set)
       if (hash.count === 0) throw new EmptyValueError('empty hash')
-    } catch (error) {
-      hash.drop()
-      throw error
-    }
-    return hash
+    })
   },
 }
 
@@ -102,43 +93,29 @@ function hasBoundaryElement(hash: HashValue): boolean {
 function writeListpack(writer: RdbWriter, hash: HashValue): void {
   const listpack = new ListpackWriter(writer)
   hash.each((field, content) => {
-    listpack.bytes(Buffer.from(field, 'latin1'), 0, field.length)
-    const bytes = typeof content === 'string' ? Buffer.from(content, 'latin1') : content
-    listpack.bytes(bytes, 0, bytes.length)
+    listpack.string(field)
+    listpack.string(content)
   })
   writer.type(LISTPACK)
   writer.string(listpack.done())
 }
 
-type SetField = (field: string, value: string | Buffer, expireAtMs?: number) => void
-
-function writeExpiring(writer: RdbWriter, hash: HashValue): void {
-  const soonestMs = hash.soonestExpiryMs
-  writer.needsVersion(RDB_VERSION.FIELD_EXPIRY)
-  writer.type(EXPIRING)
-  writer.int64(soonestMs)
+function writeFields(writer: RdbWriter, hash: HashValue, code: number, soonestMs = 0): void {
+  if (code !== HASH) writer.needsVersion(code === EXPIRING ? RDB_VERSION.FIELD_EXPIRY : RDB_VERSION.VALKEY)
+  writer.type(code % VALKEY_TYPES)
+  if (code === EXPIRING) writer.int64(soonestMs)
   writer.length(hash.count)
   hash.each((field, content) => {
-    const expireAtMs = hash.expiryOf(field)
+    const expireAtMs = code === HASH ? 0 : hash.expiryOf(field)
     // 0 is none, so that 1 is the first.
-    writer.length(expireAtMs === 0 ? 0 : expireAtMs - soonestMs + 1)
-    writer.text(field)
-    if (typeof content === 'string') writer.text(content)
-    else writer.string(content)
+    if (code === EXPIRING) writer.length(expireAtMs === 0 ? 0 : expireAtMs - soonestMs + 1)
+    writer.string(field)
+    writer.string(content)
+    if (code === VALKEY_EXPIRING) writer.int64(expireAtMs || -1)
   })
 }
 
-function writeForValkey(writer: RdbWriter, hash: HashValue): void {
-  writer.needsVersion(RDB_VERSION.VALKEY)
-  writer.type(VALKEY_EXPIRING - VALKEY_TYPES)
-  writer.length(hash.count)
-  hash.each((field, content) => {
-    writer.text(field)
-    if (typeof content === 'string') writer.text(content)
-    else writer.string(content)
-    writer.int64(hash.expiryOf(field) || -1)
-  })
-}
+type SetField = (field: string, value: string | Buffer, expireAtMs?: number) => void
 
 function* readFields(reader: RdbReader, code: number, set: SetField): Steps {
   const soonestMs = code === EXPIRING ? reader.int64() : 1
@@ -168,7 +145,7 @@ export function writeTemplateHash(writer: RdbWriter, reader: RdbReader, code: nu
   writer.length(count)
   for (const [field, value] of fields) {
     reader.spend(FIELD_BYTES)
-    writer.text(field)
+    writer.string(field)
     writer.string(value)
   }
 }

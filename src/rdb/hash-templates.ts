@@ -108,7 +108,7 @@ function templateOf(names: Iterable<string>, bytesMax: number): Template {
     const follows = last === undefined || (name.length === last.length ? name > last : name.length > last.length)
     if (!follows) throw new PayloadError('hash template with a field twice or out of order')
     if ((bytes += LENGTH_BYTES_MAX + name.length) > bytesMax) throw new PayloadError(TOO_LARGE)
-    writer.text(name)
+    writer.string(name)
     last = name
     count++
   }

@@ -41,9 +41,9 @@ export function ziplistToListpack(bytes: Buffer): Buffer {
 
 function copyEntry(reader: RdbReader, listpack: ListpackWriter): void {
   const first = reader.u8()
-  if (first < 0x40) return copyString(reader, first, listpack)
-  if (first < 0x80) return copyString(reader, ((first & 63) << 8) | reader.u8(), listpack)
-  if (first < 0xc0) return copyString(reader, reader.raw(4).readUInt32BE(), listpack)
+  if (first < 0x40) return listpack.string(reader.raw(first))
+  if (first < 0x80) return listpack.string(reader.raw(((first & 63) << 8) | reader.u8()))
+  if (first < 0xc0) return listpack.string(reader.raw(reader.raw(4).readUInt32BE()))
   if (first === 0xe0) return listpack.integer(reader.raw(8).readBigInt64LE())
   if (first >= 0xf1 && first <= 0xfd) return listpack.integer(first - 0xf1)
   const size = INTEGER_BYTES[first]
@@ -58,10 +58,10 @@ export function zipmapToListpack(bytes: Buffer): Buffer {
   const count = reader.u8()
   let pairs = 0
   for (let first = reader.u8(); first !== END; first = reader.u8(), pairs++) {
-    copyString(reader, readSize(reader, first), listpack)
+    listpack.string(reader.raw(readSize(reader, first)))
     const length = readSize(reader, reader.u8())
     const padding = reader.u8()
-    copyString(reader, length, listpack)
+    listpack.string(reader.raw(length))
     reader.raw(padding)
   }
   if (reader.remaining > 0 || (count < LONG && count !== pairs)) {
@@ -72,8 +72,4 @@ export function zipmapToListpack(bytes: Buffer): Buffer {
 
 function readSize(reader: RdbReader, first: number): number {
   return first < LONG ? first : reader.raw(4).readUInt32LE()
-}
-
-function copyString(reader: RdbReader, length: number, listpack: ListpackWriter): void {
-  listpack.bytes(reader.raw(length), 0, length)
 }

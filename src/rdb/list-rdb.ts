@@ -6,6 +6,7 @@ import { ziplistToListpack } from './legacy-encodings.js'
 import { isBoundaryLength, ListpackWriter, readListpack } from './listpack.js'
 import { EmptyValueError, PayloadError } from './payload-error.js'
 import type { RdbReader } from './rdb-reader.js'
+import { filled } from './value-codec.js'
 import type { ValueCodec } from './value-codec.js'
 
 const LIST = 1
@@ -43,17 +44,13 @@ export const listCodec: ValueCodec = {
       reader.spend(element.length + ELEMENT_BYTES)
       list.pushLast(element)
     }
-    try {
+    return yield* filled(list, function* () {
       for (let rest = code === ZIPLIST ? 1 : reader.count(1); rest > 0; rest--) {
         readNode(reader, code, push)
         if (reader.shouldPause) yield
       }
       if (list.count === 0) throw new EmptyValueError('empty list')
-    } catch (error) {
-      list.drop()
-      throw error
-    }
-    return list
+    })
   },
 }
 

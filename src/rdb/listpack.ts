@@ -227,6 +227,11 @@ export class ListpackWriter {
     this.#finish(at, putInteger(this.#bytes, at, value))
   }
 
+  /** As bytes(), of all of `value`. Text is latin1. */
+  string(value: Buffer | string): void {
+    this.bytes(typeof value === 'string' ? Buffer.from(value, 'latin1') : value, 0, value.length)
+  }
+
   /** The text bytes[from, to). */
   bytes(bytes: Buffer, from: number, to: number): void {
     const length = to - from

@@ -40,7 +40,7 @@ export class RdbWriter {
   /** Opens a value. */
   type(code: number): void {
     this.u8(code)
-    if (this.key !== undefined) this.text(this.key)
+    if (this.key !== undefined) this.string(this.key)
   }
 
   flush(): void {
@@ -96,16 +96,12 @@ export class RdbWriter {
     }
   }
 
-  /** A string, as an integer where Redis stores it so. */
-  string(bytes: Buffer): void {
+  /** A string, as an integer where Redis stores it so. Text is latin1. */
+  string(value: Buffer | string): void {
+    const bytes = typeof value === 'string' ? Buffer.from(value, 'latin1') : value
     if (bytes.length <= INTEGER_CHARS_MAX && this.#integer(readInt64(bytes, 0, bytes.length))) return
     this.length(bytes.length)
     this.raw(bytes)
-  }
-
-  /** As string(), from a latin1 string. */
-  text(text: string): void {
-    this.string(Buffer.from(text, 'latin1'))
   }
 
   /** The ID as it is in keys: 16 bytes, high one first. */

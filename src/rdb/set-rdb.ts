@@ -8,6 +8,7 @@ import { SetValue } from '../types/set/set-value.js'
 import { readListpack } from './listpack.js'
 import { EmptyValueError, PayloadError } from './payload-error.js'
 import type { RdbWriter } from './rdb-writer.js'
+import { filled } from './value-codec.js'
 import type { ValueCodec } from './value-codec.js'
 
 const SET = 2
@@ -27,7 +28,7 @@ export const setCodec: ValueCodec = {
     if (set.encoding === 'intset') return writeIntset(writer, set)
     writer.type(SET)
     writer.length(set.count)
-    set.each(member => writer.text(member))
+    set.each(member => writer.string(member))
   },
 
   *read(reader, code, rows, packing) {
@@ -36,7 +37,7 @@ export const setCodec: ValueCodec = {
       reader.spend(member.length + MEMBER_BYTES)
       if (!set.add(member, packing.integersMax)) throw new PayloadError('set with a member twice')
     }
-    try {
+    return yield* filled(set, function* () {
       if (code === INTSET) readIntset(reader.string(), add)
       else if (code === LISTPACK) readListpack(reader.string(), listpack => add(listpack.text()))
       else {
@@ -47,11 +48,7 @@ export const setCodec: ValueCodec = {
         }
       }
       if (set.count === 0) throw new EmptyValueError('empty set')
-    } catch (error) {
-      set.drop()
-      throw error
-    }
-    return set
+    })
   },
 }
 

@@ -25,7 +25,7 @@ function needsOwner(group: StreamGroup, version: number): boolean {
 }
 
 function writeGroup(writer: RdbWriter, group: StreamGroup, lists: PendingLists, version: number): void {
-  writer.text(group.name)
+  writer.string(group.name)
   writer.id(group.lastDeliveredId)
   writer.length(unsigned((writer.key === undefined ? group.entriesRead : group.position) ?? -1))
   const all = lists.all(group)
@@ -48,7 +48,7 @@ function writeConsumer(
   owned: CountedList,
   version: number,
 ): void {
-  writer.text(consumer.name)
+  writer.string(consumer.name)
   writer.int64(consumer.seenMs)
   if (version >= RDB_VERSION.ACTIVE_TIMES) writer.int64(consumer.activeMs ?? -1)
   writeIds(writer, owned)

@@ -7,7 +7,6 @@
 // Millrace keeps the digest of an ID, not the ID (idempotence.ts). A dump has the digest behind a prefix, by which
 // RESTORE recognizes it; to Redis it is an ID that nobody uses. An entry counts as added at the time in its ID.
 
-import type { StreamId } from '../base/stream-id.js'
 import { digestOfId } from '../types/stream/idempotence.js'
 import type { IdempotentEntry } from '../types/stream/idempotence-window.js'
 import { DIGEST_BYTES } from '../types/stream/producer.js'
@@ -17,6 +16,7 @@ import type { Stream } from '../types/stream/stream.js'
 import { PayloadError } from './payload-error.js'
 import type { RdbReader } from './rdb-reader.js'
 import type { RdbWriter } from './rdb-writer.js'
+import { timeOf } from './stream-pel-rdb.js'
 import type { Steps } from './value-codec.js'
 
 const DIGEST_WORD = Buffer.from('sha256/128:', 'latin1')
@@ -38,7 +38,7 @@ export function writeIdempotence(writer: RdbWriter, idempotence: IdempotencePart
   writer.length(sizeMax)
   writer.length(idempotence?.producerCount ?? 0)
   for (const producer of idempotence?.producers() ?? []) {
-    writer.text(producer.name)
+    writer.string(producer.name)
     writer.length(producer.size)
     for (const { digest, id } of producer.contents()) {
       writer.string(Buffer.concat([DIGEST_WORD, Buffer.from(digest, 'latin1')]))
@@ -54,12 +54,8 @@ const NOTHING = { ...UNTOUCHED, added: 0, duplicates: 0 }
 /** @throws PayloadError */
 export function* readIdempotence(reader: RdbReader, stream: Stream): Steps {
   const limits = { durationS: reader.length(), sizeMax: reader.length() }
-  if (!(
-    limits.durationS >= 1 &&
-    limits.durationS <= DURATION_S_MAX &&
-    limits.sizeMax >= 1 &&
-    limits.sizeMax <= SIZE_MAX
-  )) {
+  const { durationS, sizeMax } = limits
+  if (durationS < 1 || durationS > DURATION_S_MAX || sizeMax < 1 || sizeMax > SIZE_MAX) {
     throw new PayloadError('a window of idempotence beyond its bounds')
   }
   const producers = reader.count(PRODUCER_BYTES_MIN)
@@ -73,7 +69,7 @@ export function* readIdempotence(reader: RdbReader, stream: Stream): Steps {
   }
   const added = reader.length()
   const duplicates = reader.length()
-  const untouched = limits.durationS === UNTOUCHED.durationS && limits.sizeMax === UNTOUCHED.sizeMax
+  const untouched = durationS === UNTOUCHED.durationS && sizeMax === UNTOUCHED.sizeMax
   if (untouched && producers === 0 && added === 0 && duplicates === 0) return
   addPart(stream, { kind: 'idempotence', totals: { ...limits, added, duplicates } })
 }
@@ -85,7 +81,7 @@ function* readEntries(reader: RdbReader): Generator<IdempotentEntry> {
     if (word.length === 0) throw new PayloadError('an idempotent ID that is empty')
     const digest = digestOf(word)
     const id = reader.id()
-    yield { digest, id, addedMs: addedMsOf(id) }
+    yield { digest, id, addedMs: timeOf(id.msHi * TWO_32 + id.msLo) }
   }
 }
 
@@ -93,8 +89,4 @@ function digestOf(word: Buffer): string {
   const length = DIGEST_WORD.length
   const ours = word.length === length + DIGEST_BYTES && word.compare(DIGEST_WORD, 0, length, 0, length) === 0
   return ours ? word.latin1Slice(length) : digestOfId(word)
-}
-
-function addedMsOf(id: StreamId): number {
-  return Math.min(id.msHi * TWO_32 + id.msLo, Number.MAX_SAFE_INTEGER)
 }

@@ -7,7 +7,7 @@
 
 import { allocate } from '../base/allocation.js'
 import { CorruptionError } from '../base/errors.js'
-import { ID_MAX, ID_MIN, parseId, STREAM_ID_BYTES } from '../base/stream-id.js'
+import { ID_MAX, ID_MIN, parseId, SAFE_HI_MAX, STREAM_ID_BYTES } from '../base/stream-id.js'
 import type { StreamId } from '../base/stream-id.js'
 import { NODE_INDEX, NODE_RESULT, unpackStreamNode } from '../native/rdb.js'
 import { WireCursor } from '../storage/pages/wire-cursor.js'
@@ -22,7 +22,6 @@ import type { RdbWriter } from './rdb-writer.js'
 
 const SAME_FIELDS = 2
 const TWO_32 = 4294967296
-const SAFE_HI_MAX = 0x1fffff
 /** Elements of an entry beside fields and values: flags, both differences; and with fields of its own their number. */
 const ELEMENTS_SAME = 3
 const ELEMENTS_OWN = 4
@@ -73,7 +72,7 @@ export function writeNodes(writer: RdbWriter, { runs, nodes }: StoredEntries): v
   for (const { live } of nodes()) if (live > 0) count++
   writer.length(count)
   const listpack = new ListpackWriter(writer)
-  const entries = new EntryQueue(runs())
+  const entries = cursorsOf(runs())
   for (const node of nodes()) {
     if (node.live === 0) continue
     writer.length(STREAM_ID_BYTES)
@@ -82,36 +81,24 @@ export function writeNodes(writer: RdbWriter, { runs, nodes }: StoredEntries): v
   }
 }
 
-/** Hands out entries one at a time, across runs. */
-class EntryQueue {
-  readonly #runs: Iterator<EncodedEntries>
-  #cursor!: WireCursor
-  #left = 0
+type Cursors = Iterator<WireCursor, never>
 
-  constructor(runs: Iterable<EncodedEntries>) {
-    this.#runs = runs[Symbol.iterator]()
+/** A cursor at each entry, across runs. The caller moves it to the entry's end. */
+function* cursorsOf(runs: Iterable<EncodedEntries>): Cursors {
+  for (const run of runs) {
+    const cursor = new WireCursor(run.bytes, run.startOf(0))
+    for (let left = run.count; left > 0; left--) yield cursor
   }
-
-  /** A cursor at the next entry. The caller moves it to the entry's end. */
-  next(): WireCursor {
-    if (this.#left === 0) {
-      const { done, value: run } = this.#runs.next()
-      if (done === true) throw new CorruptionError('the macro nodes of a stream count more entries than it has')
-      this.#cursor = new WireCursor(run.bytes, run.startOf(0))
-      this.#left = run.count
-    }
-    this.#left--
-    return this.#cursor
-  }
+  throw new CorruptionError('the macro nodes of a stream count more entries than it has')
 }
 
-function packNode(listpack: ListpackWriter, { firstId, live, masterFields }: MacroNode, entries: EntryQueue): Buffer {
+function packNode(listpack: ListpackWriter, { firstId, live, masterFields }: MacroNode, entries: Cursors): Buffer {
   let master: Buffer | undefined
   listpack.clear()
   listpack.integer(live)
   listpack.integer(0)
   for (let i = 0; i < live; i++) {
-    const cursor = entries.next()
+    const cursor = entries.next().value
     if (master === undefined) {
       master = Buffer.from(masterFields || fieldNamesOfEntry(cursor.bytes, cursor.at), 'latin1')
       writeMaster(listpack, master)

@@ -16,6 +16,8 @@ const PENDING_BYTES_MIN = STREAM_ID_BYTES + 8 + 1
 /** The approximate memory of one. */
 const PENDING_BYTES = 150
 const BUFFERED_MAX = 50_000
+const NOT_ASSIGNABLE = 'an owned entry is not pending, or has two owners'
+const UNASSIGNED = 'pending entry without an owner'
 
 export interface PelBuilder {
   /** IDs ascend. */
@@ -69,13 +71,13 @@ class BufferedPel implements PelBuilder {
 
   assign(id: StreamId, owner: string | undefined): void {
     const entry = this.#find(id)
-    if (entry === undefined || this.#isAssigned(entry)) throw notAssignable()
+    if (entry === undefined || this.#isAssigned(entry)) throw new PayloadError(NOT_ASSIGNABLE)
     if (owner === undefined) this.#released.add(entry)
     else entry.owner = owner
   }
 
   finish(): void {
-    if (!this.#entries.every(entry => this.#isAssigned(entry))) throw unassigned()
+    if (!this.#entries.every(entry => this.#isAssigned(entry))) throw new PayloadError(UNASSIGNED)
     const { stream, group } = this
     addPart(stream, { kind: 'claims', group, claims: this.#entries.filter(({ owner }) => owner !== undefined) })
     addPart(stream, { kind: 'claims', group, claims: this.#released })
@@ -114,27 +116,19 @@ class StoredPel implements PelBuilder {
 
   assign(id: StreamId, owner: string | undefined): void {
     const located = this.stream.group(this.group)!.locatePending(id)
-    if (located?.row.ownerName !== this.#placeholder) throw notAssignable()
+    if (located?.row.ownerName !== this.#placeholder) throw new PayloadError(NOT_ASSIGNABLE)
     this.#claim({ id, owner, deliveredMs: located.row.deliveredMs, deliveries: located.row.deliveries, located })
   }
 
   finish(): void {
     const group = this.stream.group(this.group)!
-    if (group.consumer(this.#placeholder)!.pendingCount > 0) throw unassigned()
+    if (group.consumer(this.#placeholder)!.pendingCount > 0) throw new PayloadError(UNASSIGNED)
     group.deleteConsumer(this.#placeholder)
   }
 
   #claim(claim: Claim): void {
     addPart(this.stream, { kind: 'claims', group: this.group, claims: [claim] })
   }
-}
-
-function notAssignable(): PayloadError {
-  return new PayloadError('an owned entry is not pending, or has two owners')
-}
-
-function unassigned(): PayloadError {
-  return new PayloadError('pending entry without an owner')
 }
 
 /** A counter of 64 bits as it is kept here: Redis shows all of them as signed. */

@@ -33,6 +33,7 @@ import { readIdempotence, writeIdempotence } from './stream-idempotence-rdb.js'
 import { hasBoundaryElement, readNode, writeNodes } from './stream-node-rdb.js'
 import { readStoredParts, writeStoredPart } from './stream-parts-rdb.js'
 import { readOwned, readPending, signed, timeOf } from './stream-pel-rdb.js'
+import { filled } from './value-codec.js'
 import type { Steps, ValueCodec } from './value-codec.js'
 
 const LISTPACKS = 15
@@ -75,12 +76,7 @@ export const streamCodec: ValueCodec = {
 
   *read(reader, code, rows) {
     const stream = Stream.create(rows)
-    try {
-      yield* readStream(reader, code, stream)
-    } catch (error) {
-      stream.drop()
-      throw error
-    }
+    yield* filled(stream, () => readStream(reader, code, stream))
     // RESTORE has yet to admit the policies.
     return policyOf(stream) === undefined ? packedIfSmall(stream) : stream
   },

@@ -6,6 +6,7 @@ import { createString } from '../types/string/string-value.js'
 import type { StringValue } from '../types/string/string-value.js'
 import { ownContent } from './own-content.js'
 import { PayloadError } from './payload-error.js'
+import { filled } from './value-codec.js'
 import type { ValueCodec } from './value-codec.js'
 
 const STRING = 0
@@ -34,16 +35,12 @@ export const stringCodec: ValueCodec = {
     }
     if (length > STRING_BYTES_MAX) throw new PayloadError('string too long')
     const string = ChunkedString.create(rows, [], CHUNK_BYTES)
-    try {
+    return yield* filled(string, function* () {
       for (const chunk of reader.stringChunks()) {
         reader.spend(chunk.length)
         string.append(chunk)
         if (reader.shouldPause) yield
       }
-    } catch (error) {
-      string.drop()
-      throw error
-    }
-    return string
+    })
   },
 }

@@ -35,3 +35,14 @@ export interface ValueCodec {
    */
   read(reader: RdbReader, code: number, rows: Rows, packing: PackingLimits): Steps<KeyValue>
 }
+
+/** Runs the steps that fill a new value, and drops it if they fail. */
+export function* filled<T extends KeyValue>(value: T, fill: () => Steps): Steps<T> {
+  try {
+    yield* fill()
+    return value
+  } catch (error) {
+    value.drop()
+    throw error
+  }
+}

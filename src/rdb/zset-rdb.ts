@@ -9,6 +9,7 @@ import { isBoundaryLength, ListpackWriter, readListpack } from './listpack.js'
 import { EmptyValueError, PayloadError } from './payload-error.js'
 import type { RdbReader } from './rdb-reader.js'
 import type { RdbWriter } from './rdb-writer.js'
+import { filled } from './value-codec.js'
 import type { Steps, ValueCodec } from './value-codec.js'
 
 const ZSET = 3
@@ -41,7 +42,7 @@ export const zsetCodec: ValueCodec = {
     writer.type(ZSET_2)
     writer.length(zset.count)
     zset.eachDown((member, value) => {
-      writer.text(member)
+      writer.string(member)
       score.writeDoubleLE(value)
       writer.raw(score)
     })
@@ -57,25 +58,20 @@ export const zsetCodec: ValueCodec = {
       const keepsSign = code !== ZSET && code !== ZSET_2 && Object.is(score, -0)
       zset.set(member, score, undefined, keepsSign ? { ...packing.zset, entriesMax: 0 } : packing.zset)
     }
-    try {
+    return yield* filled(zset, function* () {
       if (code === LISTPACK) readPacked(reader.string(), add)
       else if (code === ZIPLIST) readPacked(ziplistToListpack(reader.string()), add)
       else yield* readMembers(reader, code, add)
       if (zset.count === 0) throw new EmptyValueError('empty sorted set')
-    } catch (error) {
-      zset.drop()
-      throw error
-    }
-    return zset
+    })
   },
 }
 
 function writeListpack(writer: RdbWriter, zset: ZsetValue): void {
   const listpack = new ListpackWriter(writer)
   zset.each((member, score) => {
-    listpack.bytes(Buffer.from(member, 'latin1'), 0, member.length)
-    const text = Buffer.from(formatDouble(score), 'latin1')
-    listpack.bytes(text, 0, text.length)
+    listpack.string(member)
+    listpack.string(formatDouble(score))
   })
   writer.type(LISTPACK)
   writer.string(listpack.done())

@@ -23,7 +23,7 @@ t.test('what was written is read', async t => {
   ]
   const writer = new RdbWriter(10_000)
   for (const length of lengths) writer.length(length)
-  for (const text of texts) writer.text(text)
+  for (const text of texts) writer.string(text)
   writer.int64(-5)
   const read = new RdbReader(writer.done(), LIMITS)
   t.same(

@@ -16,7 +16,7 @@ t.test('lengths take as many bytes as they need', async t => {
 })
 
 t.test('short integers are not stored as text', async t => {
-  const of = (text: string) => hex(writer => writer.text(text))
+  const of = (text: string) => hex(writer => writer.string(text))
   t.same(['0', '-128', '128', '-32769'].map(of), ['c000', 'c080', 'c18000', 'c2ff7fffff'])
   t.same(['2147483648', '01', '-0', ''].map(of), ['0a32313437343833363438', '023031', '022d30', '00'])
 })

@@ -33,7 +33,7 @@ function section(limits: number[], producers: [string, (Buffer | string)[]][], c
   for (const limit of limits) writer.length(limit)
   writer.length(producers.length)
   for (const [name, words] of producers) {
-    writer.text(name)
+    writer.string(name)
     writer.length(words.length)
     words.forEach((word, i) => {
       writer.string(Buffer.from(word))

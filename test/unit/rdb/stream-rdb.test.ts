@@ -190,7 +190,7 @@ function otherVersion(code: 15 | 21 | 26 | 27, ids: readonly number[] = [7], rel
     writer.length(3)
   }
   writer.length(1)
-  writer.text('group')
+  writer.string('group')
   writer.id(idOf(7))
   if (code >= 21) writer.length(2n ** 64n - 1n)
   writer.length(ids.length)
@@ -201,7 +201,7 @@ function otherVersion(code: 15 | 21 | 26 | 27, ids: readonly number[] = [7], rel
   }
   writer.length(2)
   for (const [name, activeMs, owned] of [['a', 4000, [7]] as const, ['b', -1, []] as const]) {
-    writer.text(name)
+    writer.string(name)
     writer.int64(5000)
     if (code >= 21) writer.int64(activeMs)
     writer.length(owned.length)
@@ -213,11 +213,11 @@ function otherVersion(code: 15 | 21 | 26 | 27, ids: readonly number[] = [7], rel
   }
   if (code >= 26) {
     for (const figure of [60, 50, 1]) writer.length(figure)
-    writer.text('producer')
+    writer.string('producer')
     writer.length(2)
-    writer.text('first')
+    writer.string('first')
     writer.id(idOf(5))
-    writer.text('12')
+    writer.string('12')
     writer.id(idOf(7))
     for (const figure of [12, 3]) writer.length(figure)
   }
