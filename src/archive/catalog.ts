@@ -3,10 +3,10 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { hasCode } from '../base/durable-file.js'
-import { CorruptionError } from '../base/errors.js'
+import { unlessCorrupt } from '../base/errors.js'
 import { readSegmentHeader } from './file-format.js'
 import type { SegmentHeader } from './file-format.js'
-import { parseBaseName, parseSegmentName, parseTimelineName } from './names.js'
+import { parseBaseName, parseSegmentName, parseTimelineName, timelinesAmong } from './names.js'
 import type { BaseName, SegmentName, TimelineName } from './names.js'
 
 export type Base = BaseName & { readonly path: string }
@@ -22,9 +22,8 @@ export interface Timeline extends TimelineName {
 
 /** Each node's timelines are in their order. @throws the system's error */
 export function readCatalog(archive: string): Timeline[] {
-  return namesIn(archive)
-    .filter(name => parseTimelineName(name) !== undefined)
-    .map(name => readTimeline(archive, name))
+  return timelinesAmong(namesIn(archive))
+    .map(({ name }) => readTimeline(archive, name))
     .sort((a, b) => a.number - b.number)
 }
 
@@ -58,14 +57,13 @@ export function namesIn(dir: string): string[] {
 
 /** Of the last segment that has a readable one. */
 export function lastHeaderOf({ segments }: Timeline): SegmentHeader | undefined {
-  for (let i = segments.length - 1; i >= 0; i--) {
-    try {
-      return readSegmentHeader(segments[i].path)
-    } catch (error) {
-      if (!(error instanceof CorruptionError)) throw error
-    }
-  }
-  return undefined
+  return firstHeaderIn(segments.toReversed())
+}
+
+/** Passes over those that cannot be read. */
+export function firstHeaderIn(segments: readonly Segment[]): SegmentHeader | undefined {
+  const headers = segments.values().map(({ path }) => unlessCorrupt(() => readSegmentHeader(path), undefined))
+  return headers.find(header => header !== undefined)
 }
 
 export function shardOf(timeline: Timeline): string | undefined {

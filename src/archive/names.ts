@@ -53,6 +53,11 @@ export function parseTimelineName(name: string): TimelineName | undefined {
   return match === null ? undefined : { history: match[1], node: match[2], number: Number(match[3]) }
 }
 
+/** Those of `names` that are timelines'. */
+export function timelinesAmong(names: readonly string[]): (TimelineName & { readonly name: string })[] {
+  return names.filter(name => TIMELINE.test(name)).map(name => ({ ...parseTimelineName(name)!, name }))
+}
+
 export function baseName({ sequence, atMs }: BaseName): string {
   return `${padded(sequence)}-${atMs}.base`
 }

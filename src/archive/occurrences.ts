@@ -1,7 +1,7 @@
 // Finds the positions in one timeline at which its node's clock passed a time.
 
 import { nowMsAt, sequenceAt } from '../storage/wal/journal-record.js'
-import type { Segment, Timeline } from './catalog.js'
+import type { Timeline } from './catalog.js'
 import { ArchiveFault, missingRecords, recordsOf } from './extract.js'
 import { Readings } from './readings.js'
 
@@ -25,89 +25,67 @@ export interface Occurrence {
 
 /** In order of position. Reads the segments that have records on both sides of the time. */
 export function occurrencesOf(timeline: Timeline, ms: number): Occurrence[] {
-  return new Search(timeline, ms).run()
+  const { bases, segments } = timeline
+  const readings = new Readings(timeline)
+  const found: Occurrence[] = []
+  /** The position and value of the last reading. */
+  let [reached, lastMs] = [0, Infinity]
+  /** Set from a missing or corrupt file up to the next reading. */
+  let fault: ArchiveFault | undefined
+
+  /** A reading in the segment `last`, at position `at`, of something that ends at `end`. */
+  const see = (last: number, toMs: number, at: number, end: number): void => {
+    if (lastMs <= ms && toMs > ms) {
+      const isUsual = toMs - lastMs <= readings.usualStepMs(last) || toMs - ms <= NEAR_MS
+      const isSeen = isUsual || fault?.path !== undefined
+      found.push({ timeline, end: fault ? reached : at, last, fromMs: lastMs, toMs, isSeen, fault })
+    }
+    lastMs = toMs
+    reached = end
+    fault = undefined
+  }
+
+  const readRecords = (index: number): void => {
+    const { first, end, minMs, maxMs } = segments[index]
+    if (minMs > ms || maxMs <= ms) {
+      see(index, minMs, Math.max(first, reached), end)
+      lastMs = maxMs
+      return
+    }
+    try {
+      for (const { record } of recordsOf(segments[index])) {
+        const sequence = sequenceAt(record, 0)
+        if (sequence >= reached) see(index, nowMsAt(record, 0), sequence, sequence + 1)
+      }
+    } catch (error) {
+      if (!(error instanceof ArchiveFault)) throw error
+      fault ??= error
+      see(index, maxMs, reached, end)
+    }
+  }
+
+  for (const [index, segment] of segments.entries()) {
+    const { first, end, maxMs, throughMs, kind } = segment
+    if (first > reached) {
+      const earlier = index === 0 ? bases.find(({ sequence }) => sequence < first) : undefined
+      if (earlier !== undefined) [reached, lastMs] = [earlier.sequence, earlier.atMs]
+      if (reached > 0) fault = new ArchiveFault(missingRecords(reached, segment))
+      // Where earlier records are unknown, only a base says that there was none between its time and the next.
+      const base = bases.find(({ sequence, atMs }) => sequence === first && atMs <= ms)
+      if (base !== undefined) [lastMs, fault] = [base.atMs, undefined]
+      if (fault === undefined) reached = first
+    }
+    if (end > reached && kind === 'data') readRecords(index)
+    // One below the latest record's time is what a segment has in place of a reading of its own.
+    const isOwn = throughMs > 0 && throughMs !== maxMs - 1 && throughMs === readings.ms[index]
+    if (isOwn) see(index, throughMs + 1, end, end)
+  }
+  // The clock has come back from such a jump, so the time is still to come.
+  return found.filter(({ isSeen }) => isSeen || lastMs > ms)
 }
 
 /** The first that the node saw, or else the one that is closest to being seen. */
 export function likeliest(occurrences: readonly Occurrence[]): Occurrence | undefined {
   const width = ({ fromMs, toMs }: Occurrence): number => toMs - fromMs
   return occurrences.find(({ isSeen }) => isSeen) ?? occurrences.toSorted((a, b) => width(a) - width(b))[0]
-}
-
-class Search {
-  readonly #timeline: Timeline
-  readonly #ms: number
-  readonly #readings: Readings
-  readonly #found: Occurrence[] = []
-  #index = 0
-  /** The position and value of the last reading. */
-  #end = 0
-  #lastMs = Infinity
-  /** Set from a missing or corrupt file up to the next reading. */
-  #fault: ArchiveFault | undefined
-
-  constructor(timeline: Timeline, ms: number) {
-    this.#timeline = timeline
-    this.#ms = ms
-    this.#readings = new Readings(timeline)
-  }
-
-  run(): Occurrence[] {
-    const { bases, segments } = this.#timeline
-    for (const [index, segment] of segments.entries()) {
-      this.#index = index
-      if (segment.first > this.#end) {
-        const base = index === 0 ? bases.find(({ sequence }) => sequence < segment.first) : undefined
-        if (base !== undefined) [this.#end, this.#lastMs] = [base.sequence, base.atMs]
-        if (this.#end > 0) this.#fault = new ArchiveFault(missingRecords(this.#end, segment))
-        this.#resumeAt(segment.first)
-      }
-      if (segment.end > this.#end && segment.kind === 'data') this.#readRecords(segment)
-      // One below the latest record's time is what a segment has in place of a reading of its own.
-      const { end, maxMs, throughMs } = segment
-      const isOwn = throughMs > 0 && throughMs !== maxMs - 1 && throughMs === this.#readings.ms[index]
-      if (isOwn) this.#see(throughMs + 1, end, end)
-    }
-    // The clock has come back from such a jump, so the time is still to come.
-    return this.#found.filter(({ isSeen }) => isSeen || this.#lastMs > this.#ms)
-  }
-
-  /** Where earlier records are unknown, only a base says that there was none between its time and the next. */
-  #resumeAt(position: number): void {
-    const base = this.#timeline.bases.find(({ sequence, atMs }) => sequence === position && atMs <= this.#ms)
-    if (base !== undefined) [this.#lastMs, this.#fault] = [base.atMs, undefined]
-    if (this.#fault === undefined) this.#end = position
-  }
-
-  #readRecords(segment: Segment): void {
-    const { first, end, minMs, maxMs } = segment
-    if (minMs > this.#ms || maxMs <= this.#ms) {
-      this.#see(minMs, Math.max(first, this.#end), end)
-      this.#lastMs = maxMs
-      return
-    }
-    try {
-      for (const { record } of recordsOf(segment)) {
-        const sequence = sequenceAt(record, 0)
-        if (sequence >= this.#end) this.#see(nowMsAt(record, 0), sequence, sequence + 1)
-      }
-    } catch (error) {
-      if (!(error instanceof ArchiveFault)) throw error
-      this.#fault ??= error
-      this.#see(maxMs, this.#end, end)
-    }
-  }
-
-  /** A reading at position `at`, of something that ends at `end`. */
-  #see(toMs: number, at: number, end: number): void {
-    const [fromMs, last, fault] = [this.#lastMs, this.#index, this.#fault]
-    if (fromMs <= this.#ms && toMs > this.#ms) {
-      const isUsual = toMs - fromMs <= this.#readings.usualStepMs(last) || toMs - this.#ms <= NEAR_MS
-      const isSeen = isUsual || fault?.path !== undefined
-      this.#found.push({ timeline: this.#timeline, end: fault ? this.#end : at, last, fromMs, toMs, isSeen, fault })
-    }
-    this.#lastMs = toMs
-    this.#end = end
-    this.#fault = undefined
-  }
 }

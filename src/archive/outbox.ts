@@ -10,7 +10,7 @@ import { listSegments, systemFiles } from '../storage/wal/journal-segment.js'
 import { namesIn } from './catalog.js'
 import type { ShardNote } from './file-format.js'
 import type { Moment, Origin } from './jobs.js'
-import { parseTimelineName, timelineName } from './names.js'
+import { timelineName, timelinesAmong } from './names.js'
 
 export const OUTBOX_NAME = 'unarchived'
 const STATE_NAME = 'timeline.json'
@@ -75,11 +75,8 @@ export class Outbox {
   constructor(journal: string) {
     this.#dir = join(journal, OUTBOX_NAME)
     this.#inode = String(statSync(journal, { bigint: true }).ino)
-    const found = namesIn(this.#dir).flatMap(name => {
-      const parsed = parseTimelineName(name)
-      return parsed === undefined ? [] : { ...parsed, dir: join(this.#dir, name) }
-    })
-    for (const { node, number, dir } of found.sort((a, b) => a.number - b.number)) {
+    for (const { node, number, name } of timelinesAmong(namesIn(this.#dir)).sort((a, b) => a.number - b.number)) {
+      const dir = join(this.#dir, name)
       const state = readState(dir)
       if (state?.inode !== this.#inode) rmSync(dir, { recursive: true, force: true })
       else {

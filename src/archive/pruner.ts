@@ -8,7 +8,7 @@ import type { Timeline } from './catalog.js'
 import type { Jobs, OnProgress } from './jobs.js'
 import { listDirectory } from './listing.js'
 import type { Listings } from './listing.js'
-import { parseTimelineName } from './names.js'
+import { parseTimelineName, timelinesAmong } from './names.js'
 import { cutoffOf, latestMsOf, outdatedFiles } from './retention.js'
 
 type Job = Jobs['prune']['job']
@@ -26,10 +26,7 @@ export class Pruner {
   async prune(job: Job, onProgress: OnProgress): Promise<void> {
     const { archive } = job
     const { node, number } = parseTimelineName(job.timeline)!
-    const found = (await listDirectory(archive)).flatMap(name => {
-      const parsed = parseTimelineName(name)
-      return parsed === undefined ? [] : { ...parsed, name }
-    })
+    const found = timelinesAmong(await listDirectory(archive))
     const names = found.filter(one => one.node === node && one.number <= number).sort((a, b) => a.number - b.number)
     if (names.at(-1)?.name !== job.timeline) return
     const own = await Array.fromAsync(names, ({ name }) => this.#listings.of(archive, name).timeline())

@@ -146,7 +146,7 @@ export class Shipper {
     const { primaryMs, address } = moment
     const name = segmentFileName({ serial, first: tail.end, end, minMs, maxMs, throughMs, primaryMs, kind })
     const header = encodeHeader({ name, epoch, address, shards })
-    const chunks = joined(header, run === undefined ? [] : this.#reader.chunks(run))
+    const chunks = Iterator.concat([header], run === undefined ? [] : this.#reader.chunks(run))
     const path = await this.publish(job, await writeDraft(job, header.length + to - from, chunks, onProgress), name)
     Object.assign(tail, { path, serial, end, epoch })
   }
@@ -172,9 +172,4 @@ function tailOf(timeline: Timeline, { origin, nowMs }: Job): Tail {
 async function isThere({ path, base }: Pick<Tail, 'path' | 'base'>): Promise<boolean> {
   for (const one of [path, base?.path]) if (one !== undefined && (await isMissing(one))) return false
   return true
-}
-
-function* joined(first: Buffer, rest: Iterable<Buffer>): Generator<Buffer, void, undefined> {
-  yield first
-  yield* rest
 }

@@ -1,11 +1,10 @@
 // Where each node stood at a time or at its end, and how such positions relate. Two records are the same exactly when
 // their epoch and number are.
 
-import { CorruptionError } from '../base/errors.js'
 import { timeText } from '../base/time-text.js'
+import { firstHeaderIn } from './catalog.js'
 import type { Timeline } from './catalog.js'
 import type { ArchiveFault } from './extract.js'
-import { readSegmentHeader } from './file-format.js'
 import { likeliest, occurrencesOf } from './occurrences.js'
 import type { Occurrence } from './occurrences.js'
 import { firstMsOf, lastMsOf } from './readings.js'
@@ -51,13 +50,7 @@ export function viewsAt(timelines: readonly Timeline[], ms: number): View[] {
     const live = ms < Infinity ? liveView(own, ms) : undefined
     return live ?? own.map(endOf).findLast(({ atMs, timeline }) => Math.max(atMs, firstMsOf(timeline)) <= ms) ?? []
   })
-  const histories = new Set(views.map(({ timeline }) => timeline.history))
-  return [...histories].flatMap(history =>
-    witnessesOf(
-      views.filter(({ timeline }) => timeline.history === history),
-      ms,
-    ),
-  )
+  return [...Map.groupBy(views, ({ timeline }) => timeline.history).values()].flatMap(own => witnessesOf(own, ms))
 }
 
 /** A clock that returns from the past jumps over all earlier times, and would put its node's later state there. */
@@ -115,15 +108,8 @@ function clockNotes(chosen: Occurrence, all: readonly Occurrence[]): string[] {
 
 /** The epoch of the record before position `end`; undefined if the timeline does not say. */
 export function epochBefore({ segments }: Timeline, end: number): string | undefined {
-  const telling = segments.filter(one => (one.first < end && end < one.end) || one.end === end)
-  for (const { path } of telling) {
-    try {
-      return readSegmentHeader(path).epoch?.id ?? ''
-    } catch (error) {
-      if (!(error instanceof CorruptionError)) throw error
-    }
-  }
-  return undefined
+  const header = firstHeaderIn(segments.filter(one => (one.first < end && end < one.end) || one.end === end))
+  return header && (header.epoch?.id ?? '')
 }
 
 /** Whether two timelines have the same records below `end`; undefined if their files do not overlap enough to tell. */
