@@ -1,6 +1,7 @@
 // The life of a blocking command after its first run: it waits for keys, then is served, times out or is unblocked.
 
 import { assert } from '../base/assert.js'
+import { requireEntries } from '../base/working-memory.js'
 import { logDenial } from '../commands/acl/log-denial.js'
 import type { Denial } from '../commands/acl/acl-selector.js'
 import { describeDenial } from '../commands/shared/denial-text.js'
@@ -9,7 +10,6 @@ import type { SharedResult, Wait } from '../commands/table/context.js'
 import type { Gauges } from '../commands/table/session.js'
 import { Flag } from '../commands/table/spec.js'
 import type { CommandEntry } from '../commands/table/table.js'
-import type { ServerStats } from '../metrics/stats.js'
 import type { Request } from '../resp/request.js'
 import { PageMiss } from '../storage/cache/page-misses.js'
 import type { Served } from './clients/blocked-clients.js'
@@ -26,16 +26,15 @@ export class BlockedCommands {
   /** The wait that the running command has asked for. */
   requested: Wait | undefined = undefined
   readonly #host: CommandRunner
-  readonly #stats: ServerStats
   readonly #shared: SharedResult = { value: undefined }
 
-  constructor(host: CommandRunner, stats: ServerStats) {
+  constructor(host: CommandRunner) {
     this.#host = host
-    this.#stats = stats
   }
 
   /** The running command asks to block once it returns. */
   request(wait: Wait): void {
+    requireEntries(this.#host.blocked.keyCount, wait.keys.length)
     assert(this.requested === undefined, 'a command waits once')
     this.requested = wait
   }
@@ -99,7 +98,7 @@ export class BlockedCommands {
     context.begin()
     const position = session.reply.position
     const startUs = clock.lastUs
-    const errors = this.#stats.totalErrorReplies
+    const errors = this.#host.stats.totalErrorReplies
     session.isWritingReply = true
     let served: Served = true
     let failed = false
@@ -128,7 +127,7 @@ export class BlockedCommands {
     host.running = false
     const us = clock.read() - startUs
     if (served === true) {
-      const failedCall = this.#stats.totalErrorReplies > errors
+      const failedCall = this.#host.stats.totalErrorReplies > errors
       host.accounting.served(session, command, us, failedCall, context.nowMs)
       this.#resume(session, position)
     }
@@ -144,7 +143,7 @@ export class BlockedCommands {
     const { command: row, request } = command
     const username = session.account.name
     logDenial(server, session, 'toplevel', { denial, command: row, request, username })
-    this.#stats.of(row.index, row.name).rejectedCalls++
+    this.#host.stats.of(row.index, row.name).rejectedCalls++
     const position = session.reply.position
     session.reply.error(`NOPERM ${describeDenial(denial, row, username)}`)
     this.#resume(session, position)
@@ -160,8 +159,6 @@ export class BlockedCommands {
 
   #resume(session: ClientSession, position: number): void {
     session.endWait('keys')
-    if (session.replyMode === 'off') session.reply.truncate(position)
-    this.#host.tick.enlist(session)
-    this.#host.tick.resume(session)
+    this.#host.tick.answered(session, position)
   }
 }

@@ -2,10 +2,8 @@
 // errors into replies and counts the calls.
 
 import { assert } from '../base/assert.js'
-import { requireEntries } from '../base/working-memory.js'
 import { queuesOf } from '../commands/queue/queues-of.js'
 import { Followers } from '../commands/stream/follow/followers.js'
-import type { Wait } from '../commands/table/context.js'
 import type { Server } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
 import type { CommandEntry } from '../commands/table/table.js'
@@ -22,9 +20,8 @@ import { ColdReads } from './scheduler/cold-reads.js'
 import { ColdWakeups } from './scheduler/cold-wakeups.js'
 import { preloadDeclared, requestRecords } from './scheduler/declared-keys.js'
 import { CommandClock } from './command-clock.js'
-import type { ExecutorParts } from './executor-parts.js'
 import { Failures } from './failures.js'
-import { keyspaceHooks, keyspaceNotifier } from './clients/keyspace-events.js'
+import { keyspaceNotifier } from './clients/keyspace-events.js'
 import type { Monitors } from './clients/monitors.js'
 import type { Pause } from './clients/pause.js'
 import { fenceIfTorn, refuseQuarantined } from './quarantine.js'
@@ -47,6 +44,7 @@ const NEXT_STEP = new PageMiss([])
 
 export class CommandRunner {
   readonly server: Server
+  readonly stats: ServerStats
   readonly clock: CommandClock
   readonly tick: Tick
   readonly preamble: NodeLimitsJournal
@@ -55,11 +53,11 @@ export class CommandRunner {
   readonly tracking: Tracking
   readonly watched = new WatchedKeys()
   readonly blocked: BlockedClients<ClientSession>
-  readonly waits: BlockedCommands
+  readonly waits = new BlockedCommands(this)
   readonly followers: Followers
   readonly transactions: Transactions
   readonly accounting: Accounting
-  readonly removals: Removals
+  readonly removals = new Removals(this)
   readonly failures: Failures
   readonly cold = new ColdReads(this)
   readonly wakeups = new ColdWakeups(this)
@@ -73,9 +71,7 @@ export class CommandRunner {
   /** An invariant is broken, or memory differs from the journal, so nothing more may run. */
   dead = false
 
-  readonly #parts: ExecutorParts
   readonly #services: Executor
-  readonly #stats: ServerStats
   readonly #monitors: Monitors
   readonly #pause: Pause
   /** notify-keyspace-events. */
@@ -83,10 +79,10 @@ export class CommandRunner {
   /** Whose command is running; a script has a session of its own. */
   #client: ClientSession | undefined
 
-  constructor(parts: ExecutorParts, services: Executor) {
-    this.#parts = parts
+  constructor(services: Executor) {
+    const { parts } = services
     this.#services = services
-    this.#stats = parts.stats
+    this.stats = parts.stats
     this.#monitors = services.monitors
     this.#pause = services.pause
     this.server = parts.server
@@ -97,26 +93,23 @@ export class CommandRunner {
     this.streams = services.streams
     this.tracking = services.tracking
     this.blocked = new BlockedClients(services.deadlines, due => this.background(() => this.blocked.makeDue(due)))
-    this.waits = new BlockedCommands(this, parts.stats)
     this.followers = new Followers({
       isLoading: () => services.held || services.loading,
       wake: ({ owner, waitKey }) => this.blocked.signalModified(owner.databaseIndex, waitKey),
       resized: ({ owner }) => services.noteMemory(owner as ClientSession),
       corrupt: (error, key) => parts.corrupt(error, 'xreadfollowed', requestOf(['XLEN', key])),
     })
-    this.transactions = new Transactions(this, parts.stats, services.admission)
+    this.transactions = new Transactions(this, services.admission)
     this.accounting = new Accounting(parts.stats, parts.slowlog, parts.latency)
-    this.removals = new Removals(this, parts.stats)
     this.failures = new Failures(this, parts)
-    this.adopt(parts.keyspace, parts.sink)
   }
 
-  /** Works on this keyspace and journal from now on: after a reload. */
+  /** Works on this keyspace and journal from now on: at the start, and after a reload. */
   adopt(keyspace: Keyspace, sink: EffectSink): void {
     this.keyspace = keyspace
     this.sink = sink
     this.context = new ExecContext(this, this.transactions)
-    this.#stats.countLookupsOf(keyspace)
+    this.stats.countLookupsOf(keyspace)
     this.tracking.flush()
     this.publishEvents(this.#events)
   }
@@ -131,18 +124,24 @@ export class CommandRunner {
     this.#events = letters
     this.notifier = keyspaceNotifier(letters, this.#services.pubsub)
     const wanted = this.notifier === undefined ? '' : letters
-    this.keyspace.hooks = keyspaceHooks(wanted, this.removals, (...event) => this.context.notify(...event))
-    this.keyspace.hooks.onRemovingStream = (db, entry) => this.followers.removing(db, entry)
-    this.keyspace.hooks.onRemovingAll = db => this.followers.removingAll(db)
-    this.keyspace.hooks.onFenced = (db, key, error) => {
-      this.context.signalModifiedByServer(key, db)
-      this.#parts.fenced?.(db.index, key, error)
+    this.keyspace.hooks = {
+      reserveExpiry: (key, fields) => this.removals.reserve(key, fields),
+      onExpired: (db, key) => this.removals.expired(db, key),
+      onFieldsExpired: (db, key, fields, emptied) => this.removals.fieldsExpired(db, key, fields, emptied),
+      onCreated: wanted.includes('n') ? (db, key) => this.context.notify('n', 'new', key, db) : undefined,
+      onMissed: wanted.includes('m') ? (db, key) => this.context.notify('m', 'keymiss', key, db) : undefined,
+      onRemovingStream: (db, entry) => this.followers.removing(db, entry),
+      onRemovingAll: db => this.followers.removingAll(db),
+      onFenced: (db, key, error) => {
+        this.context.signalModifiedByServer(key, db)
+        this.#services.parts.fenced?.(db.index, key, error)
+      },
     }
   }
 
   /** Unix ms of the running command, or of now. */
   get nowMs(): number {
-    return this.tick.begun ? this.clock.nowMs : this.#parts.clock.nowMs()
+    return this.tick.begun ? this.clock.nowMs : this.#services.parts.clock.nowMs()
   }
 
   /** Runs a command that a client sent, then serves the blocked commands that it made ready. */
@@ -224,7 +223,7 @@ export class CommandRunner {
   /** Whether its reply is an error, or what it has missed: a client's command then waits, and is retried. */
   #run(command: CommandEntry, session: ClientSession, request: Request): boolean | PageMiss {
     const context = this.context
-    const stats = this.#stats
+    const stats = this.stats
     const errors = stats.totalErrorReplies - context.caughtErrors
     session.lastCommand = command.name
     context.request = request
@@ -312,7 +311,7 @@ export class CommandRunner {
 
   /** Memory was short when the running command began. */
   get outOfMemory(): boolean {
-    return this.#parts.memory.full
+    return this.#services.parts.memory.full
   }
 
   /** The store is being reopened, so nothing may be read. */
@@ -323,12 +322,6 @@ export class CommandRunner {
   /** No command that writes may run now. */
   get writesWait(): boolean {
     return this.held || this.#pause.mode !== undefined || this.server.durability.writeFault !== undefined
-  }
-
-  /** Takes the running command's wait. */
-  park(wait: Wait): void {
-    requireEntries(this.blocked.keyCount, wait.keys.length)
-    this.waits.request(wait)
   }
 
   /** Reads the clock and schedules the journal commit, once per event-loop iteration. */

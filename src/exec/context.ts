@@ -262,14 +262,15 @@ export class ExecContext implements CommandContext {
   signalModified(key: string, db: Database = this.db): void {
     // A deferred effect happened before any client watched or waited.
     if (this.replaying && !this.live) return
-    const { watched, tracking } = this.#parts
+    const { watched } = this.#parts
     if (watched.size > 0) watched.signalModified(db.index, key)
-    if (tracking.active) tracking.signalModified(key, this.session)
-    this.#wakeReaders(key, db)
+    this.#tellReaders(key, db, this.session)
   }
 
-  #wakeReaders(key: string, db: Database): void {
-    const { blocked, followers } = this.#parts
+  /** @param by whose command changed the key, if anybody's did */
+  #tellReaders(key: string, db: Database, by: ClientSession | undefined): void {
+    const { tracking, blocked, followers } = this.#parts
+    if (tracking.active) tracking.signalModified(key, by)
     if (blocked.count > 0) blocked.signalModified(db.index, key)
     if (followers.size > 0) followers.signalModified(db.index, key)
   }
@@ -289,24 +290,20 @@ export class ExecContext implements CommandContext {
 
   /** As signalModified(), for a key whose field expired, or that was evicted. */
   signalModifiedByServer(key: string, db: Database): void {
-    const { watched, tracking } = this.#parts
-    if (watched.size > 0) watched.signalModified(db.index, key)
-    if (tracking.active) tracking.signalModified(key, undefined)
-    this.#wakeReaders(key, db)
+    this.#parts.watched.signalModified(db.index, key)
+    this.#tellReaders(key, db, undefined)
   }
 
   /** As signalModified(), for a key that has expired. */
   expired(key: string, db: Database): void {
-    const { watched, tracking } = this.#parts
-    if (watched.size > 0) watched.expire(db.index, key)
-    if (tracking.active) tracking.signalModified(key, undefined)
-    this.#wakeReaders(key, db)
+    this.#parts.watched.expire(db.index, key)
+    this.#tellReaders(key, db, undefined)
   }
 
   signalAllModified(db: Database): void {
     const { watched, blocked, followers } = this.#parts
-    if (watched.size > 0) watched.signalAllModified(db.index, key => db.peek(key) !== undefined)
-    if (blocked.count > 0) blocked.signalAllModified(db.index)
+    watched.signalAllModified(db.index, key => db.peek(key) !== undefined)
+    blocked.signalAllModified(db.index)
     if (followers.size > 0) followers.signalAllModified(db.index)
   }
 
@@ -330,7 +327,7 @@ export class ExecContext implements CommandContext {
 
   block(wait: Wait): void {
     assert(this.mayBlock, 'only a command that may wait does')
-    this.#parts.park(wait)
+    this.#parts.waits.request(wait)
   }
 
   get mayContinue(): boolean {

@@ -5,8 +5,6 @@ import type { CorruptionError } from '../base/errors.js'
 import type { Server } from '../commands/table/server.js'
 import type { CommandTable } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
-import type { EffectSink } from '../storage/wal/effects.js'
-import type { Keyspace } from '../keyspace/keyspace.js'
 import type { ClientMemory } from './clients/client-memory.js'
 import type { Latency } from '../metrics/latency.js'
 import type { MemoryGuard } from '../memory/memory-guard.js'
@@ -23,8 +21,6 @@ export interface ExecutorParts {
   readonly server: Server
   readonly clock: Clock
   readonly table: CommandTable
-  readonly keyspace: Keyspace
-  readonly sink: EffectSink
   readonly commit: Commit
   readonly stats: ServerStats
   readonly slowlog: SlowlogList
@@ -46,7 +42,7 @@ export interface ExecutorParts {
   /** A client was closed because its long reply could not be finished. */
   cutOff(session: ClientSession, error: Error): void
   /** Reports corrupt data, and returns the error reply. */
-  corrupt(error: CorruptionError, doing: string, request: Request): string
+  corrupt(error: CorruptionError, doing: string, request: Request | undefined): string
   /** A write has failed in the middle, and its key was quarantined. */
   fenced?(database: number, key: string, error: CorruptionError): void
 }

@@ -5,9 +5,9 @@ import { cutOffText } from '../commands/stream/steps.js'
 import type { Server } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
 import type { CommandTable, CommandEntry } from '../commands/table/table.js'
-import type { LargeRequest } from '../resp/large-request.js'
 import type { Request } from '../resp/request.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
+import type { EffectSink } from '../storage/wal/effects.js'
 import { Admission } from './admission.js'
 import { BusyClients } from './clients/busy-clients.js'
 import type { CommandClock } from './command-clock.js'
@@ -16,8 +16,7 @@ import { Deadlines } from './scheduler/deadlines.js'
 import type { ExecutorParts } from './executor-parts.js'
 import type { ClientMemory } from './clients/client-memory.js'
 import { LargeRequests } from './scheduler/large-requests.js'
-import { LaterReplies } from './scheduler/later-replies.js'
-import { Lookahead } from './scheduler/lookahead.js'
+import { lookAhead } from './scheduler/lookahead.js'
 import type { MemoryGuard } from '../memory/memory-guard.js'
 import { Monitors } from './clients/monitors.js'
 import { Pause } from './clients/pause.js'
@@ -25,9 +24,8 @@ import { PubSub } from './clients/pubsub.js'
 import { ReplyStreams } from './scheduler/reply-streams.js'
 import type { ReplyBudget } from './clients/reply-budget.js'
 import { LARGE_REPLY_COMMANDS } from './clients/session.js'
-import type { ClientSession, SessionHost } from './clients/session.js'
+import type { ClientSession } from './clients/session.js'
 import { WAIT_RULES } from './clients/session-wait.js'
-import type { ServerStats } from '../metrics/stats.js'
 import { Tick } from './tick.js'
 import { Tracking } from './clients/tracking.js'
 import { CommandScheduler } from './scheduler/command-scheduler.js'
@@ -43,7 +41,7 @@ const COMMANDS_PER_BUDGET_CHECK = 32
 const DISK_BYTES_PER_COMMAND = 128 << 10
 const STEP_POLL_MS = 100
 
-export class Executor implements SessionHost {
+export class Executor {
   readonly runner: CommandRunner
   readonly server: Server
   readonly tracking: Tracking
@@ -51,40 +49,37 @@ export class Executor implements SessionHost {
   readonly pause: Pause
   readonly tick: Tick
   readonly scheduler: CommandScheduler
+  readonly large = new LargeRequests(this)
   readonly pubsub = new PubSub()
   readonly busyClients: BusyClients
   readonly monitors: Monitors
   readonly memory: MemoryGuard
-  readonly laterReplies: LaterReplies
-  readonly streams: ReplyStreams
+  readonly streams = new ReplyStreams(this)
   /** The data is being loaded, so only commands with Flag.Loading run. */
   loading = false
   /** The store is being reopened, so every command waits. */
   held = false
-  readonly defaultUser: SessionHost['defaultUser']
+  /** The user that new clients begin as. */
+  readonly defaultUser: Server['users']['default']
   /** New clients must authenticate first. */
   passwordRequired = false
 
   readonly #clock: CommandClock
   readonly table: CommandTable
   readonly renames: CommandTable['renames']
-  readonly #stats: ServerStats
-  readonly #parts: ExecutorParts
+  readonly parts: ExecutorParts
   readonly admission: Admission
   readonly #clientMemory: ClientMemory
   readonly #replies: ReplyBudget | undefined
-  readonly #large: LargeRequests
-  readonly #lookahead: Lookahead
   readonly #exec: CommandEntry | undefined
   #untilBudgetCheck = COMMANDS_PER_BUDGET_CHECK
 
-  constructor(parts: ExecutorParts) {
-    this.#parts = parts
+  constructor(parts: ExecutorParts, keyspace: Keyspace, sink: EffectSink) {
+    this.parts = parts
     this.server = parts.server
     this.defaultUser = parts.server.users.default
     this.table = parts.table
     this.renames = parts.table.renames
-    this.#stats = parts.stats
     this.memory = parts.memory
     this.#clientMemory = parts.clientMemory
     this.#replies = parts.replies
@@ -92,16 +87,6 @@ export class Executor implements SessionHost {
     this.pause = new Pause(this.deadlines, () => this.releasePostponed())
     this.tracking = new Tracking(parts)
     this.scheduler = new CommandScheduler(parts.clock, () => this.tick.endIfDue())
-    this.streams = new ReplyStreams({
-      streamTimeoutMs: parts.streamTimeoutMs,
-      corrupt: parts.corrupt,
-      panic: parts.panic,
-      stalled: parts.stalled,
-      cutOff: parts.cutOff,
-      scheduler: this.scheduler,
-      deadlines: this.deadlines,
-      streamed: session => this.#streamed(session),
-    })
     this.tick = new Tick(
       parts.clock,
       parts.commit,
@@ -114,11 +99,9 @@ export class Executor implements SessionHost {
     this.monitors = new Monitors(parts.clock)
     this.#exec = parts.table.byName('exec')
     this.admission = new Admission(this, this.#exec)
-    this.runner = new CommandRunner(parts, this)
+    this.runner = new CommandRunner(this)
+    this.runner.adopt(keyspace, sink)
     this.#clock = this.runner.clock
-    this.laterReplies = new LaterReplies(this.runner)
-    this.#lookahead = new Lookahead(this.runner, parts.table)
-    this.#large = new LargeRequests(this)
     this.busyClients = new BusyClients(this)
   }
 
@@ -184,19 +167,20 @@ export class Executor implements SessionHost {
       session.largeRepliesLeft = LARGE_REPLY_COMMANDS
       session.hadLargeReply = true
     }
-    if (session.reply.position > OUTPUT_CHECK_BYTES) this.#parts.outputLimits.check(session, this.#clock.nowMs)
+    if (session.reply.position > OUTPUT_CHECK_BYTES) this.parts.outputLimits.check(session, this.#clock.nowMs)
     if (replyBytes > Math.max(SHORT_REPLY_BYTES, request.to - request.from)) this.streams.waitForReader(session)
     this.noteUnsent(session)
   }
 
+  /** Its command waits for the device, and it may have sent more. */
   lookAhead(session: ClientSession): void {
-    if (!this.runner.running && !this.runner.dead && !this.loading) this.#lookahead.advance(session)
+    if (!this.runner.running && !this.runner.dead && !this.loading) lookAhead(this, session)
   }
 
   #checkBudget(): void {
     const diskBytes = this.server.durability.disk.headroom.usableBytes
     this.#untilBudgetCheck = Math.min(COMMANDS_PER_BUDGET_CHECK, Math.ceil(diskBytes / DISK_BYTES_PER_COMMAND))
-    if (!this.held && !this.loading) this.#parts.budget?.enforce()
+    if (!this.held && !this.loading) this.parts.budget?.enforce()
     this.tick.interruptRun()
   }
 
@@ -260,10 +244,6 @@ export class Executor implements SessionHost {
     session.reply.status('QUEUED')
   }
 
-  executeLarge(session: ClientSession, request: LargeRequest): void {
-    this.#large.execute(session, request)
-  }
-
   mustWait(session: ClientSession, command: CommandEntry, request: Request): boolean {
     return this.admission.mustWait(session, command, request) || this.tick.gate?.admit(session, command) === false
   }
@@ -275,7 +255,7 @@ export class Executor implements SessionHost {
 
   refuse(session: ClientSession, command: CommandEntry | undefined, text: string): void {
     session.lastCommand = command?.name ?? 'NULL'
-    if (command !== undefined) this.#stats.of(command.index, command.name).rejectedCalls++
+    if (command !== undefined) this.parts.stats.of(command.index, command.name).rejectedCalls++
     const multi = session.multi
     if (multi !== undefined) multi.aborted = true
     if (command !== undefined && command === this.#exec) {
@@ -288,16 +268,7 @@ export class Executor implements SessionHost {
     session.reply.error(session.isHalfDone ? cutOffText(text) : text)
   }
 
-  unblock(session: ClientSession, how: 'timeout' | 'error'): boolean {
-    return this.runner.waits.unblock(session, how)
-  }
-
-  #streamed(session: ClientSession): void {
-    session.endReply()
-    this.tick.enlist(session)
-    this.tick.resume(session)
-  }
-
+  /** Back to the state of a new connection. */
   reset(session: ClientSession): void {
     this.runner.transactions.forget(session)
     this.pubsub.forget(session)
@@ -307,16 +278,19 @@ export class Executor implements SessionHost {
     session.followSet = undefined
   }
 
+  /** The client ends: it waits for nothing any more. */
   stopWaiting(session: ClientSession): void {
     const { wait } = session
     if (wait?.kind === 'keys') this.runner.blocked.remove(wait.waiter)
     if (wait !== undefined && WAIT_RULES[wait.kind].endsAtClose) session.endWait(wait.kind)
   }
 
+  /** Serves a blocked client at once if its keys are ready and its reply waits only for cold data. */
   serveIfWoken({ waiter }: ClientSession): void {
     if (waiter !== undefined && !this.runner.running) this.runner.wakeups.flushFor(waiter)
   }
 
+  /** Whether CLIENT PAUSE or FAILOVER is postponing commands. */
   get isPaused(): boolean {
     return this.pause.mode !== undefined
   }
@@ -327,7 +301,7 @@ export class Executor implements SessionHost {
     this.reset(session)
     this.#clientMemory.forget(session)
     this.noteUnsent(session)
-    this.#parts.sessions.remove(session)
+    this.parts.sessions.remove(session)
   }
 
   enlist(session: ClientSession): void {
@@ -336,33 +310,29 @@ export class Executor implements SessionHost {
 
   countError(text: string): void {
     this.tick.noteActivity()
-    this.#stats.countError(text)
+    this.parts.stats.countError(text)
   }
 
+  /** Whether the session is inside a command that changes nothing, and so may fail at any point. */
   isReading(session: ClientSession): boolean {
     const isWriting = session.isScript || (session.isWritingReply && !session.waitsFor('output'))
     return this.runner.running && isWriting && onlyReads(this.table, session.lastCommand)
   }
 
-  outputFull(session: ClientSession): boolean {
-    return this.#parts.outputLimits.isFull(session)
-  }
-
+  /** What the client holds in memory may have changed. */
   noteMemory(session: ClientSession): void {
     if (this.#clientMemory.active) this.#clientMemory.note(session)
     if (session.keeper !== undefined) this.noteUnsent(session)
   }
 
+  /** The client does not take its output at once. */
   noteUnsent(session: ClientSession): void {
     this.#replies?.note(session)
   }
 
-  resumeLater(session: ClientSession): void {
-    this.tick.resume(session)
-  }
-
+  /** Checks client-output-buffer-limit; true when the client must go. */
   overOutputLimit(session: ClientSession): boolean {
-    return this.#parts.outputLimits.check(session, this.nowMs, this.passwordRequired && !session.authenticated)
+    return this.parts.outputLimits.check(session, this.nowMs, this.passwordRequired && !session.authenticated)
   }
 
   /** Keeps all commands back, or lets them go on. */
@@ -373,6 +343,6 @@ export class Executor implements SessionHost {
 
   /** Commands that had to wait are tried again. */
   releasePostponed(): void {
-    for (const session of this.#parts.sessions) if (session.waitsFor('admission')) this.tick.resume(session)
+    for (const session of this.parts.sessions) if (session.waitsFor('admission')) this.tick.resume(session)
   }
 }

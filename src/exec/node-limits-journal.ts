@@ -6,6 +6,7 @@ import type { WriteSettings } from '../commands/table/settings.js'
 import type { EffectArgument } from '../storage/wal/effects.js'
 
 export class NodeLimitsJournal {
+  /** The next effect must be preceded by the limits. */
   isDue = true
   readonly #values: WriteSettings
   readonly #onTaken: () => void
@@ -14,11 +15,6 @@ export class NodeLimitsJournal {
   constructor(values: WriteSettings, onTaken: () => void) {
     this.#values = values
     this.#onTaken = onTaken
-  }
-
-  /** The next effect must be preceded by the limits. */
-  makeDue(): void {
-    this.isDue = true
   }
 
   /** Afterwards it counts as journaled. */

@@ -3,16 +3,13 @@
 
 import { bulkBytesMax } from '../base/bulk.js'
 import type { Database } from '../keyspace/keyspace.js'
-import type { ServerStats } from '../metrics/stats.js'
 import type { CommandRunner } from './command-runner.js'
 
 export class Removals {
   readonly #host: CommandRunner
-  readonly #stats: ServerStats
 
-  constructor(host: CommandRunner, stats: ServerStats) {
+  constructor(host: CommandRunner) {
     this.#host = host
-    this.#stats = stats
   }
 
   /** See KeyspaceHooks.reserveExpiry. */
@@ -23,7 +20,7 @@ export class Removals {
   }
 
   expired(db: Database, key: string): void {
-    this.#stats.expiredKeys++
+    this.#host.stats.expiredKeys++
     const { context, running } = this.#host
     context.sideEffect(db.index, ['DEL', key])
     context.expired(key, db)
@@ -32,7 +29,7 @@ export class Removals {
   }
 
   fieldsExpired(db: Database, key: string, fields: readonly string[], emptied: boolean): void {
-    this.#stats.expiredFields += fields.length
+    this.#host.stats.expiredFields += fields.length
     const { context, running } = this.#host
     context.sideEffect(db.index, ['HDEL', key, ...fields])
     context.signalModifiedByServer(key, db)
@@ -43,7 +40,7 @@ export class Removals {
 
   /** Removes a key for want of memory; in background(). */
   evict(db: Database, key: string, how: 'DEL' | 'UNLINK'): void {
-    this.#stats.evictedKeys++
+    this.#host.stats.evictedKeys++
     const { context } = this.#host
     db.remove(key)
     context.sideEffect(db.index, [how, key])

@@ -6,7 +6,6 @@ import { assert } from '../base/assert.js'
 import type { BulkValue } from '../base/bulk.js'
 import { STAGED_COMMAND } from '../commands/server/staged.js'
 import { LargeArgument } from '../resp/large-argument.js'
-import type { StagedMark } from '../resp/large-argument.js'
 import { LargeRequest } from '../resp/large-request.js'
 import { requestOf } from '../resp/request.js'
 import type { Request } from '../resp/request.js'
@@ -21,17 +20,14 @@ export function journaledForm(
   snapshots: number | undefined,
 ): BulkValue[] {
   const args = given.flat().filter(isWhole)
-  const marks: { mark: StagedMark; index: number }[] = []
-  args.forEach((arg, index) => {
-    if (arg instanceof LargeArgument && arg.staged !== undefined && arg.staged.snapshots === snapshots) {
-      marks.push({ mark: arg.staged, index })
-    }
+  const marks: number[] = []
+  const own = args.map((arg, index) => {
+    if (!(arg instanceof LargeArgument)) return arg
+    if (arg.staged === undefined || arg.staged.snapshots !== snapshots) return arg.whole()
+    marks.push(arg.staged.id, index)
+    return ''
   })
-  const left = (arg: LargeArgument) =>
-    arg.staged !== undefined && arg.staged.snapshots === snapshots ? '' : arg.whole()
-  const own = args.map(arg => (arg instanceof LargeArgument ? left(arg) : arg))
-  if (marks.length === 0) return own
-  return [STAGED_COMMAND, marks.length, ...marks.flatMap(({ mark, index }) => [mark.id, index]), ...own]
+  return marks.length === 0 ? own : [STAGED_COMMAND, marks.length / 2, ...marks, ...own]
 }
 
 function isWhole(arg: EffectArgument | LargeArgument): arg is BulkValue | LargeArgument {

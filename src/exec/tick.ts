@@ -91,6 +91,13 @@ export class Tick {
     this.schedule()
   }
 
+  /** A command that waited has written its reply, from `position` on. */
+  answered(session: ClientSession, position: number): void {
+    if (session.replyMode === 'off') session.reply.truncate(position)
+    this.enlist(session)
+    this.resume(session)
+  }
+
   syncFor(session: ClientSession): void {
     this.#syncing ??= new Set()
     this.#syncing.add(session)

@@ -5,7 +5,6 @@ import { ReplyError, replyErrors } from '../base/errors.js'
 import { requireEntries } from '../base/working-memory.js'
 import { Denied } from '../commands/acl/acl-selector.js'
 import type { Transaction } from '../commands/table/context.js'
-import type { Stats } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
 import type { Admission } from './admission.js'
 import { TransactionQueue } from './multi.js'
@@ -26,13 +25,11 @@ const DENIED_AT_EXEC: Record<number, string> = {
 
 export class Transactions implements Transaction {
   readonly #host: CommandRunner
-  readonly #stats: Pick<Stats, 'totalErrorReplies'>
   readonly #admission: Admission
 
-  constructor(host: CommandRunner, stats: Pick<Stats, 'totalErrorReplies'>, admission: Admission) {
+  constructor(host: CommandRunner, admission: Admission) {
     this.#admission = admission
     this.#host = host
-    this.#stats = stats
   }
 
   begin(): void {
@@ -83,11 +80,8 @@ export class Transactions implements Transaction {
   }
 
   #run(multi: TransactionQueue, session: ClientSession): void {
-    const context = this.#host.context
-    const request = context.request
-    const db = context.db
-    const isTopLevel = context.isTopLevel
-    const stats = this.#stats
+    const { context, stats } = this.#host
+    const { request, db, isTopLevel } = context
     const uncaught = stats.totalErrorReplies - context.caughtErrors
     session.reply.array(multi.commands.length)
     context.enterGroup()

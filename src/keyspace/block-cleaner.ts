@@ -1,9 +1,10 @@
 // Reclaims the space of dead records: it marks the live records of sparse blocks dirty, so that the next checkpoint
 // moves them and deletes the blocks. It needs no state of its own in the store, and a crash only undoes its last round.
 
-import { CorruptionError, unlessCorrupt } from '../base/errors.js'
+import { unlessCorrupt } from '../base/errors.js'
 import { MovedRun, RUN_OBJECT_BYTES } from '../storage/deltas/run-row.js'
 import { blockKey } from '../storage/packed/block-format.js'
+import type { KeyListReader } from '../storage/packed/block-format.js'
 import type { PackedStore } from '../storage/packed/packed-store.js'
 import { StoredBlock } from '../storage/packed/stored-blocks.js'
 import type { RowRef } from '../storage/cache/page-misses.js'
@@ -93,46 +94,35 @@ export class BlockCleaner {
     const { table } = this.#store
     if (!table.has(number) || table.groupOf(number).serialOf(number) !== serial) return
     const block = new StoredBlock(this.#context.rows, number, table.groupOf(number))
-    const move = (): boolean => (block.hasRuns ? this.#moveRuns(block) : this.#moveRecords(block))
-    if (!unlessCorrupt(move, false)) this.#stuck.add(serial)
+    const moveAll = (): boolean => {
+      let isWhole = true
+      for (const keys = block.keys(); block.nextLive(keys);) {
+        if (!(block.hasRuns ? this.#moveRun(block, keys) : this.#moveRecord(block, keys))) isWhole = false
+      }
+      return isWhole
+    }
+    if (!unlessCorrupt(moveAll, false)) this.#stuck.add(serial)
   }
 
-  /** False if some could not be read. */
-  #moveRuns(block: StoredBlock): boolean {
-    let isWhole = true
-    const keys = block.keys()
-    while (block.nextLive(keys)) {
-      const { bytes, nameAt, nameBytes, serial, place, storedBytes } = keys
-      const changes = unlessCorrupt(() => block.record(place, storedBytes), undefined)
-      if (changes === undefined) isWhole = false
-      else {
-        const old = { block: block.number, serial, place, storedBytes }
-        this.#context.rows.markDirty(new MovedRun(bytes.subarray(nameAt, nameAt + nameBytes), changes, old))
-        this.#store.deltas.hold(changes.length + RUN_OBJECT_BYTES)
-      }
-    }
-    return isWhole
+  /** False if it could not be read. */
+  #moveRun(block: StoredBlock, { bytes, nameAt, nameBytes, serial, place, storedBytes }: KeyListReader): boolean {
+    const changes = unlessCorrupt(() => block.record(place, storedBytes), undefined)
+    if (changes === undefined) return false
+    const old = { block: block.number, serial, place, storedBytes }
+    this.#context.rows.markDirty(new MovedRun(bytes.subarray(nameAt, nameAt + nameBytes), changes, old))
+    this.#store.deltas.hold(changes.length + RUN_OBJECT_BYTES)
+    return true
   }
 
-  /** As #moveRuns(). */
-  #moveRecords(block: StoredBlock): boolean {
-    let isWhole = true
-    const keys = block.keys()
-    while (block.nextLive(keys)) {
-      const { bytes, nameAt, nameBytes, place, storedBytes } = keys
-      const generation = this.#context.generations.get(keys.generation)
-      const ref =
-        generation?.directory.findBytes(hashBytes(bytes, nameAt, nameBytes), bytes, nameAt, nameBytes) ?? NO_RECORD
-      if (generation === undefined || ref === NO_RECORD || !generation.directory.records.has(ref, Mark.Packed)) continue
-      const stored = generation.packed.storedPlaceOf(ref)
-      if (stored.block !== block.number || stored.place !== place) continue
-      try {
-        generation.packed.rewrite(ref, () => block.record(place, storedBytes))
-      } catch (error) {
-        if (!(error instanceof CorruptionError)) throw error
-        isWhole = false
-      }
-    }
-    return isWhole
+  /** As #moveRun(). */
+  #moveRecord(block: StoredBlock, keys: KeyListReader): boolean {
+    const { bytes, nameAt, nameBytes, place, storedBytes } = keys
+    const generation = this.#context.generations.get(keys.generation)
+    if (generation === undefined) return true
+    const ref = generation.directory.findBytes(hashBytes(bytes, nameAt, nameBytes), bytes, nameAt, nameBytes)
+    if (ref === NO_RECORD || !generation.directory.records.has(ref, Mark.Packed)) return true
+    const stored = generation.packed.storedPlaceOf(ref)
+    if (stored.block !== block.number || stored.place !== place) return true
+    return unlessCorrupt(() => (generation.packed.rewrite(ref, () => block.record(place, storedBytes)), true), false)
   }
 }

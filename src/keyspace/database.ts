@@ -50,7 +50,8 @@ export class Database {
   readonly expirer: KeyExpirer
   readonly extension: DatabaseExtension | undefined
   readonly #keyspace: Keyspace
-  #generation: Generation
+  /** Callers use it to work on the key directory without opening keys. */
+  generation: Generation
   #toPack: string | undefined
 
   constructor(
@@ -61,13 +62,13 @@ export class Database {
     this.scanner = new KeyScanner(this, keyspace)
     this.expirer = new KeyExpirer(this, keyspace)
     this.#keyspace = keyspace
-    this.#generation = generation
+    this.generation = generation
     this.extension = keyspace.extension?.ofDatabase(this)
   }
 
   /** The number of keys, including expired ones that are not removed yet. */
   get size(): number {
-    return this.#generation.directory.size
+    return this.generation.directory.size
   }
 
   /** The lookup for commands that read. No key expires during replay. */
@@ -98,7 +99,7 @@ export class Database {
 
   /** For the server's own lookups. */
   peek(key: string): KeyEntry | undefined {
-    const entry = this.#generation.keys.find(key)
+    const entry = this.generation.keys.find(key)
     if (entry === undefined) return undefined
     entry.referenced = true
     if (entry.deadline === undefined && entry.fieldDeadline === undefined) return entry
@@ -107,16 +108,16 @@ export class Database {
 
   /** See KeyLookup.nameOf(). */
   nameOf(bytes: Buffer, from: number, length: number): string {
-    return this.#generation.keys.nameOf(bytes, from, length)
+    return this.generation.keys.nameOf(bytes, from, length)
   }
 
   existingName(bytes: Buffer, from: number, length: number): string | undefined {
-    return this.#generation.keys.existingName(bytes, from, length)
+    return this.generation.keys.existingName(bytes, from, length)
   }
 
   /** See KeyLookup.expect(). */
   expect(name: KeptName): string {
-    return this.#generation.keys.expect(name)
+    return this.generation.keys.expect(name)
   }
 
   /** See Keyspace.releaseCursors(). */
@@ -125,7 +126,7 @@ export class Database {
   }
 
   findEvenExpired(key: string): KeyEntry | undefined {
-    return this.#generation.keys.find(key)
+    return this.generation.keys.find(key)
   }
 
   /** The value if it has this type; found as by findToRead(). @throws ReplyError WRONGTYPE */
@@ -140,19 +141,19 @@ export class Database {
 
   /** Sets the key's value, and drops any old value and expiry. Not for changes inside a value. */
   put(key: string, value: KeyValue): KeyEntry {
-    let entry = this.#generation.keys.find(key)
+    let entry = this.generation.keys.find(key)
     if (entry === undefined) {
-      entry = this.#generation.create(key, value)
+      entry = this.generation.create(key, value)
       this.#keyspace.noteCreation(entry)
       this.#keyspace.hooks.onCreated?.(this, key)
     } else {
       assert(entry.openValue !== value, 'a value is put once')
       if (entry.type === 'stream') this.#removingStream(entry)
-      this.#generation.vacate(entry)
-      this.#generation.setDeadline(entry, 0)
-      this.#generation.setFieldDeadline(entry, 0)
+      this.generation.vacate(entry)
+      this.generation.setDeadline(entry, 0)
+      this.generation.setFieldDeadline(entry, 0)
       this.#dropValue(entry)
-      this.#generation.replaceValue(entry, value)
+      this.generation.replaceValue(entry, value)
       this.#keyspace.noteReplacement(entry)
     }
     if (value.type === 'hash') this.expirer.noteFieldExpiry(entry, (value as HashValue).soonestExpiryMs)
@@ -164,12 +165,12 @@ export class Database {
   promote(entry: KeyEntry): KeyValue {
     const { value } = entry
     if (value.record === undefined) return value
-    const paged = this.#generation.rows.misses.blocking(() => {
+    const paged = this.generation.rows.misses.blocking(() => {
       const copy = value.paged!()
       if (value instanceof PackedStream) this.extension?.onPromoting(entry.name, value)
       return copy
     })
-    if (entry.isPacked) this.#generation.reform(entry, paged)
+    if (entry.isPacked) this.generation.reform(entry, paged)
     if (paged instanceof Stream) this.#noteReformed(entry, paged)
     return paged
   }
@@ -179,21 +180,24 @@ export class Database {
    * @throws PageMiss, CorruptionError
    */
   pack(key: string): boolean {
-    const entry = this.#generation.keys.find(key)
-    if (entry?.isPacked === true && this.#generation.ownsRows(entry.ref)) compactIfSparse(entry.value)
+    const entry = this.generation.keys.find(key)
+    if (entry?.isPacked === true && this.generation.ownsRows(entry.ref)) {
+      const { value } = entry
+      if (value instanceof PackedStream && isSparse(value.record)) compactFirstChunk(value)
+    }
     if (entry === undefined || entry.isPacked || key.length > PACKED_NAME_BYTES_MAX) return true
     if (entry.loaded && entry.openValue?.object?.held !== false) return false
     const { value } = entry
     const packed = value.packed?.()
     if (packed === undefined) return true
-    this.#generation.reform(entry, packed)
+    this.generation.reform(entry, packed)
     value.drop()
     if (packed instanceof PackedStream) this.#noteReformed(entry, entry.value as PackedStream)
     return true
   }
 
   #noteReformed({ name }: KeyEntry, stream: StreamValue): void {
-    if (stream.isExtended) this.#generation.rows.misses.blocking(() => this.extension?.onReformed(name, stream))
+    if (stream.isExtended) this.generation.rows.misses.blocking(() => this.extension?.onReformed(name, stream))
   }
 
   /** As pack(), for a value that is built by many commands: the call for the next such key packs this one. */
@@ -203,19 +207,14 @@ export class Database {
     if (before !== undefined && before !== key) unlessCorrupt(() => this.pack(before), false)
   }
 
-  /** For callers that work on the key directory without opening keys. */
-  get generation(): Generation {
-    return this.#generation
-  }
-
   /** Identifies its keys across SWAPDB; FLUSHDB gives it a new one. */
   get generationNumber(): number {
-    return this.#generation.number
+    return this.generation.number
   }
 
   /** Removes a key and drops its value. False when there was none. */
   remove(key: string): boolean {
-    const entry = this.#generation.keys.find(key)
+    const entry = this.generation.keys.find(key)
     if (entry !== undefined) this.removeEntry(entry)
     return entry !== undefined
   }
@@ -233,7 +232,7 @@ export class Database {
 
   /** Takes the value out without dropping it (RENAME, MOVE): the caller puts it elsewhere. */
   detach(key: string): Detached | undefined {
-    const entry = this.#generation.keys.find(key)
+    const entry = this.generation.keys.find(key)
     if (entry === undefined) return undefined
     const taken = { value: entry.value, expireAtMs: entry.expireAtMs, stamp: entry.stamp }
     // What put() reads is read before the first change.
@@ -246,15 +245,15 @@ export class Database {
   setExpiry(entry: KeyEntry, atMs: number): void {
     assert(this.holds(entry), 'the entry is open and of this database')
     if (entry.type === 'stream') this.extension?.onExpiring(entry)
-    this.#generation.markDirty(entry)
-    this.#generation.setDeadline(entry, atMs)
+    this.generation.markDirty(entry)
+    this.generation.setDeadline(entry, atMs)
   }
 
   /** Removes all keys; O(1) for the caller, objects are dropped in background slices. Returns how many there were. */
   flush(): number {
-    const [{ number }, count] = [this.#generation, this.size]
+    const [{ number }, count] = [this.generation, this.size]
     if (count > 0) this.#keyspace.hooks.onRemovingAll?.(this)
-    if (count > 0) this.#generation = this.#keyspace.renewGeneration(this.index, this.#generation)
+    if (count > 0) this.generation = this.#keyspace.renewGeneration(this.index, this.generation)
     this.extension?.onFlushed(number, count)
     return count
   }
@@ -266,14 +265,14 @@ export class Database {
 
   /** As findEvenExpired(), without opening the key. */
   info(key: string): KeyInfo | undefined {
-    const generation = this.#generation
+    const generation = this.generation
     const ref = generation.directory.find(generation.keys.hashOf(key), key)
     return ref === NO_RECORD ? undefined : new KeyInfo(generation, ref)
   }
 
   /** Whether the entry is still an open one of this database. */
   holds(entry: KeyEntry): boolean {
-    return entry.generation === this.#generation && entry.isOpen
+    return entry.generation === this.generation && entry.isOpen
   }
 
   /**
@@ -282,7 +281,7 @@ export class Database {
    * already.
    */
   quarantine(key: string): boolean {
-    const entry = this.findEvenExpired(key) ?? this.put(key, Stream.create(this.#generation.rows))
+    const entry = this.findEvenExpired(key) ?? this.put(key, Stream.create(this.generation.rows))
     // Loading the value runs its deferred replay, which may quarantine the key.
     if (!entry.quarantined) unlessCorrupt(() => entry.value, undefined)
     if (entry.quarantined) return false
@@ -295,7 +294,7 @@ export class Database {
    * so that nothing serves that change or builds on it.
    */
   fenceIfTorn(error: unknown, key: string): void {
-    const { attempt } = this.#generation.rows
+    const { attempt } = this.generation.rows
     if (!(error instanceof CorruptionError) || !attempt.changes.hasUnjournaled) return
     this.fence(key, error)
     attempt.changes.journaled()
@@ -310,7 +309,7 @@ export class Database {
    * See fenceIfTorn().
    */
   fenced<T>(key: string, work: () => T): T {
-    const { attempt } = this.#generation.rows
+    const { attempt } = this.generation.rows
     const { hasUnjournaled } = attempt.changes
     attempt.changes.hasUnjournaled = false
     try {
@@ -324,24 +323,17 @@ export class Database {
   }
 
   #quarantine(entry: KeyEntry, isStored: boolean): void {
-    this.#generation.quarantine(entry, isStored)
+    this.generation.quarantine(entry, isStored)
     this.#keyspace.hasQuarantined = true
   }
 
   get quarantinedCount(): number {
-    return this.#generation.quarantined?.size ?? 0
-  }
-
-  /** For Keyspace.swap. */
-  exchangeGenerations(other: Database): void {
-    const generation = this.#generation
-    this.#generation = other.#generation
-    other.#generation = generation
+    return this.generation.quarantined?.size ?? 0
   }
 
   /** For Keyspace.load. @param quarantined names of the generation's keys that are stored as quarantined */
   reset(generation: Generation, quarantined: readonly string[]): void {
-    this.#generation = generation
+    this.generation = generation
     for (const key of quarantined)
       this.#quarantine(this.findEvenExpired(key) ?? this.put(key, Stream.create(generation.rows)), true)
   }
@@ -353,8 +345,8 @@ export class Database {
 
   #unlink(entry: KeyEntry, keepsValue = false): void {
     if (entry.type === 'stream') this.#removingStream(entry)
-    this.#generation.vacate(entry, keepsValue)
-    this.#generation.remove(entry)
+    this.generation.vacate(entry, keepsValue)
+    this.generation.remove(entry)
   }
 
   /** Drops the value of an entry that was removed or overwritten. A large value is freed in the background. */
@@ -363,10 +355,6 @@ export class Database {
     else entry.dropValue()
     if (entry.removed) entry.forgetValue()
   }
-}
-
-function compactIfSparse(value: KeyValue): void {
-  if (value instanceof PackedStream && isSparse(value.record)) compactFirstChunk(value)
 }
 
 function valueOf<T extends KeyValue>(entry: KeyEntry | undefined, type: TypeName): T | undefined {

@@ -100,10 +100,7 @@ export function isPlain({ key, keyFrom, keyTo, value, valueTo }: BorrowedRow): b
 /** The expiry in the value of a row that isPlain(); 0 for none. */
 export function plainExpiry(value: Buffer): number {
   if ((value[DIRECTORY_VALUE.FLAGS] & DIRECTORY_FLAG.EXPIRES) === 0) return 0
-  const at = DIRECTORY_VALUE.REST
-  const high = (value[at] << 24) | (value[at + 1] << 16) | (value[at + 2] << 8) | value[at + 3]
-  const low = (value[at + 4] << 24) | (value[at + 5] << 16) | (value[at + 6] << 8) | value[at + 7]
-  return high * 2 ** 32 + (low >>> 0)
+  return value.readInt32BE(DIRECTORY_VALUE.REST) * 2 ** 32 + value.readUInt32BE(DIRECTORY_VALUE.REST + 4)
 }
 
 export function isSettledRow(value: Buffer): boolean {

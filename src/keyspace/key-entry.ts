@@ -192,13 +192,6 @@ export class KeyEntry implements RecordOwner {
     return unlessCorrupt(() => this.value, undefined)?.dropEffort ?? 1
   }
 
-  /** Frees about `max` objects of a large value. True while there are more. */
-  dropSome(max: number): boolean {
-    const { value } = this
-    assert(value.dropSome !== undefined, 'a large value can be freed in steps')
-    return value.dropSome(max)
-  }
-
   /** The key may have another entry by now, and two copies of a value would overwrite each other's changes. */
   #assertNotClosed(): void {
     assert(this.isOpen || this.removed, 'a closed entry is not used')

@@ -118,23 +118,15 @@ export class Keyspace {
     this.nowMs = options.clock.nowMs()
     this.#map = new DatabaseMap(options.rows, options.databases)
     this.#lazyFree = new LazyFree(generation => this.#map.freedLazily(generation.number))
-    const databases: Database[] = []
-    for (let i = 0; i < options.databases; i++) {
-      databases.push(
-        new Database(this, i, new Generation(this.#map.generationOf(i), this.#context, this.#indexesHashSlots)),
-      )
-    }
-    this.databases = databases
+    this.databases = Array.from(
+      { length: options.databases },
+      (_, i) => new Database(this, i, new Generation(this.#map.generationOf(i), this.#context, this.#indexesHashSlots)),
+    )
   }
 
   /** Off-heap bytes allocated for the directory. Not part of `cache.heldBytes`. */
   get directoryBytes(): number {
     return this.directoryMemory.allocatedBytes
-  }
-
-  /** The occupied part of `directoryBytes`, which falls with every removed key. */
-  get directoryUsedBytes(): number {
-    return this.directoryMemory.usedBytes
   }
 
   /** Keys that have an entry on the heap. */
@@ -200,8 +192,7 @@ export class Keyspace {
 
   /** Undefined for a dead generation. */
   databaseOf(generation: number): Database | undefined {
-    for (const db of this.allDatabases()) if (db.generationNumber === generation) return db
-    return undefined
+    return this.allDatabases().find(db => db.generationNumber === generation)
   }
 
   #replayedDatabase(index: number): Database {
@@ -249,7 +240,7 @@ export class Keyspace {
     this.hooks.onRemovingAll?.(first)
     this.hooks.onRemovingAll?.(second)
     this.#map.swap(a, b)
-    first.exchangeGenerations(second)
+    ;[first.generation, second.generation] = [second.generation, first.generation]
     this.extension?.onSwapped(a, b)
   }
 

@@ -1,13 +1,15 @@
 // Frees dead generations in slices: those of flushed databases, and those made for one large value. The database map
 // stores which are dead, so after a crash the next start queues them again. No lookup finds their keys.
 
+import { assert } from '../base/assert.js'
 import { FETCHED_KEYS_MAX } from './background-reads.js'
 import type { BackgroundReads } from './background-reads.js'
 import type { Generation } from './generation.js'
 
 export class LazyFree {
   #generations: Generation[] = []
-  #pending = 0
+  /** Keys still to be freed. */
+  pending = 0
   readonly #onEmptied: (generation: Generation) => void
 
   /** @param onEmptied called when the last row of a generation was removed */
@@ -15,14 +17,9 @@ export class LazyFree {
     this.#onEmptied = onEmptied
   }
 
-  /** Keys still to be freed. */
-  get pending(): number {
-    return this.#pending
-  }
-
   add(generation: Generation): void {
     this.#generations.push(generation)
-    this.#pending += generation.directory.size
+    this.pending += generation.directory.size
   }
 
   /** See Keyspace.watchLazyFree(). */
@@ -49,12 +46,16 @@ export class LazyFree {
   #freeNext(generation: Generation, max: number): number {
     const entry = generation.entryAt(generation.directory.records.tail())
     const chunks = entry.dropEffort
-    if (chunks > max && entry.dropSome(max)) return max
+    if (chunks > max) {
+      const { value } = entry
+      assert(value.dropSome !== undefined, 'a large value can be freed in steps')
+      if (value.dropSome(max)) return max
+    }
     generation.vacate(entry)
     if (chunks <= max) entry.dropValue()
     generation.remove(entry)
     entry.forgetValue()
-    this.#pending--
+    this.pending--
     return chunks
   }
 }

@@ -17,7 +17,6 @@ export class Libraries extends Row {
   readonly owner = undefined
   readonly #rows: Rows
   readonly #codes = new Map<string, Buffer>()
-  #bytes = HEAD_BYTES
 
   constructor(rows: Rows) {
     super()
@@ -36,7 +35,7 @@ export class Libraries extends Row {
       const codeAt = at + ENTRY_HEAD_BYTES + bytes.readUInt32BE(at)
       const end = codeAt + bytes.readUInt32BE(at + 4)
       if (end > bytes.length) throw corrupt('it is too short')
-      this.#put(bytes.latin1Slice(at + ENTRY_HEAD_BYTES, codeAt), Buffer.from(bytes.subarray(codeAt, end)))
+      this.#codes.set(bytes.latin1Slice(at + ENTRY_HEAD_BYTES, codeAt), Buffer.from(bytes.subarray(codeAt, end)))
       at = end
     }
     if (at !== bytes.length) throw corrupt('it is too long')
@@ -49,32 +48,18 @@ export class Libraries extends Row {
 
   /** @param code kept; shebang line included */
   set(name: string, code: Buffer): void {
-    this.#rows.markDirty(this)
-    this.#put(name, code)
+    this.delete(name)
+    this.#codes.set(name, code)
   }
 
   delete(name: string): void {
     this.#rows.markDirty(this)
-    this.#forget(name)
+    this.#codes.delete(name)
   }
 
   clear(): void {
     this.#rows.markDirty(this)
     this.#codes.clear()
-    this.#bytes = HEAD_BYTES
-  }
-
-  #put(name: string, code: Buffer): void {
-    this.#forget(name)
-    this.#codes.set(name, code)
-    this.#bytes += ENTRY_HEAD_BYTES + name.length + code.length
-  }
-
-  #forget(name: string): void {
-    const known = this.#codes.get(name)
-    if (known === undefined) return
-    this.#codes.delete(name)
-    this.#bytes -= ENTRY_HEAD_BYTES + name.length + known.length
   }
 
   override rowKey(): Buffer {
@@ -82,7 +67,7 @@ export class Libraries extends Row {
   }
 
   override encodeRow(): Buffer {
-    const bytes = Buffer.alloc(this.#bytes)
+    const bytes = Buffer.alloc(this.rowBytes())
     bytes[0] = VERSION
     bytes.writeUInt32BE(this.#codes.size, 1)
     let at = HEAD_BYTES
@@ -97,7 +82,9 @@ export class Libraries extends Row {
   }
 
   override rowBytes(): number {
-    return this.#bytes
+    let bytes = HEAD_BYTES
+    for (const [name, code] of this.#codes) bytes += ENTRY_HEAD_BYTES + name.length + code.length
+    return bytes
   }
 }
 

@@ -3,24 +3,17 @@
 //
 // Invariant: a stream that is not loaded is read through rows of the walk's own, so the walk leaves nothing in memory.
 
-import type { Clock } from 'millrace-client/shared/clock'
 import { unlessCorrupt } from '../base/errors.js'
 import { sliceFromNow, Task } from '../base/task.js'
 import type { IsOver } from '../base/task.js'
 import { ReadRows } from '../storage/read-rows.js'
-import type { Rows } from '../storage/rows.js'
 import type { Database, KeyInfo, Keyspace } from '../keyspace/keyspace.js'
 import { Stream } from '../types/stream/stream.js'
 import type { StreamValue } from '../types/stream/stream-value.js'
 import type { StreamCapacity } from '../types/stream/stream-capacity.js'
+import type { DataHost } from './data-host.js'
 
-export interface SurveyHost {
-  readonly clock: Clock
-  keyspace(): Keyspace
-  /** The store itself. */
-  rows(): Pick<Rows, 'read' | 'scan'>
-  /** Runs work between commands. */
-  background(work: () => void): void
+export interface SurveyHost extends DataHost {
   /** False while data are being loaded or opened again. */
   mayRun(): boolean
 }
@@ -114,7 +107,7 @@ export class CapacitySurvey {
 
   #scan(walk: Walk, isOver: IsOver): void {
     const { clock } = this.#host
-    const cold = new ReadRows(this.#host.rows())
+    const cold = new ReadRows(this.#host.store())
     do {
       const db = walk.keyspace.database(walk.database)
       const { cursor, entries } = db.scanner.scanAll(walk.cursor, KEYS_PER_STEP)

@@ -112,9 +112,7 @@ export class Eviction {
     if (pool.length === POOL_MAX && score <= pool[0].score) return
     if (pool.some(candidate => candidate.db === db && candidate.entry.name === entry.name) || !this.#mayGo(db, entry))
       return
-    let at = pool.length
-    while (at > 0 && pool[at - 1].score > score) at--
-    pool.splice(at, 0, { db, entry, score })
+    pool.splice(pool.findLastIndex(candidate => candidate.score <= score) + 1, 0, { db, entry, score })
     if (pool.length > POOL_MAX) pool.shift()
   }
 

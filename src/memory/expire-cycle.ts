@@ -1,18 +1,12 @@
 // Removes expired keys that nobody looks up, and frees the values that were deleted lazily, in one slice `hz` times a
 // second. While a slice leaves work, the next one comes sooner and is longer.
 
-import type { Clock } from 'millrace-client/shared/clock'
 import { Task } from '../base/task.js'
 import type { IsOver } from '../base/task.js'
 import { BackgroundReads } from '../keyspace/background-reads.js'
-import type { Keyspace } from '../keyspace/keyspace.js'
+import type { DataHost } from './data-host.js'
 
-export interface ExpireCycleHost {
-  readonly clock: Clock
-  /** The current keyspace; a reload replaces it. */
-  keyspace(): Keyspace
-  /** Runs a slice between commands, its effects in one record. */
-  background(work: () => void): void
+export interface ExpireCycleHost extends Omit<DataHost, 'store'> {
   /** False while nothing may expire: loading, paused writes, a journal that cannot be written, DEBUG. */
   mayExpire(): boolean
   /** True while checkpoints lag behind. Each removed key takes memory until one has deleted its row. */
@@ -73,11 +67,8 @@ export class ExpireCycle {
     let more = false
     this.#host.background(() => {
       if (this.#host.mayExpire()) more = this.#expire(mustStop)
-      while (keyspace.lazyFreePending > 0) {
-        if (!keyspace.lazyFreeSome(BATCH, this.#reads)) break
-        if (!mustStop()) continue
-        more = true
-        break
+      while (keyspace.lazyFreePending > 0 && keyspace.lazyFreeSome(BATCH, this.#reads)) {
+        if (mustStop()) return void (more = true)
       }
     })
     this.#lastSliceMs = keyspace.nowMs

@@ -8,20 +8,6 @@ import { anonymousBytes } from '../runtime/process-memory.js'
 /** Asking the allocator walks its free lists. However often INFO is called, that gets this share of the time. */
 const ALLOCATOR_TIME_SHARE = 0.005
 
-/** In bytes. */
-export interface AccountedMemory {
-  /** As in process.memoryUsage(). */
-  readonly arrayBuffers: number
-  readonly directory: number
-  readonly cache: number
-  readonly openValues: number
-  readonly packed: number
-  readonly clients: number
-  readonly lua: number
-  /** V8 may keep the pages of its largest heap for reuse. */
-  readonly peakHeap: number
-}
-
 export class MemoryBreakdown {
   readonly #clock: Clock
   #nativeBytes = 0
@@ -32,13 +18,16 @@ export class MemoryBreakdown {
     this.#clock = clock
   }
 
-  /** INFO fields: the measured figure, then its parts. */
-  fields(accounted: AccountedMemory): Record<string, number> {
-    const { arrayBuffers, directory, cache, openValues, packed, clients, lua, peakHeap } = accounted
+  /**
+   * INFO fields: the measured figure, then its parts.
+   * @param counted the bytes of objects and buffers that the server counts itself, by field
+   * @param peakHeap V8 may keep the pages of its largest heap for reuse
+   */
+  fields(counted: Record<string, number>, lua: number, arrayBuffers: number, peakHeap: number): Record<string, number> {
     const anonymous = anonymousBytes()
     const heap = getHeapStatistics().total_physical_size
     this.#askAllocator(arrayBuffers)
-    const objects = directory + cache + openValues + packed + clients
+    const objects = Object.values(counted).reduce((sum, bytes) => sum + bytes)
     let rest = Math.max(anonymous - lua - objects, 0)
     // Memory that is allocated but was never written is not resident.
     const take = (bytes: number): number => {
@@ -48,11 +37,7 @@ export class MemoryBreakdown {
     }
     return {
       used_memory_anon: anonymous,
-      anon_key_directory: directory,
-      anon_page_cache: cache,
-      anon_open_values: openValues,
-      anon_packed_records: packed,
-      anon_clients: clients,
+      ...counted,
       anon_lua: lua,
       anon_javascript: take(heap + arrayBuffers - objects),
       anon_native: take(this.#nativeBytes),

@@ -2,17 +2,15 @@
 // data or refuses a command.
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import type { Clock } from 'millrace-client/shared/clock'
 import { availableMemory } from '../base/process-limits.js'
-import type { Keyspace } from '../keyspace/keyspace.js'
 import { collectGarbage, collectInSteps } from '../runtime/collector.js'
 import { trimHeap } from '../runtime/heap-trim.js'
 import { anonymousBytes, heapLimitBytes, heapUsedBytes } from '../runtime/process-memory.js'
 import { ARENA_BYTES_MAX } from '../storage/packed/cell-arena.js'
-import type { Store } from '../storage/store.js'
 import { BudgetFeedback } from './budget-feedback.js'
 import { initialScale, planBudget } from './budget-plan.js'
 import type { BudgetPlan, BudgetSettings } from './budget-plan.js'
+import type { DataHost } from './data-host.js'
 
 const SAMPLE_MS = 10
 /** Far below the budget, the next sample waits as long as memory growing this fast needs to come near it. */
@@ -33,11 +31,8 @@ const EXEMPT_PAUSE_MS = 100
 /** Child processes together may take this share of the budget. */
 export const CHILD_SHARE = 0.5
 
-export interface BudgetHost {
-  readonly clock: Clock
+export interface BudgetHost extends DataHost {
   readonly settings: BudgetSettings
-  store(): Store
-  keyspace(): Keyspace
   /** Memory outside the budget, other than the key directory: client buffers and Lua. */
   exemptBytes(): number
   /** False while the store is being replaced or a script is running. */

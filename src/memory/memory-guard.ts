@@ -6,11 +6,11 @@
 // and Lua. Every part is a running sum, so the question costs a few additions; the heap of the engine would answer only
 // after a garbage collection. It leaves out what does not grow with data or clients.
 
-import type { Clock } from 'millrace-client/shared/clock'
 import { Task } from '../base/task.js'
-import type { Database, KeyInfo, Keyspace } from '../keyspace/keyspace.js'
+import type { Database, KeyInfo } from '../keyspace/keyspace.js'
 import type { Eviction } from './eviction.js'
 import type { ClockCache } from '../storage/cache/page-cache.js'
+import type { DataHost } from './data-host.js'
 
 /** The memory of all clients together, and their limit. */
 export interface ClientUsage {
@@ -22,17 +22,13 @@ export interface ClientUsage {
   stop(): void
 }
 
-export interface MemoryHost {
-  readonly clock: Clock
+export interface MemoryHost extends Omit<DataHost, 'store'> {
   readonly clients: ClientUsage
   readonly eviction: Eviction
-  keyspace(): Keyspace
   cache(): ClockCache
   luaBytes(): number
   /** False while no key may go: loading, a pause, a script that is being waited for, a journal that takes no writes. */
   mayEvict(): boolean
-  /** Runs work between commands. */
-  background(work: () => void): void
   /** Removes a key for want of memory. */
   evict(choice: { db: Database; entry: KeyInfo }): void
   /** Changed values should become clean soon. */
@@ -143,7 +139,7 @@ export class MemoryGuard {
 
   get #dataBytes(): number {
     const cache = this.#host.cache()
-    return cache.bytesUsed + cache.heldBytes + this.#host.keyspace().directoryUsedBytes
+    return cache.bytesUsed + cache.heldBytes + this.#host.keyspace().directoryMemory.usedBytes
   }
 
   get #exceededNowUs(): number {
@@ -226,8 +222,7 @@ export class MemoryGuard {
     this.#luaBytes = this.#host.luaBytes()
     this.#reportedBytes -= this.#polledReportedBytes
     this.#polledReportedBytes = this.#reportedBytes
-    const used = this.#used()
-    if (used > this.peakBytes) this.peakBytes = used
+    const used = this.usedBytes()
     if (this.#bytesMax > 0 && used > this.#bytesMax) this.#evictor.wake()
   }
 }

@@ -1,23 +1,17 @@
 // Runs the background work on packed records in short slices: the cleaner, and the conversion of small values that
 // have rows of their own. Neither is journaled, and neither changes what a client sees.
 
-import type { Clock } from 'millrace-client/shared/clock'
 import { advance, Task } from '../base/task.js'
 import type { IsOver } from '../base/task.js'
-import type { Keyspace } from '../keyspace/keyspace.js'
 import { packDrainedStreams, packSmallValues } from '../keyspace/value-packer.js'
 import type { RowRef } from '../storage/cache/page-misses.js'
 import type { Store } from '../storage/store.js'
 import { CleanerPacing } from './cleaner-pacing.js'
+import type { DataHost } from './data-host.js'
 
-export interface PackingHost {
-  readonly clock: Clock
-  /** The current ones; a reload replaces them. */
-  store(): Store
-  keyspace(): Keyspace
+export interface PackingHost extends DataHost {
   /** The memory that dirty data may take. */
   pinnedBytesMax(): number
-  background(work: () => void): void
   mayRun(): boolean
 }
 

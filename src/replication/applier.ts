@@ -173,7 +173,7 @@ export class Applier {
       keyspace.replaying = false
       keyspace.nowMs = nowMs
       dataset.applyState.carried.settings = this.#context.settings
-      dataset.nodeLimits.makeDue()
+      dataset.nodeLimits.isDue = true
     })
     if (failure !== undefined) throw failure instanceof DivergedError ? failure : new DivergedError(failure.message)
     return more

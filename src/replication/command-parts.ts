@@ -82,7 +82,7 @@ export function describeCommand(request: Request): string {
   return words.map(word => quotedName(word.subarray(0, NAME_BYTES_MAX).latin1Slice())).join(' ')
 }
 
-export function encodeCommand(command: Command): Buffer {
+export function encodeCommand(command: Readonly<Command>): Buffer {
   const bytes = Buffer.allocUnsafe(command.reduce<number>((sum, arg) => sum + bulkBytesMax(arg), HEADER_BYTES_MAX))
   let at = putHeader(bytes, 0, STAR, command.length)
   for (const arg of command) at = putBulk(bytes, at, arg)

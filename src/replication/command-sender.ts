@@ -28,7 +28,6 @@ export class CommandSender extends Sender {
   readonly kind = 'commands'
   sentOffset: number
   readonly #stream: CommandStream
-  readonly #closing = new AbortController()
   /** While it waits for a checkpoint: stream offsets by the journal positions that the checkpoint may have. */
   #marks: Map<number, number> | undefined
 
@@ -54,7 +53,6 @@ export class CommandSender extends Sender {
       const code = this.acknowledges ? 'NOMASTERLINK' : 'ERR'
       if (this.state === 'wait_bgsave') this.send(Buffer.from(`-${code} ${error.message}\r\n`))
     }
-    this.#closing.abort()
     super.close(error)
   }
 
@@ -69,16 +67,15 @@ export class CommandSender extends Sender {
     }
     const refusal = handshake.port === 0 || config.values.replAllowLoss ? undefined : refusals.get(config)
     if (refusal !== undefined && clock.monotonicUs() < refusal.untilUs) throw refusal.error
-    const { signal } = this.#closing
     const transfersMax = Math.min(Math.floor((config.values.memoryBudget * CHILD_SHARE) / CHILD_BYTES), TRANSFERS_MAX)
-    while (this.#stream.transfers >= transfersMax) await sleep(TRANSFER_WAIT_MS, undefined, { signal })
+    while (this.#stream.transfers >= transfersMax) await sleep(TRANSFER_WAIT_MS, undefined, { signal: this.signal })
     this.#stream.transfers++
     await budget.withReserved(CHILD_BYTES, () => this.#fullSync(marks)).finally(() => this.#stream.transfers--)
   }
 
   async #fullSync(marks: Map<number, number>): Promise<void> {
     const { handshake, session } = this.parts
-    this.#closing.signal.throwIfAborted()
+    this.signal.throwIfAborted()
     const snapshot = await this.takeSnapshot()
     assert(marks.has(snapshot.sequence), 'the command stream was marked where the snapshot was taken')
     this.sentOffset = marks.get(snapshot.sequence)!
@@ -140,7 +137,7 @@ export class CommandSender extends Sender {
 
   async #produce(snapshot: StoreSnapshot, take: (chunk: Buffer) => unknown): Promise<void> {
     let isFirst = true
-    for await (const chunk of encodeSnapshot(this.parts, snapshot, this.parts.handshake, this.#closing.signal)) {
+    for await (const chunk of encodeSnapshot(this.parts, snapshot, this.parts.handshake, this.signal)) {
       if (isFirst && chunk[0] === MINUS) throw new LossRefusal(chunk.toString('utf8', 1))
       isFirst &&= chunk.length === 0
       if (chunk.length > 0) await take(chunk)

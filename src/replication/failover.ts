@@ -73,7 +73,7 @@ export class Failover {
   end(failure?: string): void {
     if (!this.active) return
     const { executor, log } = this.#parts
-    if (this.#deadline !== undefined) executor.deadlines.cancel(this.#deadline)
+    executor.deadlines.cancel(this.#deadline)
     this.#deadline = undefined
     if (failure !== undefined) {
       log.warning(`FAILOVER aborted: ${failure}`)

@@ -27,7 +27,7 @@ export class JournalReceiver implements Receiver {
   readonly #parts: ReplicationParts
   readonly #request = new Request()
   /** The journal's own, until a client writes to this replica. */
-  #position: JournalPosition
+  position: JournalPosition
   #isForgotten = false
   #epoch: (Epoch & { readonly name: string }) | undefined
   /** The frame of records that is being applied. */
@@ -37,19 +37,15 @@ export class JournalReceiver implements Receiver {
 
   constructor(parts: ReplicationParts) {
     this.#parts = parts
-    this.#position = positionIn(parts.dataset.store.sink.journal)
-  }
-
-  get position(): Readonly<JournalPosition> {
-    return this.#position
+    this.position = positionIn(parts.dataset.store.sink.journal)
   }
 
   get id(): string {
-    return this.#isForgotten ? '?' : this.#position.id
+    return this.#isForgotten ? '?' : this.position.id
   }
 
   get offset(): number {
-    return this.#position.sequence - 1
+    return this.position.sequence - 1
   }
 
   get readOffset(): number {
@@ -87,7 +83,7 @@ export class JournalReceiver implements Receiver {
   async #copyCheckpoint(host: ReceiverHost, fileBytes: number, holeBytes: number): Promise<void> {
     const { config, dataset } = this.#parts
     const installed = (): void => {
-      this.#position = positionIn(dataset.store.sink.journal)
+      this.position = positionIn(dataset.store.sink.journal)
       this.#isForgotten = false
     }
     await fullSync(host, config.values.dir, installed, async ({ store }) => {
@@ -123,7 +119,7 @@ export class JournalReceiver implements Receiver {
 
   #applyRecord(applier: Applier, record: RecordReader): void {
     const { journal } = this.#parts.dataset.store.sink
-    const position = this.#position
+    const position = this.position
     const epoch = this.#epoch
     if (!record.nextRecord() || record.sequence !== position.sequence) {
       throw new Error(`record ${position.sequence} is corrupt`)

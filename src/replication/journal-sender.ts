@@ -20,7 +20,6 @@ export class JournalSender extends Sender {
   /** The last confirmation round that the replica has answered. */
   answeredRound = 0
   readonly #isPartial: boolean
-  readonly #closing = new AbortController()
   #cursor: JournalCursor
   /** Frames that must follow all records below their `sequence`. */
   readonly #queue: { readonly sequence: number; readonly frame: Buffer }[] = []
@@ -79,14 +78,13 @@ export class JournalSender extends Sender {
 
   override close(error?: Error): void {
     this.#cursor.close()
-    this.#closing.abort(new Error('the link is closed'))
     super.close(error)
   }
 
   protected async transfer(): Promise<void> {
     if (this.#isPartial) this.#begin('+CONTINUE')
     else {
-      await this.parts.dataset.purgeForCopy(this.#closing.signal)
+      await this.parts.dataset.purgeForCopy(this.signal)
       const snapshot = await this.takeSnapshot()
       this.#cursor = this.#cursorAt(snapshot.sequence)
       await this.#sendFile(snapshot)
@@ -102,7 +100,7 @@ export class JournalSender extends Sender {
   async #sendFile({ file, holeBytes }: StoreSnapshot): Promise<void> {
     const sendsHoles = holeBytes > 0
     const body = this.buffer.subarray(FRAME.BODY)
-    const options = { log: this.parts.log, signal: this.#closing.signal }
+    const options = { log: this.parts.log, signal: this.signal }
     let [length, left] = [0, file.bytes]
     for await (const chunk of childOutput(new URL('./copy-main.js', import.meta.url), file, options)) {
       // Until the child has followed the trees, line feeds keep the link alive.

@@ -1,6 +1,7 @@
 // A replica's connection to its primary, read on demand: while nobody reads, TCP holds the primary back.
 
 import type { Socket } from 'node:net'
+import { encodeCommand } from './command-parts.js'
 import { CHUNK_BYTES } from './frames.js'
 import { secondsSince } from './parts.js'
 import type { LinkParts } from './parts.js'
@@ -46,10 +47,7 @@ export class LinkSocket {
   }
 
   send(args: readonly (string | number)[]): void {
-    if (!this.socket.writable || this.socket.writableNeedDrain) return
-    let command = `*${args.length}\r\n`
-    for (const arg of args) command += `$${String(arg).length}\r\n${arg}\r\n`
-    this.socket.write(command, 'latin1')
+    if (this.socket.writable && !this.socket.writableNeedDrain) this.socket.write(encodeCommand(args))
   }
 
   /** For commands whose reply is one line. */

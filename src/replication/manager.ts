@@ -42,13 +42,13 @@ export class ReplicationManager implements Replication, DatasetObserver {
   holdsExpiry = false
   /** Set in cluster mode. */
   shard: ShardHooks | undefined = undefined
+  link: PrimaryLink | undefined = undefined
+  readonly replicas: Replicas
   readonly #parts: LinkParts
   readonly #values: ConfigValues
-  readonly #replicas: Replicas
   readonly #waits: Waits
   readonly #failover: Failover
   readonly #handshakes = new WeakMap<ClientSession, Handshake>()
-  #link: PrimaryLink | undefined = undefined
   /** Each link starts when the one before it has ended: they share the files of a full sync. */
   #linksEnded: Promise<void> = Promise.resolve()
   #timer: NodeJS.Timeout | undefined
@@ -57,12 +57,12 @@ export class ReplicationManager implements Replication, DatasetObserver {
   constructor(parts: ReplicationParts) {
     this.#parts = { ...parts, stats: this.stats }
     this.#values = parts.config.values
-    this.#replicas = new Replicas(this.#parts)
-    this.#waits = new Waits(parts.executor.server, this.#replicas)
-    this.#failover = new Failover(parts, this.#replicas, {
+    this.replicas = new Replicas(this.#parts)
+    this.#waits = new Waits(parts.executor.server, this.replicas)
+    this.#failover = new Failover(parts, this.replicas, {
       promote: () => this.#changeRole(undefined),
       handOver: (target, settled) => {
-        const { stream } = this.#replicas
+        const { stream } = this.replicas
         this.#changeRole(target, { settled, position: stream && { id: stream.id, offset: stream.offset, database: 0 } })
       },
     })
@@ -77,28 +77,23 @@ export class ReplicationManager implements Replication, DatasetObserver {
   /** Call once the data is loaded. */
   start(): void {
     this.#running = true
-    this.#setLink(this.#link?.address)
+    this.#setLink(this.link?.address)
     if (this.#parts.dataset.store.backlog.enabled) this.#startTimer()
   }
 
   /** At shutdown, once commands are held: waits up to shutdown-timeout for the replicas to have everything. */
   async drain(): Promise<void> {
     const { clock, log } = this.#parts
-    const { offsets } = this.#replicas
+    const { offsets } = this.replicas
     const startUs = clock.monotonicUs()
     const lags = (sender: Sender): boolean =>
       sender.state === 'online' &&
       (sender.acknowledges ? sender.acknowledgedOffset : sender.sentOffset) < offsets[sender.kind]
-    if (this.#replicas.senders.length > 0) this.#replicas.requestAcknowledgements()
-    while (this.#replicas.senders.some(lags)) {
+    if (this.replicas.senders.length > 0) this.replicas.requestAcknowledgements()
+    while (this.replicas.senders.some(lags)) {
       if (secondsSince(clock, startUs) >= this.#values.shutdownTimeout) return log.warning('A replica lags at shutdown')
       await sleep(DRAIN_POLL_MS)
     }
-  }
-
-  /** See Replicas.discardBacklog(). */
-  discardBacklog(sequence: number): () => string | undefined {
-    return this.#replicas.discardBacklog(sequence)
   }
 
   stop(): Promise<void> {
@@ -109,38 +104,34 @@ export class ReplicationManager implements Replication, DatasetObserver {
 
   reloading(): Promise<void> {
     this.#failover.end('the data is being closed')
-    this.#link?.stop()
-    this.#replicas.close()
+    this.link?.stop()
+    this.replicas.close()
     return this.#linksEnded
   }
 
   reloaded(): void {
-    this.#setLink(this.#link?.address, this.#link?.mayReplaceData)
+    this.#setLink(this.link?.address, this.link?.mayReplaceData)
   }
 
   committed(): void {
-    this.#replicas.committed()
+    this.replicas.committed()
   }
 
   snapshotPoint(): void {
-    this.#replicas.snapshotPoint()
+    this.replicas.snapshotPoint()
   }
 
   // --- cluster mode
 
-  get link(): PrimaryLink | undefined {
-    return this.#link
-  }
-
   /** Of the last journal record. */
   get sequence(): number {
-    return this.#replicas.offsets.journal
+    return this.replicas.offsets.journal
   }
 
   /** Drops all links and follows `primary`, or nobody. Resolves when the earlier link can no longer change the data. */
   assign(primary: Address | undefined): Promise<void> {
     const ended = this.#linksEnded
-    this.#replicas.close()
+    this.replicas.close()
     this.#setLink(primary)
     return ended
   }
@@ -153,24 +144,24 @@ export class ReplicationManager implements Replication, DatasetObserver {
   // --- what commands see
 
   get isReplica(): boolean {
-    return this.#link !== undefined
+    return this.link !== undefined
   }
 
   get refusesStale(): boolean {
-    return this.#link !== undefined && this.#link.state !== 'connected' && !this.#values.replicaServeStaleData
+    return this.link !== undefined && this.link.state !== 'connected' && !this.#values.replicaServeStaleData
   }
 
   get isUnconstrained(): boolean {
-    return this.#link === undefined && this.shard === undefined && this.#values.minReplicasToWrite === 0
+    return this.link === undefined && this.shard === undefined && this.#values.minReplicasToWrite === 0
   }
 
   admitWrite(): string | undefined {
     const values = this.#values
     const refusal = this.shard?.writeRefusal
     if (refusal !== undefined) return refusal
-    if (this.#link === undefined) {
+    if (this.link === undefined) {
       if (values.minReplicasToWrite === 0 || values.minReplicasMaxLag === 0) return undefined
-      return this.#replicas.goodCount < values.minReplicasToWrite ? NO_REPLICAS : undefined
+      return this.replicas.goodCount < values.minReplicasToWrite ? NO_REPLICAS : undefined
     }
     if (values.replicaReadOnly) return READ_ONLY
     // A write must delete the expired keys that it meets, or its replay would find them.
@@ -180,14 +171,14 @@ export class ReplicationManager implements Replication, DatasetObserver {
 
   published(database: number, request: Pick<Request, 'buffer' | 'from' | 'to'>): void {
     // What a replica's own clients publish stays there.
-    if (this.#link === undefined || this.#parts.executor.keyspace.replaying) this.#replicas.published(database, request)
+    if (this.link === undefined || this.#parts.executor.keyspace.replaying) this.replicas.published(database, request)
   }
 
   replicaOf(primary: Address | undefined): boolean {
     if (this.#failover.active) throw new ReplyError('ERR REPLICAOF not allowed while failing over.')
-    const current = this.#link?.address
+    const current = this.link?.address
     const isSame = primary?.host.toLowerCase() === current?.host.toLowerCase() && primary?.port === current?.port
-    if (isSame && this.#link?.isHalted !== true) return false
+    if (isSame && this.link?.isHalted !== true) return false
     this.#changeRole(primary)
     return true
   }
@@ -203,17 +194,17 @@ export class ReplicationManager implements Replication, DatasetObserver {
     if (this.#failover.active) throw new ReplyError("NOMASTERLINK Can't SYNC while failing over")
     if (request?.failover === true) {
       if (this.shard !== undefined) throw new ReplyError('ERR PSYNC FAILOVER not allowed in cluster mode.')
-      if (this.#link === undefined) throw new ReplyError("ERR PSYNC FAILOVER can't be sent to a master.")
+      if (this.link === undefined) throw new ReplyError("ERR PSYNC FAILOVER can't be sent to a master.")
       if (request.id.slice(0, HISTORY_ID_LENGTH) !== this.info().master_replid) {
         throw new ReplyError('ERR PSYNC FAILOVER replid must match my replid.')
       }
       this.#changeRole(undefined)
     }
-    if (this.#link !== undefined && this.#link.state !== 'connected') {
+    if (this.link !== undefined && this.link.state !== 'connected') {
       throw new ReplyError("NOMASTERLINK Can't SYNC while not connected with my master")
     }
     const handshake = this.handshakeOf(session)
-    const add = (): Sender => this.#replicas.add(session, handshake, request)
+    const add = (): Sender => this.replicas.add(session, handshake, request)
     if (handshake.membership === undefined) add()
     else if (this.shard === undefined) throw new ReplyError('ERR This instance has cluster support disabled')
     else if (request === undefined || handshake.format === undefined) throw new ReplyError('ERR Incomplete handshake')
@@ -253,7 +244,7 @@ export class ReplicationManager implements Replication, DatasetObserver {
   }
 
   replicaLags(): ReturnType<typeof replicaLags> {
-    return replicaLags(this.#replicas)
+    return replicaLags(this.replicas)
   }
 
   resetStats(): void {
@@ -264,7 +255,7 @@ export class ReplicationManager implements Replication, DatasetObserver {
 
   get #status(): Status {
     const { clock, config, dataset } = this.#parts
-    return { clock, config, dataset, link: this.#link, replicas: this.#replicas, failoverState: this.#failover.state }
+    return { clock, config, dataset, link: this.link, replicas: this.replicas, failoverState: this.#failover.state }
   }
 
   #changeRole(primary: Address | undefined, handover?: Handover): void {
@@ -279,7 +270,7 @@ export class ReplicationManager implements Replication, DatasetObserver {
       executor.keyspace.expiryHeld = executor.pause.mode !== undefined
     }
     if (!wasPrimary) return
-    if (handover === undefined) this.#replicas.demoted()
+    if (handover === undefined) this.replicas.demoted()
     for (const session of sessions) {
       if (session.waiter === undefined) continue
       session.reply.error(DEMOTED)
@@ -288,12 +279,12 @@ export class ReplicationManager implements Replication, DatasetObserver {
   }
 
   #setLink(address: Address | undefined, mayReplaceData = false, handover?: Handover): void {
-    this.#link?.stop()
+    this.link?.stop()
     const parts = { ...this.#parts, install: () => this.#install(), shard: this.shard }
     const link = address && new PrimaryLink(parts, address, handover)
     if (link !== undefined) link.mayReplaceData = mayReplaceData
     else if (this.isReplica) this.promotedAtMs = this.#parts.clock.nowMs()
-    this.#link = link
+    this.link = link
     this.holdsExpiry = link !== undefined || this.shard?.writable === false
     if (link === undefined || !this.#running) return
     this.#linksEnded = this.#linksEnded.then(() => link.run())
@@ -303,7 +294,7 @@ export class ReplicationManager implements Replication, DatasetObserver {
   async #install(): Promise<void> {
     const { dataset, executor } = this.#parts
     const { runner } = executor
-    this.#replicas.close()
+    this.replicas.close()
     await dataset.replace()
     this.shard?.dataReplaced()
     this.holdsExpiry = true
@@ -320,8 +311,8 @@ export class ReplicationManager implements Replication, DatasetObserver {
   #tick(): void {
     const { held, loading } = this.#parts.executor
     if (!this.#running || held || loading) return
-    this.#link?.tick()
-    this.#replicas.tick(this.isReplica)
+    this.link?.tick()
+    this.replicas.tick(this.isReplica)
     this.#waits.tick()
   }
 }

@@ -76,23 +76,19 @@ export async function receiveFile(
   const { freeBytes } = volumeOf(dirname(path))
   const neededBytes = totalBytes - holeBytes
   if (neededBytes > freeBytes) throw new Error(`a full sync needs ${neededBytes} bytes of disk; ${freeBytes} are free`)
-  const file = await open(path, 'w', FILE_MODE)
-  try {
-    let [length, unsyncedBytes] = [0, 0]
-    for await (const chunk of chunks) {
-      if (holeBytes === 0) await file.writeFile(chunk)
-      unsyncedBytes += holeBytes === 0 ? chunk.length : await writeSparse(file, chunk, length)
-      length += chunk.length
-      transfer.readBytes += chunk.length
-      if (unsyncedBytes < UNSYNCED_BYTES_MAX) continue
-      await file.datasync()
-      await dropFromCache(file.fd)
-      unsyncedBytes = 0
-    }
-    if (holeBytes > 0) await file.truncate(length)
-    await file.sync()
+  await using file = await open(path, 'w', FILE_MODE)
+  let [length, unsyncedBytes] = [0, 0]
+  for await (const chunk of chunks) {
+    if (holeBytes === 0) await file.writeFile(chunk)
+    unsyncedBytes += holeBytes === 0 ? chunk.length : await writeSparse(file, chunk, length)
+    length += chunk.length
+    transfer.readBytes += chunk.length
+    if (unsyncedBytes < UNSYNCED_BYTES_MAX) continue
+    await file.datasync()
     await dropFromCache(file.fd)
-  } finally {
-    await file.close()
+    unsyncedBytes = 0
   }
+  if (holeBytes > 0) await file.truncate(length)
+  await file.sync()
+  await dropFromCache(file.fd)
 }

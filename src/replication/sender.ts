@@ -31,6 +31,7 @@ export abstract class Sender {
   syncedOffset = -1
   /** False for SYNC clients, which get no keep-alives either. */
   acknowledges = true
+  isClosed = false
   readonly host: string
   readonly port: number
 
@@ -40,13 +41,15 @@ export abstract class Sender {
   protected streaming = false
   /** Everything that precedes the changes has been sent. */
   protected transferred = false
+  readonly #closing = new AbortController()
+  /** Aborted when the link closes. */
+  protected readonly signal: AbortSignal = this.#closing.signal
   readonly #view = viewOf(this.buffer)
   #snapshot: StoreSnapshot | undefined
   #acknowledgedUs: number
   #progressUs: number
   #onDrained: (() => void) | undefined
   #resumption: NodeJS.Immediate | undefined
-  #closed = false
 
   constructor(parts: SenderParts) {
     const { session, handshake, clock } = parts
@@ -64,10 +67,6 @@ export abstract class Sender {
   protected abstract transfer(): Promise<void>
   /** Sends one chunk of changes; false when there are none. */
   protected abstract sendSome(): boolean
-
-  get isClosed(): boolean {
-    return this.#closed
-  }
 
   get lagSeconds(): number {
     return secondsSince(this.parts.clock, this.#acknowledgedUs)
@@ -117,7 +116,7 @@ export abstract class Sender {
 
   acknowledge(offset: number, syncedOffset: number): void {
     this.#acknowledgedUs = this.parts.clock.monotonicUs()
-    if (!this.transferred || this.#closed) return
+    if (!this.transferred || this.isClosed) return
     this.acknowledgedOffset = Math.max(this.acknowledgedOffset, Math.min(offset, this.sentOffset))
     this.syncedOffset = Math.max(this.syncedOffset, Math.min(syncedOffset, this.sentOffset))
     if (this.state === 'online') return
@@ -138,9 +137,10 @@ export abstract class Sender {
   }
 
   close(error?: Error): void {
-    if (this.#closed) return
-    this.#closed = true
+    if (this.isClosed) return
+    this.isClosed = true
     this.streaming = false
+    this.#closing.abort(new Error('the link is closed'))
     this.#snapshot?.close()
     this.parts.session.close('now')
     this.#onDrained?.()
@@ -151,18 +151,18 @@ export abstract class Sender {
   protected async takeSnapshot(): Promise<StoreSnapshot> {
     assert(this.#snapshot === undefined && !this.streaming, 'a link has one snapshot, before any change')
     const snapshot = (this.#snapshot = await this.parts.dataset.store.snapshot())
-    if (!this.#closed) return snapshot
+    if (!this.isClosed) return snapshot
     snapshot.close()
-    throw new Error('the link is closed')
+    throw this.signal.reason
   }
 
   /** Resolves in a later iteration, when the socket has taken everything. Rejects once the link is closed. */
   protected async writable(): Promise<void> {
     await nextTurn()
-    while (!this.#closed && this.parts.session.transport.unsentBytes > 0) {
+    while (!this.isClosed && this.parts.session.transport.unsentBytes > 0) {
       await new Promise<void>(resolve => (this.#onDrained = resolve))
     }
-    if (this.#closed) throw new Error('the link is closed')
+    this.signal.throwIfAborted()
   }
 
   /** The bytes must not change afterwards. */

@@ -1,49 +1,32 @@
 // What changes keys without a command: the expire cycle, the timers of stream policies and eviction. Builds the first
 // two, and says when each may run.
 
-import type { Server } from '../commands/table/server.js'
-import type { CorruptionLog } from '../exec/corruption-log.js'
-import type { Executor } from '../exec/executor.js'
 import { TimerDriver } from '../exec/timers/timer-driver.js'
 import { ExpireCycle } from '../memory/expire-cycle.js'
-import type { ServerStats } from '../metrics/stats.js'
-import { addon } from '../native/addon.js'
 import type { Dataset } from './dataset.js'
 import type { MemoryControl } from './memory-control.js'
+import type { ServerParts } from './parts.js'
 
-export interface AutonomousParts {
-  readonly server: Server & { readonly stats: ServerStats; readonly clusterNode?: { readonly writable: boolean } }
+interface AutonomousParts extends ServerParts {
   readonly dataset: Dataset
-  readonly executor: Executor
   readonly memory: MemoryControl
-  readonly corruptionLog: CorruptionLog
-  /** Records a LATENCY sample. */
-  readonly took: (event: string, ms: number) => void
+  readonly clusterNode?: { readonly writable: boolean }
 }
 
 export class AutonomousChanges {
   readonly expireCycle: ExpireCycle
   readonly timers: TimerDriver
-  readonly #parts: AutonomousParts
+  readonly #server: AutonomousParts
 
-  constructor(parts: AutonomousParts) {
-    const { server, dataset, executor, memory, corruptionLog, took } = (this.#parts = parts)
+  constructor(server: AutonomousParts) {
+    this.#server = server
     this.expireCycle = this.#newExpireCycle()
-    this.timers = new TimerDriver({
-      clock: server.clock,
-      executor,
-      counters: server.stats.delivery,
-      mayRun: () => this.mayWrite && !server.replication.isReplica,
-      congested: () => dataset.store.congested,
-      suspendedMs: () => addon.suspendedMs(),
-      enforceBudget: () => void memory.budget.enforce(),
-      onCorruption: error => void corruptionLog.refuse(error, 'stream timer', undefined),
-      took: ms => took('stream-timers', ms),
-    })
+    const mayRun = (): boolean => this.mayWrite && !server.replication.isReplica
+    this.timers = new TimerDriver(server.executor, mayRun, ms => server.took('stream-timers', ms))
   }
 
   get mayEvict(): boolean {
-    const { config, replication } = this.#parts.server
+    const { config, replication } = this.#server
     return this.mayWrite && !(replication.isReplica && config.values.replicaIgnoreMaxmemory)
   }
 
@@ -59,15 +42,15 @@ export class AutonomousChanges {
 
   /** False while the server is loading or paused, or cannot write its journal. */
   get mayWrite(): boolean {
-    const { server, executor, dataset } = this.#parts
-    if (server.clusterNode?.writable === false) return false
+    const { clusterNode, executor, dataset } = this.#server
+    if (clusterNode?.writable === false) return false
     const { held, loading, pause } = executor
     return !held && !loading && pause.mode === undefined && dataset.store.writeFault === undefined
   }
 
   #newExpireCycle(): ExpireCycle {
-    const { server, dataset, executor, memory, took } = this.#parts
-    const { stats, clock } = server
+    const server = this.#server
+    const { stats, clock, dataset, executor, memory, took } = server
     return new ExpireCycle({
       clock,
       keyspace: () => dataset.keyspace,

@@ -1,20 +1,17 @@
 // The open data directory: store, keyspace and the sink for effects. Recovers them at startup, and replaces them on
 // DEBUG RELOAD and after a full sync.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Archiver } from '../archive/archiver.js'
 import { withQueues } from '../commands/queue/queues-of.js'
 import { stopIfInvariantBroken } from '../base/assert.js'
-import type { Config } from '../config/config.js'
 import { ReplyError } from '../base/errors.js'
-import type { Log } from '../base/log.js'
 import { printable } from '../base/printable.js'
 import { LOADING } from '../exec/admission.js'
 import { ChangeFeed } from '../replication/change-feed.js'
 import { ApplyState } from '../replication/apply-state.js'
 import type { DatasetObserver } from '../replication/parts.js'
 import { commitSwap } from '../storage/store-swap.js'
-import type { Executor } from '../exec/executor.js'
 import { Integrity } from '../integrity/integrity.js'
 import { Purge } from '../integrity/purge.js'
 import type { PurgeHost } from '../integrity/purge.js'
@@ -25,28 +22,17 @@ import type { MemoryControl } from './memory-control.js'
 import { NodeLimitsJournal } from '../exec/node-limits-journal.js'
 import { openStore } from '../recovery/open-store.js'
 import { recoverySteps } from '../recovery/recovery-steps.js'
+import type { Replay } from '../recovery/replay.js'
 import type { Store, StoreOptions } from '../storage/store.js'
 import { SyncWatch } from '../storage/sync-watch.js'
 import { Keyspace } from '../keyspace/keyspace.js'
 import type { Done } from '../storage/wal/acknowledgements.js'
+import type { ServerParts } from './parts.js'
 
 /** Parts of the store that tests and imports replace. */
 export type StoreOverrides = Pick<StoreOptions, 'journalFiles' | 'checkpointSink' | 'rowFile' | 'bulkLoad'>
 
-export interface DatasetParts {
-  readonly config: Config
-  readonly log: Log
-  readonly clock: Clock
-  readonly memory: Pick<MemoryControl, 'adopt' | 'dirtyBytesMax' | 'budget' | 'purge'>
-  readonly overrides: StoreOverrides
-  /** Records a LATENCY sample. */
-  readonly took: (event: string, ms: number) => void
-  /** See CheckpointEvents. */
-  readonly onStoreDisabled: (reason: string) => void
-  readonly sessions: { readonly lastId: number }
-  /** It is built on this dataset, so it is not there during construction. */
-  executor(): Executor
-}
+type DatasetParts = ServerParts & { readonly memory: MemoryControl }
 
 export class Dataset {
   readonly nodeLimits: NodeLimitsJournal
@@ -67,22 +53,25 @@ export class Dataset {
   stopped = false
 
   readonly #parts: DatasetParts
+  readonly #overrides: StoreOverrides & Pick<StoreOptions, 'onDisabled'>
   /** Commits that were asked for while the store was being reopened. */
   #uncommitted: Done[] | undefined
   #closing = false
 
-  /** @throws UsageError, CorruptionError */
-  constructor(parts: DatasetParts) {
-    this.#parts = parts
+  /** @param onDisabled see CheckpointEvents @throws UsageError, CorruptionError */
+  constructor(parts: DatasetParts, overrides: StoreOverrides, onDisabled: (reason: string) => void) {
+    const { config, log, clock } = (this.#parts = parts)
+    const { journalFiles, checkpointSink, rowFile, bulkLoad } = overrides
+    this.#overrides = { journalFiles, checkpointSink, rowFile, bulkLoad, onDisabled }
     // Applying a primary's records makes the limits due, so the first local write begins an epoch.
-    this.nodeLimits = new NodeLimitsJournal(parts.config.values, () => this.store.sink.journal.ownEpoch())
+    this.nodeLimits = new NodeLimitsJournal(config.values, () => this.store.sink.journal.ownEpoch())
     this.integrity = new Integrity({
-      dir: parts.config.values.dir,
-      log: parts.log,
+      dir: config.values.dir,
+      log,
       quarantinedKeys: () => [...this.keyspace.allDatabases()].reduce((sum, db) => sum + db.quarantinedCount, 0),
     })
-    this.scrub = new Scrub({ ...parts, integrity: this.integrity, store: () => this.store })
-    this.syncWatch = new SyncWatch(parts.clock, parts.log, () => this.followStall())
+    this.scrub = new Scrub({ config, log, clock, integrity: this.integrity, store: () => this.store })
+    this.syncWatch = new SyncWatch(clock, log, () => this.followStall())
     this.store = this.#openStore()
     this.keyspace = this.#newKeyspace()
     this.feed = new ChangeFeed(this.store.sink)
@@ -90,7 +79,7 @@ export class Dataset {
 
   /** Recovers in time slices. Clients that `listen` lets in get -LOADING until then. */
   async load(listen: () => Promise<void>, isFullSync = false): Promise<void> {
-    const executor = this.#parts.executor()
+    const { executor } = this.#parts
     const sizes = this.store.loadSizes
     this.loading = new Loading(sizes, this.#parts.clock, this.#parts.log)
     executor.loading = true
@@ -104,12 +93,12 @@ export class Dataset {
 
   async reload(options: { checkpoint: boolean }): Promise<void> {
     if (this.loading !== undefined) throw new ReplyError(LOADING)
-    const executor = this.#parts.executor()
+    const { executor } = this.#parts
     executor.hold(true)
     try {
       await Promise.all([this.observer?.reloading(), this.scrub.suspend()])
       // The tick that asked for it must be in the journal before that is closed.
-      await new Promise(resolve => setImmediate(resolve))
+      await nextTurn()
       if (options.checkpoint) await this.store.checkpoint()
       await this.#reopen(false)
       for (const step of this.#recovery()) void step
@@ -122,7 +111,7 @@ export class Dataset {
 
   /** Puts the store that a full sync received in place of the data. Rejects with the old data restored. */
   async replace(): Promise<void> {
-    const executor = this.#parts.executor()
+    const { executor } = this.#parts
     executor.runner.wakeups.flush()
     try {
       await this.integrity.replacing(async () => {
@@ -140,9 +129,9 @@ export class Dataset {
   }
 
   async #reopenAndLoad(swap: boolean): Promise<void> {
-    this.#parts.executor().hold(true)
+    this.#parts.executor.hold(true)
     await this.scrub.suspend()
-    await new Promise(resolve => setImmediate(resolve))
+    await nextTurn()
     await this.#reopen(swap)
     await this.load(async () => {
       if (this.#closing) this.cancelLoading()
@@ -151,7 +140,7 @@ export class Dataset {
   }
 
   async #reopen(swap: boolean): Promise<void> {
-    const executor = this.#parts.executor()
+    const { executor } = this.#parts
     executor.streams.endAll()
     this.feed.tap?.reopening()
     this.archiver?.reopening(swap)
@@ -170,13 +159,13 @@ export class Dataset {
     const waiting = this.#uncommitted ?? []
     this.#uncommitted = undefined
     for (const done of waiting) this.commit(done, 1)
-    if (!this.#closing) this.#parts.executor().hold(false)
+    if (!this.#closing) this.#parts.executor.hold(false)
   }
 
   /** Call when a stall of the disk begins or ends, and when `appendfsync` has changed. */
   followStall(): void {
-    const executor = this.#parts.executor()
-    executor.tick.lastIdBeforeStall = this.store.holdsReads ? this.#parts.sessions.lastId : undefined
+    const { executor } = this.#parts
+    executor.tick.lastIdBeforeStall = this.store.holdsReads ? this.#parts.registry.lastId : undefined
     executor.releasePostponed()
   }
 
@@ -200,7 +189,7 @@ export class Dataset {
   /** Of the present store, whose closing ends a purge. */
   purgeHost(signal?: AbortSignal): PurgeHost {
     const { store, keyspace } = this
-    const background = (work: () => void): void => this.#parts.executor().runner.background(work)
+    const background = (work: () => void): void => this.#parts.executor.runner.background(work)
     const checkpoint = (): Promise<void> => (store.closed ? Promise.resolve() : store.checkpoints.request())
     return { clock: this.#parts.clock, store, keyspace, signal, background, checkpoint }
   }
@@ -225,34 +214,25 @@ export class Dataset {
   }
 
   #openStore(swap = false): Store {
-    const { config, log, clock, took, overrides, memory } = this.#parts
-    const onSnapshot = (): void => {
-      this.nodeLimits.makeDue()
-      this.observer?.snapshotPoint()
-      this.feed.tap?.snapshotPoint()
-    }
-    const extraRows: StoreOptions['extraRows'] = () => this.applyState.rows()
-    const onRelieved = (): void => this.#parts.executor().releasePostponed()
-    const onCorruption = (what: string): void => this.integrity.report(what)
-    const store = openStore(
-      config,
-      {
-        log,
-        clock,
-        took,
-        ...overrides,
-        onDisabled: this.#parts.onStoreDisabled,
-        onSnapshot,
-        onRelieved,
-        onCorruption,
-        isCorrupt: () => this.integrity.corruption !== undefined,
-        extraRows,
-        syncWatch: this.syncWatch,
-        swap,
+    const { config, log, clock, took, memory } = this.#parts
+    const options: Parameters<typeof openStore>[1] = {
+      log,
+      clock,
+      took,
+      ...this.#overrides,
+      onSnapshot: () => {
+        this.nodeLimits.isDue = true
+        this.observer?.snapshotPoint()
+        this.feed.tap?.snapshotPoint()
       },
-      memory.dirtyBytesMax,
-      memory.budget.plan,
-    )
+      onRelieved: () => this.#parts.executor.releasePostponed(),
+      onCorruption: what => this.integrity.report(what),
+      isCorrupt: () => this.integrity.corruption !== undefined,
+      extraRows: () => this.applyState.rows(),
+      syncWatch: this.syncWatch,
+      swap,
+    }
+    const store = openStore(config, options, memory.dirtyBytesMax, memory.budget.plan)
     store.backlog.onOffered = path => this.archiver?.retiring(path)
     return store
   }
@@ -272,20 +252,14 @@ export class Dataset {
   }
 
   *#recovery(): Generator<void | Promise<void>, void, undefined> {
-    const { config, clock, log } = this.#parts
-    const parts = { store: this.store, keyspace: this.keyspace, executor: this.#parts.executor(), config, clock, log }
+    const { config, clock, log, executor, memory } = this.#parts
+    const { store, keyspace } = this
     const onQuarantined = (what: string): void => this.integrity.report(what)
-    this.replayedRecords = yield* recoverySteps(
-      {
-        ...parts,
-        onQuarantined,
-        budget: this.#parts.memory.budget,
-        onReplay: replay => this.applyState.restore(this.store, replay),
-      },
-      this.loading,
-    )
+    const onReplay = (replay: Replay): void => this.applyState.restore(store, replay)
+    const parts = { store, keyspace, executor, config, clock, log, budget: memory.budget, onQuarantined, onReplay }
+    this.replayedRecords = yield* recoverySteps(parts, this.loading)
     this.integrity.recovered()
     this.applyState.recovered(config.values.replicaof !== '' || config.values.clusterEnabled)
-    this.nodeLimits.makeDue()
+    this.nodeLimits.isDue = true
   }
 }

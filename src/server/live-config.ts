@@ -1,35 +1,23 @@
 // What a changed option means to whom: passes configuration on to the parts, at the start and whenever CONFIG SET
 // changes it.
 
-import type { Config } from '../config/config.js'
-import type { Log } from '../base/log.js'
 import { JOURNALED_LIMITS } from '../commands/stream/write/node-limits.js'
-import type { AclUsers } from '../commands/acl/acl-users.js'
-import type { Executor } from '../exec/executor.js'
-import type { ExpireCycle } from '../memory/expire-cycle.js'
-import type { Latency } from '../metrics/latency.js'
-import type { OutputLimits } from '../exec/clients/output-limits.js'
-import type { SlowlogList } from '../metrics/slowlog.js'
 import { limitMaxClients } from '../net/descriptor-reserve.js'
-import type { Listener } from '../net/listener.js'
+import type { AutonomousChanges } from './autonomous-changes.js'
 import type { Dataset } from './dataset.js'
+import type { Network } from './network.js'
+import type { ServerParts } from './parts.js'
 
-export interface ConfiguredParts {
-  readonly config: Config
-  readonly log: Log
-  readonly executor: Executor
-  readonly users: AclUsers
-  readonly slowlog: SlowlogList
-  readonly latency: Latency
-  readonly scripts: { thresholdMs: number }
-  readonly outputLimits: OutputLimits
-  readonly expireCycle: ExpireCycle
+interface ConfiguredParts extends ServerParts {
+  readonly autonomous: AutonomousChanges
   readonly dataset: Dataset
-  readonly listener: Listener
+  readonly network: Network
 }
 
 export function followConfig(parts: ConfiguredParts): void {
-  const { config, executor, slowlog, latency, scripts, users } = parts
+  const { config, executor, scripts, users } = parts
+  const { slowlog, latency, outputLimits } = executor.parts
+  const { listener } = parts.network
   executor.passwordRequired = users.passwordRequired
   users.onDefaultChange = () => (executor.passwordRequired = users.passwordRequired)
   config.follow('scan-share-percent', percent => (executor.scheduler.throttle.percent = percent))
@@ -38,14 +26,14 @@ export function followConfig(parts: ConfiguredParts): void {
   config.follow('latency-monitor-threshold', ms => (latency.thresholdMs = ms))
   config.follow('latency-tracking', on => (executor.runner.accounting.trackLatency = on))
   config.follow('notify-keyspace-events', letters => executor.runner.publishEvents(letters))
-  config.onChange('client-output-buffer-limit', limits => (parts.outputLimits.limits = limits))
-  config.onChange('proto-max-bulk-len', bytes => parts.listener.setParserLimits({ bulkBytesMax: bytes }))
-  config.onChange('client-query-buffer-limit', bytes => parts.listener.setParserLimits({ queryBytesMax: bytes }))
+  config.onChange('client-output-buffer-limit', limits => (outputLimits.limits = limits))
+  config.onChange('proto-max-bulk-len', bytes => listener.setParserLimits({ bulkBytesMax: bytes }))
+  config.onChange('client-query-buffer-limit', bytes => listener.setParserLimits({ queryBytesMax: bytes }))
   config.follow('busy-reply-threshold', ms => (scripts.thresholdMs = ms))
   config.onChange('loglevel', level => (parts.log.level = level))
-  config.follow('hz', hz => (parts.expireCycle.roundsPerSecond = hz))
-  config.follow('active-expire-effort', effort => (parts.expireCycle.effort = effort))
-  for (const name of JOURNALED_LIMITS) config.onChange(name, () => parts.dataset.nodeLimits.makeDue())
+  config.follow('hz', hz => (parts.autonomous.expireCycle.roundsPerSecond = hz))
+  config.follow('active-expire-effort', effort => (parts.autonomous.expireCycle.effort = effort))
+  for (const name of JOURNALED_LIMITS) config.onChange(name, () => (parts.dataset.nodeLimits.isDue = true))
   limitMaxClients(config, parts.log)
   followStoreConfig(parts)
 }

@@ -1,41 +1,25 @@
 // Builds the parts that manage memory, and connects them with the configuration and the rest of the server.
 
-import type { Clock } from 'millrace-client/shared/clock'
-import type { Config } from '../config/config.js'
-import type { Log } from '../base/log.js'
 import { randomBelow } from '../base/random.js'
-import type { Scripts } from '../commands/table/scripts.js'
 import type { Store } from '../storage/store.js'
 import { Frequencies } from '../keyspace/access.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import { ClientMemory } from '../exec/clients/client-memory.js'
 import { ReplyBudget } from '../exec/clients/reply-budget.js'
+import type { DataHost } from '../memory/data-host.js'
 import { Eviction } from '../memory/eviction.js'
 import { CapacitySurvey } from '../memory/capacity-survey.js'
-import type { Executor } from '../exec/executor.js'
 import { GcWatch } from '../metrics/gc-watch.js'
 import { IdleMemory } from '../memory/idle-memory.js'
 import { MemoryBudget } from '../memory/memory-budget.js'
 import { MemoryBreakdown } from '../memory/memory-breakdown.js'
 import { PackingCycle } from '../memory/packing-cycle.js'
 import { MemoryGuard } from '../memory/memory-guard.js'
-import type { SessionRegistry } from '../exec/clients/session-registry.js'
-import type { ServerStats } from '../metrics/stats.js'
+import type { ServerParts } from './parts.js'
 
-export interface MemoryControlHost {
-  readonly clock: Clock
-  readonly config: Config
-  readonly log: Log
-  /** Records a LATENCY sample. */
-  readonly took: (event: string, ms: number) => void
-  readonly stats: ServerStats
-  readonly sessions: SessionRegistry
-  /** These are made later, and a reload replaces the store. */
-  executor(): Executor
-  store(): Store
-  scripts(): Scripts
-  /** False while no key may be evicted. */
-  mayEvict(): boolean
+interface MemoryControlHost extends ServerParts {
+  readonly dataset: { readonly store: Store }
+  readonly autonomous: { readonly mayEvict: boolean }
 }
 
 /** Without checkpoint-dirty-bytes. Unless the budget is large, its own limits start a checkpoint earlier. */
@@ -73,55 +57,46 @@ export class MemoryControl {
       nowUs: () => host.clock.monotonicUs(),
     })
     this.clients = new ClientMemory({
-      sessions: host.sessions,
+      sessions: host.registry,
       log: host.log,
       evicted: () => host.stats.evictedClients++,
     })
-    this.capacity = new CapacitySurvey({
+    const data: DataHost = {
       clock: host.clock,
-      keyspace: () => host.executor().keyspace,
-      rows: () => host.store(),
-      background: work => host.executor().runner.background(work),
-      mayRun: () => !host.executor().loading && !host.executor().held && !host.executor().busyClients.active,
-    })
+      store: () => host.dataset.store,
+      keyspace: () => host.executor.keyspace,
+      background: work => host.executor.runner.background(work),
+    }
     const { values } = host.config
-    this.budget = this.#newBudget()
+    this.capacity = new CapacitySurvey({
+      ...data,
+      mayRun: () => !host.executor.loading && !host.executor.held && !host.executor.busyClients.active,
+    })
+    this.budget = new MemoryBudget({
+      ...data,
+      settings: values,
+      exemptBytes: () => this.#clientBytes() + host.scripts.memoryBytes,
+      mayUnload: () => this.#isBetweenCommands,
+      trim: () => this.#idle.trimSoon(),
+    })
     this.replies = this.#newReplyBudget()
     this.#packing = new PackingCycle({
-      clock: host.clock,
-      store: () => host.store(),
-      keyspace: () => host.executor().keyspace,
+      ...data,
       pinnedBytesMax: () => this.budget.plan.pinnedBytes,
-      background: work => host.executor().runner.background(work),
-      mayRun: () => !host.executor().loading && this.#isBetweenCommands,
+      mayRun: () => !host.executor.loading && this.#isBetweenCommands,
     })
     this.#breakdown = new MemoryBreakdown(host.clock)
     this.guard = new MemoryGuard({
-      clock: host.clock,
+      ...data,
       clients: this.clients,
       eviction: this.#eviction,
-      keyspace: () => host.executor().keyspace,
-      cache: () => host.store().cache,
-      luaBytes: () => host.scripts().memoryBytes,
-      mayEvict: () => host.mayEvict() && !host.executor().busyClients.active,
-      background: work => host.executor().runner.background(work),
+      cache: () => host.dataset.store.cache,
+      luaBytes: () => host.scripts.memoryBytes,
+      mayEvict: () => host.autonomous.mayEvict && !host.executor.busyClients.active,
       evict: ({ db, entry }) =>
-        host.executor().runner.removals.evict(db, entry.name, values.lazyfreeLazyEviction ? 'UNLINK' : 'DEL'),
-      wantCheckpoint: () => host.store().wantCheckpoint(),
+        host.executor.runner.removals.evict(db, entry.name, values.lazyfreeLazyEviction ? 'UNLINK' : 'DEL'),
+      wantCheckpoint: () => host.dataset.store.wantCheckpoint(),
       took: host.took,
-    })
-  }
-
-  #newBudget(): MemoryBudget {
-    const host = this.#host
-    return new MemoryBudget({
-      clock: host.clock,
-      settings: host.config.values,
-      store: () => host.store(),
-      keyspace: () => host.executor().keyspace,
-      exemptBytes: () => this.#clientBytes() + host.scripts().memoryBytes,
-      mayUnload: () => this.#isBetweenCommands,
-      trim: () => this.#idle.trimSoon(),
     })
   }
 
@@ -132,10 +107,10 @@ export class MemoryControl {
       clock: host.clock,
       bytesMax,
       diskBytesMax: () => {
-        const { spareBytes, usage } = host.store().disk
+        const { spareBytes, usage } = host.dataset.store.disk
         return Math.min(spareBytes * REPLY_SHARE, usage.usedBytes + bytesMax())
       },
-      pinnedBytes: () => host.store().cache.pinnedBytes,
+      pinnedBytes: () => host.dataset.store.cache.pinnedBytes,
       closing: ({ id, address }, memoryBytes, diskBytes) => {
         host.stats.slowReaderDisconnections++
         const disk = Number.isFinite(diskBytes) ? `${diskBytes} bytes of disk space` : 'the oldest view of the store'
@@ -148,7 +123,7 @@ export class MemoryControl {
   }
 
   get #isBetweenCommands(): boolean {
-    const { held, runner } = this.#host.executor()
+    const { held, runner } = this.#host.executor
     return !held && !runner.running && !runner.dead
   }
 
@@ -164,7 +139,7 @@ export class MemoryControl {
     const { guard } = this
     config.follow('maxmemory-policy', policy => {
       this.#eviction.policy = policy
-      this.adopt(this.#host.executor().keyspace)
+      this.adopt(this.#host.executor.keyspace)
     })
     config.follow('maxmemory-eviction-tenacity', tenacity => (guard.tenacity = tenacity))
     config.follow('maxmemory-samples', samples => (this.#eviction.samples = samples))
@@ -183,11 +158,11 @@ export class MemoryControl {
     config.onChange('maxmemory', bytes => {
       guard.bytesMax = bytes
       guard.clientsMax = values.maxmemoryClients
-      this.#host.store().triggers.dirtyBytes = this.dirtyBytesMax
+      this.#host.dataset.store.triggers.dirtyBytes = this.dirtyBytesMax
     })
     config.onChange('maxmemory-clients', bytes => (guard.clientsMax = bytes))
     config.follow('latency-monitor-threshold', ms => (this.#collections.on = ms > 0))
-    config.onChange('checkpoint-dirty-bytes', () => (this.#host.store().triggers.dirtyBytes = this.dirtyBytesMax))
+    config.onChange('checkpoint-dirty-bytes', () => (this.#host.dataset.store.triggers.dirtyBytes = this.dirtyBytesMax))
   }
 
   /** A keyspace that was just made is used from now on. */
@@ -233,27 +208,23 @@ export class MemoryControl {
       memory_budget_effective: plan.totalBytes,
       memory_budget_data_limit: plan.dataBytes,
       memory_budget_forced_collections: forcedCollections,
-      open_keys: this.#host.executor().keyspace.openKeys,
+      open_keys: this.#host.executor.keyspace.openKeys,
     }
   }
 
   breakdown(arrayBuffers: number): Record<string, number> {
     const host = this.#host
-    const { cache, packed } = host.store()
-    const { keyspace } = host.executor()
-    return {
-      ...this.#budgetFields(),
-      ...this.#breakdown.fields({
-        arrayBuffers,
-        directory: keyspace.directoryBytes,
-        cache: cache.bytesUsed,
-        peakHeap: this.budget.peakHeapBytes,
-        openValues: cache.heldBytes - packed.arena.usedBytes,
-        packed: packed.arena.allocatedBytes,
-        clients: this.#clientBytes(),
-        lua: host.scripts().memoryBytes,
-      }),
+    const { cache, packed } = host.dataset.store
+    const { keyspace } = host.executor
+    const counted = {
+      anon_key_directory: keyspace.directoryBytes,
+      anon_page_cache: cache.bytesUsed,
+      anon_open_values: cache.heldBytes - packed.arena.usedBytes,
+      anon_packed_records: packed.arena.allocatedBytes,
+      anon_clients: this.#clientBytes(),
     }
+    const measured = this.#breakdown.fields(counted, host.scripts.memoryBytes, arrayBuffers, this.budget.peakHeapBytes)
+    return { ...this.#budgetFields(), ...measured }
   }
 
   purge(): void {

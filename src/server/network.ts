@@ -1,36 +1,28 @@
 // The server's listeners, for RESP and for HTTP, and the sessions of the connections that they accept.
 
-import type { Log } from '../base/log.js'
 import { authenticateByCertificate } from '../commands/acl/authentication.js'
-import type { Server } from '../commands/table/server.js'
 import { ClientSession } from '../exec/clients/session.js'
-import type { SessionRegistry } from '../exec/clients/session-registry.js'
 import type { Transport } from '../exec/clients/transport.js'
-import type { Executor } from '../exec/executor.js'
 import { Backend } from '../http/backend/backend.js'
 import { HttpService } from '../http/http-service.js'
 import type { HttpLink } from '../http/http-service.js'
-import type { ServerStats } from '../metrics/stats.js'
 import { Listener } from '../net/listener.js'
 import { connectionPolicy, listenOptions } from './endpoints.js'
 import { PortBindings } from './port-bindings.js'
 import type { TlsControl } from './tls-control.js'
+import type { ServerParts } from './parts.js'
 
-type NetworkServer = Server & { readonly stats: ServerStats; readonly log: Log; readonly tls: TlsControl }
+type NetworkServer = ServerParts & { readonly tls: TlsControl }
 
 export class Network {
   readonly listener: Listener
   readonly ports: PortBindings
   readonly http: HttpService
   readonly #server: NetworkServer
-  readonly #executor: Executor
-  readonly #sessions: SessionRegistry
 
-  constructor(server: NetworkServer, executor: Executor, sessions: SessionRegistry, link: HttpLink | undefined) {
+  constructor(server: NetworkServer, link: HttpLink | undefined) {
     this.#server = server
-    this.#executor = executor
-    this.#sessions = sessions
-    const { config, users, stats, tls, log } = server
+    const { config, users, stats, tls, log, executor } = server
     this.listener = new Listener(
       listenOptions(config.values, tls.terminator),
       connectionPolicy(config.values, users),
@@ -46,10 +38,11 @@ export class Network {
 
   /** @param certificateNames undefined without TLS */
   accept(transport: Transport, certificateNames?: readonly string[]): ClientSession {
-    const session = new ClientSession(this.#sessions.newId(), transport, this.#executor)
+    const { executor, registry } = this.#server
+    const session = new ClientSession(registry.newId(), transport, executor)
     session.usesTls = certificateNames !== undefined
     if (certificateNames !== undefined) authenticateByCertificate(this.#server, session, certificateNames)
-    this.#sessions.add(session)
+    registry.add(session)
     return session
   }
 }

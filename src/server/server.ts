@@ -16,9 +16,10 @@ import { ClusterFrontend } from '../cluster/clients/frontend.js'
 import { Resharding } from '../cluster/reshard/resharding.js'
 import { AclUsers } from '../commands/acl/acl-users.js'
 import { commandTable } from '../commands/all-commands.js'
-import type { Durability, PubSub, Server } from '../commands/table/server.js'
+import type { Durability, Server } from '../commands/table/server.js'
 import { CorruptionLog } from '../exec/corruption-log.js'
 import { Executor } from '../exec/executor.js'
+import type { ExecutorParts } from '../exec/executor-parts.js'
 import type { TimerDriver } from '../exec/timers/timer-driver.js'
 import type { HttpLink } from '../http/http-service.js'
 import { Latency } from '../metrics/latency.js'
@@ -26,30 +27,27 @@ import { followConfig } from './live-config.js'
 import { LoopDelay } from '../metrics/loop-delay.js'
 import { MemoryControl } from './memory-control.js'
 import { OutputLimits } from '../exec/clients/output-limits.js'
-import type { ReplyStreams } from '../exec/scheduler/reply-streams.js'
+import { replyLater } from '../exec/scheduler/later-replies.js'
 import { ScriptHost } from '../scripting/script-host.js'
 import type { ClientSession } from '../exec/clients/session.js'
 import { SessionRegistry } from '../exec/clients/session-registry.js'
 import { SlowlogList } from '../metrics/slowlog.js'
 import { ServerStats } from '../metrics/stats.js'
-import type { Followers } from '../commands/stream/follow/followers.js'
-import type { Tracking } from '../exec/clients/tracking.js'
-import type { Transport } from '../exec/clients/transport.js'
 import type { Reply } from '../resp/reply.js'
 import type { StallAlarm } from '../native/stall-alarm.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import { ReplicationManager } from '../replication/manager.js'
-import type { ReplicationParts } from '../replication/parts.js'
 import { AutonomousChanges } from './autonomous-changes.js'
 import { Dataset } from './dataset.js'
 import type { StoreOverrides } from './dataset.js'
 import { publicAddress } from './endpoints.js'
 import { Network } from './network.js'
 import { Shutdown } from './shutdown.js'
+import type { ShutdownEvents } from './shutdown.js'
 import { TlsControl } from './tls-control.js'
 import { Vacuum } from './vacuum.js'
 
-export interface ServerOptions extends StoreOverrides {
+export interface ServerOptions extends StoreOverrides, ShutdownEvents {
   readonly config: Config
   readonly log: Log
   readonly clock?: Clock
@@ -62,10 +60,6 @@ export interface ServerOptions extends StoreOverrides {
   readonly isSupervised?: boolean
   /** Called when clients can connect. Loading begins when its result has settled. */
   readonly onListening?: (server: MillraceServer) => void | Promise<void>
-  /** An orderly shutdown has begun. */
-  readonly onStopping?: () => void
-  /** SHUTDOWN, or a broken invariant, ended the server; `code` is the exit status it suggests. Called at most once. */
-  readonly onStopped?: (code: number) => void
 }
 
 export class MillraceServer implements Server {
@@ -89,18 +83,24 @@ export class MillraceServer implements Server {
   readonly slotMoves: Resharding | undefined
   readonly archiver: Archiver | undefined
   readonly vacuum: Vacuum
+  readonly integrity: Dataset['integrity']
+  readonly longReplies: Server['longReplies']
+  readonly replyBudget: Server['replyBudget']
+  readonly pubsub: Server['pubsub']
+  readonly followers: Server['followers']
+  readonly tracking: Server['tracking']
   readonly startedAtMs: number
   activeExpire = true
 
-  readonly #sessions = new SessionRegistry()
-  readonly #dataset: Dataset
+  readonly registry = new SessionRegistry()
+  readonly dataset: Dataset
+  readonly executor: Executor
+  readonly autonomous: AutonomousChanges
+  readonly network: Network
+  readonly took = (event: string, ms: number): void => this.latency.sample(event, ms, this.clock.nowMs())
   readonly #corruptionLog: CorruptionLog
-  readonly #executor: Executor
-  readonly #autonomous: AutonomousChanges
   readonly #outputLimits: OutputLimits
-  readonly #network: Network
   readonly #shutdown: Shutdown
-  readonly #took = (event: string, ms: number): void => this.latency.sample(event, ms, this.clock.nowMs())
 
   /**
    * Opens the data directory, listens, and recovers the data.
@@ -110,12 +110,12 @@ export class MillraceServer implements Server {
   static async start(options: ServerOptions): Promise<MillraceServer> {
     const server = new MillraceServer(options)
     try {
-      await server.#dataset.load(async () => {
-        await server.#network.listener.listen()
+      await server.dataset.load(async () => {
+        await server.network.listener.listen()
         await options.onListening?.(server)
-        await server.#network.http.start()
+        await server.network.http.start()
       })
-      if (server.archiver === undefined) removeOutbox(server.#dataset.store.replayStart.dir)
+      if (server.archiver === undefined) removeOutbox(server.dataset.store.replayStart.dir)
       server.clusterNode?.start(options.isSupervised === true, () => void server.memory.budget.enforce())
     } catch (error) {
       await server.#shutdown.startupFailed()
@@ -123,10 +123,10 @@ export class MillraceServer implements Server {
     }
     server.tls.start()
     server.loopDelay.start()
-    server.#autonomous.start()
+    server.autonomous.start()
     server.memory.start()
-    server.#dataset.integrity.start(server.#dataset.scrub)
-    server.#dataset.scrub.start()
+    server.dataset.integrity.start(server.dataset.scrub)
+    server.dataset.scrub.start()
     server.replication.start()
     server.archiver?.start()
     return server
@@ -138,12 +138,12 @@ export class MillraceServer implements Server {
   ): Promise<{ server: MillraceServer; executor: Executor; store: Dataset['store'] }> {
     const server = new MillraceServer(options)
     try {
-      await server.#dataset.load(() => Promise.resolve())
+      await server.dataset.load(() => Promise.resolve())
     } catch (error) {
       await server.#shutdown.startupFailed()
       throw error
     }
-    return { server, executor: server.#executor, store: server.#dataset.store }
+    return { server, executor: server.executor, store: server.dataset.store }
   }
 
   private constructor(options: ServerOptions) {
@@ -160,84 +160,78 @@ export class MillraceServer implements Server {
     this.tls = new TlsControl(values, log)
     this.users = new AclUsers(this.table, config)
     this.users.loadAtStart()
-    this.memory = this.#newMemoryControl()
+    this.memory = new MemoryControl(this)
+    this.replyBudget = this.memory.replies
     this.memory.budget.measuresProcess = options.measuresProcess === true
-    this.#dataset = this.#newDataset(options)
-    this.#dataset.syncWatch.alarm = options.stallAlarm
+    this.dataset = new Dataset(this, options, reason => this.#shutdown.storeDisabled(reason))
+    this.integrity = this.dataset.integrity
+    this.dataset.syncWatch.alarm = options.stallAlarm
     this.#outputLimits = new OutputLimits(values.clientOutputBufferLimit, message => {
       this.stats.outputLimitDisconnections++
       log.warning(message)
     })
-    this.#corruptionLog = new CorruptionLog(this.table, log, what => this.#dataset.integrity.report(what))
-    this.#executor = this.#newExecutor()
-    const parts = this.#replicationParts()
-    this.replication = new ReplicationManager(parts)
-    const node = clusterSetup && new ClusterAgent({ ...parts, replication: this.replication }, clusterSetup)
+    this.#corruptionLog = new CorruptionLog(this.table, log, what => this.dataset.integrity.report(what))
+    this.executor = this.#newExecutor()
+    const { clock, dataset, executor, registry: sessions } = this
+    this.longReplies = executor.streams
+    this.pubsub = executor.pubsub
+    this.followers = executor.runner.followers
+    this.tracking = executor.tracking
+    const parts = { config, log, clock, dataset, executor, sessions, budget: this.memory.budget }
+    const replication = (this.replication = new ReplicationManager(parts))
+    const node = clusterSetup && new ClusterAgent({ ...parts, replication }, clusterSetup)
     const cluster = node && new ClusterFrontend({ ...parts, node })
     this.clusterNode = node
     this.cluster = cluster
     this.slotMoves = cluster && new Resharding({ ...parts, node, router: cluster.router, prefixes: cluster.prefixes })
-    this.archiver = this.#dataset.archiver = this.#newArchiver()
+    const archiveParts = { ...parts, replication, clusterNode: node, address: () => this.place }
+    this.archiver = dataset.archiver = values.archiveDir === '' ? undefined : new Archiver(archiveParts)
     this.scripts = new ScriptHost({
-      executor: this.#executor,
+      executor,
       table: this.table,
       stats: this.stats,
       log,
-      clock: this.clock,
+      clock,
       deprecatedApi: values.luaEnableDeprecatedApi,
       versionNumber: versionNumber(values.reportedRedisVersion),
-      pollNow: () => this.#network.listener.pollNow(),
+      pollNow: () => this.network.listener.pollNow(),
     })
-    this.#autonomous = new AutonomousChanges({
-      server: this,
-      dataset: this.#dataset,
-      executor: this.#executor,
-      memory: this.memory,
-      corruptionLog: this.#corruptionLog,
-      took: this.#took,
-    })
-    this.timers = this.#autonomous.timers
-    this.vacuum = new Vacuum({
-      ...parts,
-      dataset: this.#dataset,
-      replication: this.replication,
-      autonomous: this.#autonomous,
-    })
-    this.#network = new Network(this, this.#executor, this.#sessions, options.httpLink)
-    this.#followConfig()
-    this.#shutdown = this.#newShutdown(options)
-    this.#outputLimits.watch(this.#sessions, () => this.clock.nowMs())
+    this.autonomous = new AutonomousChanges(this)
+    this.timers = this.autonomous.timers
+    this.vacuum = new Vacuum(this)
+    this.network = new Network(this, options.httpLink)
+    followConfig(this)
+    const tasks = [this.tls, this.loopDelay, this.autonomous, this.memory, this.#outputLimits]
+    this.#shutdown = new Shutdown(this, tasks, options)
+    this.#outputLimits.watch(this.registry, () => this.clock.nowMs())
   }
 
   get keyspace(): Keyspace {
-    return this.#dataset.keyspace
+    return this.dataset.keyspace
   }
   get durability(): Durability {
-    return this.#dataset.store
-  }
-  get integrity(): Dataset['integrity'] {
-    return this.#dataset.integrity
+    return this.dataset.store
   }
   get tcpPort(): number {
-    return this.#network.listener.port || this.#network.listener.portOf('tls')
+    return this.network.listener.port || this.network.listener.portOf('tls')
   }
   get loading(): boolean {
-    return this.#executor.loading
+    return this.executor.loading
   }
   get blockedCount(): number {
     let postponed = 0
-    for (const session of this.#sessions) if (session.waitsFor('admission')) postponed++
-    return this.#executor.runner.blocked.count + postponed
+    for (const session of this.registry) if (session.waitsFor('admission')) postponed++
+    return this.executor.runner.blocked.count + postponed
   }
   get blockedKeyCount(): number {
-    return this.#executor.runner.blocked.keyCount
+    return this.executor.runner.blocked.keyCount
   }
   get watchedKeyCount(): number {
-    return this.#executor.runner.watched.size
+    return this.executor.runner.watched.size
   }
 
   infoFields(measureClients = true): ReadonlyMap<string, string | number> {
-    const { integrity, scrub } = this.#dataset
+    const { integrity, scrub } = this.dataset
     const fields = new Map<string, string | number>(Object.entries(this.replication.stats))
     for (const part of [this.scripts, this.memory, this.#corruptionLog, integrity, scrub, this.vacuum, this.archiver]) {
       const own = part?.infoFields(measureClients)
@@ -247,55 +241,35 @@ export class MillraceServer implements Server {
   }
 
   loadingFields(): Readonly<Record<string, string | number>> {
-    return this.#dataset.loading?.infoFields() ?? {}
+    return this.dataset.loading?.infoFields() ?? {}
   }
 
   sessions(): Iterable<ClientSession> {
-    return this.#sessions
+    return this.registry
   }
 
   get sessionCount(): number {
-    return this.#sessions.size
-  }
-
-  get longReplies(): ReplyStreams {
-    return this.#executor.streams
-  }
-
-  get replyBudget(): MemoryControl['replies'] {
-    return this.memory.replies
-  }
-
-  get pubsub(): PubSub {
-    return this.#executor.pubsub
-  }
-
-  get followers(): Followers {
-    return this.#executor.runner.followers
-  }
-
-  get tracking(): Tracking {
-    return this.#executor.tracking
+    return this.registry.size
   }
 
   monitor(session: ClientSession): void {
-    this.#executor.monitors.add(session)
+    this.executor.monitors.add(session)
   }
 
   session(id: number): ClientSession | undefined {
-    return this.#sessions.get(id)
+    return this.registry.get(id)
   }
 
   pause(untilMs: number, mode: 'write' | 'all'): void {
-    this.#executor.pause.begin(untilMs, mode, this.clock.nowMs())
+    this.executor.pause.begin(untilMs, mode, this.clock.nowMs())
   }
 
   unpause(): void {
-    this.#executor.pause.end()
+    this.executor.pause.end()
   }
 
   later(session: ClientSession, work: Promise<unknown>, done: (reply: Reply) => void): void {
-    this.#executor.laterReplies.begin(session, work, done)
+    replyLater(this.executor.runner, session, work, done)
   }
 
   sleepSync(seconds: number): void {
@@ -306,7 +280,7 @@ export class MillraceServer implements Server {
     this.tls.exchange(host, port, timeoutMs, request, lines)
 
   rebind(): Promise<void> {
-    return this.#network.ports.update()
+    return this.network.ports.update()
   }
 
   /** Where clients reach it: '127.0.0.1:6379', or the path of the Unix socket. */
@@ -314,13 +288,8 @@ export class MillraceServer implements Server {
     return publicAddress(this.config.values, this.tcpPort)
   }
 
-  /** Journal records that the start replayed. */
-  get replayedRecords(): number {
-    return this.#dataset.replayedRecords
-  }
-
   reload(options: { checkpoint: boolean }): Promise<void> {
-    return this.#dataset.reload(options)
+    return this.dataset.reload(options)
   }
 
   shutdown(options: { save: boolean; now: boolean; force: boolean }): void {
@@ -332,57 +301,19 @@ export class MillraceServer implements Server {
     return this.#shutdown.close(options)
   }
 
-  accept(transport: Transport): ClientSession {
-    return this.#network.accept(transport)
-  }
-
-  #replicationParts(): ReplicationParts {
-    const { config, log, clock } = this
-    const { budget } = this.memory
-    return { config, log, clock, dataset: this.#dataset, executor: this.#executor, sessions: this.#sessions, budget }
-  }
-
-  #newDataset({ config, log, journalFiles, checkpointSink, rowFile, bulkLoad }: ServerOptions): Dataset {
-    return new Dataset({
-      config,
-      log,
-      clock: this.clock,
-      memory: this.memory,
-      overrides: { journalFiles, checkpointSink, rowFile, bulkLoad },
-      took: this.#took,
-      onStoreDisabled: reason => this.#shutdown.storeDisabled(reason),
-      sessions: this.#sessions,
-      executor: () => this.#executor,
-    })
-  }
-
-  #newArchiver(): Archiver | undefined {
-    if (this.config.values.archiveDir === '') return undefined
-    const { config, log, clock, replication, clusterNode } = this
-    const address = (): string => this.place
-    return new Archiver({ config, log, clock, dataset: this.#dataset, replication, clusterNode, address })
-  }
-
   #newExecutor(): Executor {
     const { log } = this
     const { values } = this.config
-    const dataset = this.#dataset
-    return new Executor({
+    const { dataset } = this
+    const parts: ExecutorParts = {
       server: this,
       clock: this.clock,
       table: this.table,
-      // The executor keeps these parts, and must not keep the data that a reload or a full sync replaces.
-      get keyspace() {
-        return dataset.keyspace
-      },
-      get sink() {
-        return dataset.store.sink
-      },
-      commit: (done, clients) => this.#dataset.commit(done, clients),
+      commit: (done, clients) => this.dataset.commit(done, clients),
       stats: this.stats,
       slowlog: this.slowlog,
       latency: this.latency,
-      sessions: this.#sessions,
+      sessions: this.registry,
       outputLimits: this.#outputLimits,
       memory: this.memory.guard,
       budget: this.memory.budget,
@@ -399,58 +330,7 @@ export class MillraceServer implements Server {
       },
       cutOff: ({ id, address }, { message }) =>
         log.warning(`Client id=${id} addr=${address} is closed, because its long reply failed: ${message}`),
-    })
-  }
-
-  #followConfig(): void {
-    const { config, log } = this
-    followConfig({
-      config,
-      log,
-      executor: this.#executor,
-      users: this.users,
-      slowlog: this.slowlog,
-      latency: this.latency,
-      scripts: this.scripts,
-      outputLimits: this.#outputLimits,
-      expireCycle: this.#autonomous.expireCycle,
-      dataset: this.#dataset,
-      listener: this.#network.listener,
-    })
-  }
-
-  #newShutdown(options: ServerOptions): Shutdown {
-    return new Shutdown({
-      log: this.log,
-      clock: this.clock,
-      dataset: this.#dataset,
-      sessions: this.#sessions,
-      executor: this.#executor,
-      scripts: this.scripts,
-      listener: this.#network.listener,
-      http: this.#network.http,
-      tasks: [this.tls, this.loopDelay, this.#autonomous, this.memory, this.#outputLimits],
-      onStopping: options.onStopping,
-      replication: this.replication,
-      clusterNode: this.clusterNode,
-      cluster: this.cluster,
-      slotMoves: this.slotMoves,
-      onStopped: options.onStopped,
-    })
-  }
-
-  #newMemoryControl(): MemoryControl {
-    return new MemoryControl({
-      clock: this.clock,
-      config: this.config,
-      log: this.log,
-      took: this.#took,
-      stats: this.stats,
-      sessions: this.#sessions,
-      executor: () => this.#executor,
-      store: () => this.#dataset.store,
-      scripts: () => this.scripts,
-      mayEvict: () => this.#autonomous.mayEvict,
-    })
+    }
+    return new Executor(parts, dataset.keyspace, dataset.store.sink)
   }
 }

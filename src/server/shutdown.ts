@@ -1,33 +1,27 @@
 // The ways a server ends: an orderly shutdown, a failed startup, a disabled store, an interrupted script and a defect.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { ReplyError } from '../base/errors.js'
-import type { Log } from '../base/log.js'
-import type { Executor } from '../exec/executor.js'
 import { stopText } from '../exec/failures.js'
-import type { ScriptHost } from '../scripting/script-host.js'
-import type { SessionRegistry } from '../exec/clients/session-registry.js'
-import type { Listener } from '../net/listener.js'
 import type { Dataset } from './dataset.js'
+import type { Network } from './network.js'
+import type { ServerParts } from './parts.js'
 
-export interface ShutdownParts {
-  readonly log: Log
-  readonly clock: Clock
+interface ShutdownParts extends ServerParts {
   readonly dataset: Dataset
-  readonly sessions: SessionRegistry
-  readonly executor: Pick<Executor, 'hold' | 'deadlines' | 'runner'>
-  readonly scripts: Pick<ScriptHost, 'busyText' | 'end' | 'close'>
-  readonly listener: Pick<Listener, 'stopAccepting' | 'close'>
-  readonly replication: { drain(): Promise<void>; stop(): Promise<void> }
+  readonly network: Network
   readonly clusterNode?: { leave(): Promise<void>; stop(): void; closed(): void }
-  readonly cluster?: { stop(): void }
-  readonly slotMoves?: { stop(): void }
-  readonly http: { stop(): void; close(): Promise<void> }
-  /** Background tasks. */
-  readonly tasks: readonly { stop(): void }[]
-  /** See ServerOptions. */
+  readonly cluster?: ServerParts['cluster'] & Stoppable
+  readonly slotMoves?: ServerParts['slotMoves'] & Stoppable
+}
+
+type Stoppable = { stop(): void }
+
+export interface ShutdownEvents {
+  /** An orderly shutdown has begun. */
   readonly onStopping?: () => void
-  readonly onStopped: ((code: number) => void) | undefined
+  /** SHUTDOWN, or a broken invariant, ended the server; `code` is the exit status it suggests. Called at most once. */
+  readonly onStopped?: (code: number) => void
 }
 
 /** How long a shutdown waits for clients to read their last replies. */
@@ -36,10 +30,15 @@ const DRAIN_POLL_MS = 5
 
 export class Shutdown {
   readonly #parts: ShutdownParts
+  readonly #tasks: readonly Stoppable[]
+  readonly #events: ShutdownEvents
   #ending: Promise<void> | undefined
 
-  constructor(parts: ShutdownParts) {
+  /** @param tasks the background tasks */
+  constructor(parts: ShutdownParts, tasks: readonly Stoppable[], events: ShutdownEvents) {
     this.#parts = parts
+    this.#tasks = tasks
+    this.#events = events
   }
 
   /** SHUTDOWN or a signal. @throws ReplyError while a script is busy, unless `save` is false */
@@ -65,74 +64,72 @@ export class Shutdown {
 
   /** Only a restart makes the store usable again. The shutdown is orderly, so that a replica can take over. */
   storeDisabled(reason: string): void {
-    const { log, executor, tasks } = this.#parts
+    const { log, executor } = this.#parts
     log.warning(
       `The server stops: a write to store/data.mdb failed (${reason}), and LMDB refuses all access after it. ` +
         'The journal has every acknowledged write. Check the disk, then start the server again.',
     )
     executor.hold(true)
-    for (const task of tasks) task.stop()
+    for (const task of this.#tasks) task.stop()
     this.#ending ??= this.#end(false, false, 1)
   }
 
   /** A defect of ours: what was executed before it goes to the journal, then the process must end. */
   panic(error: unknown, doing: string): void {
-    const { log, dataset, onStopped } = this.#parts
+    const { log, dataset } = this.#parts
     log.warning(stopText(error, doing))
     if (dataset.stopped) return
     dataset.stopped = true
     dataset.store
       .synced()
       .catch(() => undefined)
-      .finally(() => onStopped?.(1))
+      .finally(() => this.#events.onStopped?.(1))
   }
 
   /** Ends in the middle of a script that has written: what it did must reach neither journal nor checkpoint. */
   #abandon(): void {
-    const { log, executor, dataset, onStopped } = this.#parts
+    const { log, executor, dataset } = this.#parts
     log.warning('SHUTDOWN NOSAVE ends a script that has written; nothing of it is kept.')
     executor.runner.abandon()
     // Never released: no checkpoint may start, whatever asks for one.
     dataset.store.sink.staging.holders++
-    this.#ending ??= this.#release(false).then(() => onStopped?.(0))
+    this.#ending ??= this.#release(false).then(() => this.#events.onStopped?.(0))
   }
 
   async #end(save: boolean, now: boolean, code: number): Promise<void> {
-    const { log, clock, dataset, listener, executor, sessions, onStopped } = this.#parts
-    this.#parts.onStopping?.()
+    const { log, clock, dataset, network, executor, registry: sessions } = this.#parts
+    this.#events.onStopping?.()
     dataset.cancelLoading()
-    listener.stopAccepting()
-    this.#parts.http.stop()
+    network.listener.stopAccepting()
+    network.http.stop()
     executor.hold(true)
-    await new Promise(resolve => setImmediate(resolve))
+    await nextTurn()
     // A node that is leaving no longer follows the slot map.
     this.#parts.slotMoves?.stop()
     if (!now) await this.#parts.clusterNode?.leave()
     if (!now) await this.#parts.replication.drain()
     for (const session of Array.from(sessions)) session.close('after-reply')
     const untilMs = clock.monotonicUs() / 1000 + DRAIN_MS_MAX
-    while (!now && sessions.size > 0 && clock.monotonicUs() / 1000 < untilMs) {
-      await new Promise(resolve => setTimeout(resolve, DRAIN_POLL_MS))
-    }
+    while (!now && sessions.size > 0 && clock.monotonicUs() / 1000 < untilMs) await sleep(DRAIN_POLL_MS)
     await this.#release(save)
     this.#parts.clusterNode?.closed()
     log.notice('Millrace is now ready to exit, bye bye...')
-    onStopped?.(code)
+    this.#events.onStopped?.(code)
   }
 
   async #release(save: boolean): Promise<void> {
-    const { tasks, listener, executor, dataset } = this.#parts
-    for (const task of tasks) task.stop()
+    const { network, executor, dataset } = this.#parts
+    for (const task of this.#tasks) task.stop()
     this.#parts.slotMoves?.stop()
-    this.#parts.http.stop()
+    network.http.stop()
     this.#parts.cluster?.stop()
     this.#parts.clusterNode?.stop()
     await this.#parts.replication.stop()
-    await listener.close()
+    await network.listener.close()
     executor.deadlines.close()
     await dataset.close(save).finally(() => {
       this.#parts.scripts.close()
-      return this.#parts.http.close()
+      return network.http.close()
     })
   }
 }

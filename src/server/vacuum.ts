@@ -3,18 +3,14 @@
 
 import { existsSync, readdirSync } from 'node:fs'
 import { join, relative } from 'node:path'
-import type { Clock } from 'millrace-client/shared/clock'
 import { OUTBOX_NAME } from '../archive/outbox.js'
 import { stopIfInvariantBroken } from '../base/assert.js'
 import { syncPath } from '../base/durable-file.js'
-import type { Log } from '../base/log.js'
 import { printable } from '../base/printable.js'
-import type { Config } from '../config/config.js'
 import { Purge, withBackgroundReads } from '../integrity/purge.js'
 import type { BackgroundReads } from '../keyspace/background-reads.js'
 import type { SparseBlock } from '../keyspace/block-cleaner.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
-import type { ReplicationManager } from '../replication/manager.js'
 import type { Steps } from '../storage/cache/retry.js'
 import { FORMAT_NAME, isRedisFile } from '../storage/data-directory.js'
 import type { BlockTable } from '../storage/packed/block-table.js'
@@ -24,15 +20,9 @@ import { listSegments } from '../storage/wal/journal-segment.js'
 import { BACKLOG_NAME } from '../storage/wal/replication-backlog.js'
 import type { AutonomousChanges } from './autonomous-changes.js'
 import type { Dataset } from './dataset.js'
+import type { ServerParts } from './parts.js'
 
-export interface VacuumParts {
-  readonly config: Config
-  readonly clock: Clock
-  readonly log: Log
-  readonly dataset: Dataset
-  readonly replication: Pick<ReplicationManager, 'holdsExpiry' | 'discardBacklog'>
-  readonly autonomous: Pick<AutonomousChanges, 'mayWrite'>
-}
+type VacuumParts = ServerParts & { readonly dataset: Dataset; readonly autonomous: AutonomousChanges }
 
 const EXPIRED_PER_STEP = 32
 const BLOCKS_PER_STEP = 64
@@ -117,7 +107,7 @@ class Run {
     await purge.run()
     await this.#cleanBlocks()
     const { sequence } = store.replayStart
-    const discardBacklog = this.#parts.replication.discardBacklog(sequence)
+    const discardBacklog = this.#parts.replication.replicas.discardBacklog(sequence)
     await this.#wipeFile()
     await purge.waitOut(() => discardBacklog() ?? this.#journalObstacle(sequence))
     this.#refuseUnreachable()

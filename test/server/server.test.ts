@@ -42,7 +42,7 @@ t.test(
     t.same(first.stopped, [0])
 
     const second = await startInProcess(t, dir)
-    t.ok(second.server.replayedRecords >= 3, `${second.server.replayedRecords} records were replayed`)
+    t.ok(second.server.dataset.replayedRecords >= 3, `${second.server.dataset.replayedRecords} records were replayed`)
     const again = await second.connect()
     t.equal(await again.text('XLEN', 's'), ':1\r\n')
     t.equal(await again.text('GET', 'k'), '$1\r\nv\r\n')
@@ -52,7 +52,7 @@ t.test(
     await second.server.close()
 
     const third = await startInProcess(t, dir)
-    t.equal(third.server.replayedRecords, 0, 'the last checkpoint holds everything')
+    t.equal(third.server.dataset.replayedRecords, 0, 'the last checkpoint holds everything')
     t.equal(await (await third.connect()).text('XLEN', 's'), ':1\r\n')
   },
 )
@@ -300,7 +300,7 @@ t.test(
     const info = await again.text('INFO', 'persistence')
     t.match(info, /\r\nloading:0\r\n/)
     t.notMatch(info, /loading_total_bytes/)
-    t.equal(second.server.replayedRecords >= 700, true)
+    t.equal(second.server.dataset.replayedRecords >= 700, true)
     again.close()
   },
 )

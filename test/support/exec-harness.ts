@@ -11,6 +11,7 @@ import { transactionCommands } from '../../src/commands/connection/transaction.j
 import { ClientMemory } from '../../src/exec/clients/client-memory.js'
 import { Eviction } from '../../src/memory/eviction.js'
 import { Executor } from '../../src/exec/executor.js'
+import type { ExecutorParts } from '../../src/exec/executor-parts.js'
 import { Latency } from '../../src/metrics/latency.js'
 import { MemoryGuard } from '../../src/memory/memory-guard.js'
 import { OutputLimits } from '../../src/exec/clients/output-limits.js'
@@ -158,12 +159,10 @@ export class ExecHarness {
       session: (id: number) => this.sessions.get(id),
       monitor: (session: ClientSession) => this.executor.monitors.add(session),
     } as unknown as Server
-    this.executor = new Executor({
+    const parts: ExecutorParts = {
       server,
       clock: this.clock,
       table: this.table,
-      keyspace,
-      sink: this.sink,
       commit: done => {
         if (this.holdCommits) this.commits.push(done)
         else done()
@@ -184,7 +183,8 @@ export class ExecHarness {
       streamTimeoutMs: () => this.config.values.replyStallTimeout * 1000,
       stalled: session => this.stalled.push(session.id),
       cutOff: (_session, error) => this.cutOff.push(error.message),
-    })
+    }
+    this.executor = new Executor(parts, keyspace, this.sink)
   }
 
   client(): FakeClient {

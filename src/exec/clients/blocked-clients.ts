@@ -25,7 +25,8 @@ const EMPTY_QUEUES_MAX = 256
 const KEPT_KEY_LENGTH_MAX = 256
 
 export class BlockedClients<S> {
-  readonly #queues = new Map<number, Map<string, WaitQueue<S>>>()
+  /** By database. */
+  readonly #queues: (Map<string, WaitQueue<S>> | undefined)[] = []
   readonly #deadlines: Deadlines
   /** The queues that have been empty since the last sweep. */
   #emptied: WaitQueue<S>[] = []
@@ -78,11 +79,7 @@ export class BlockedClients<S> {
   }
 
   #enqueue(waiter: Waiter<S>): void {
-    let queues = this.#queues.get(waiter.database)
-    if (queues === undefined) {
-      queues = new Map()
-      this.#queues.set(waiter.database, queues)
-    }
+    const queues: Map<string, WaitQueue<S>> = (this.#queues[waiter.database] ??= new Map())
     for (const key of waiter.wait.keys) {
       let queue = queues.get(key)
       if (queue === undefined) queues.set(key, (queue = new WaitQueue(waiter.database, key)))
@@ -95,7 +92,7 @@ export class BlockedClients<S> {
   #noteThreshold(waiter: Waiter<S>): void {
     const { threshold } = waiter.wait
     if (threshold === undefined || !waiter.waiting) return
-    const queue = this.#queues.get(waiter.database)?.get(threshold.key)
+    const queue = this.#queues[waiter.database]?.get(threshold.key)
     assert(queue !== undefined, 'a threshold is on a key of its wait')
     queue.thresholds ??= new Thresholds()
     queue.thresholds.set(waiter, threshold.gauge, threshold.level)
@@ -110,8 +107,8 @@ export class BlockedClients<S> {
     if (!waiter.waiting) return
     waiter.waiting = false
     this.count--
-    if (waiter.deadline !== undefined) this.#deadlines.cancel(waiter.deadline)
-    if (waiter.retry !== undefined) this.#deadlines.cancel(waiter.retry)
+    this.#deadlines.cancel(waiter.deadline)
+    this.#deadlines.cancel(waiter.retry)
     assert(waiter.places !== undefined || waiter.wait.keys.length === 0, 'a waiter stands in a queue')
     const handsOver = waiter.wait.takesTurns === true || (waiter.keepsTime && waiter.wait.pool !== undefined)
     for (let place = waiter.places; place !== undefined; place = place.sibling) {
@@ -131,30 +128,30 @@ export class BlockedClients<S> {
     if (this.#emptied.push(emptied) <= EMPTY_QUEUES_MAX && emptied.key.length <= KEPT_KEY_LENGTH_MAX) return
     for (const queue of this.#emptied) {
       queue.wasEmptied = false
-      if (queue.size === 0) this.#queues.get(queue.database)!.delete(queue.key)
+      if (queue.size === 0) this.#queues[queue.database]!.delete(queue.key)
     }
     this.#emptied = []
   }
 
   signalModified(database: number, key: string): void {
-    const queue = this.#queues.get(database)?.get(key)
+    const queue = this.#queues[database]?.get(key)
     if (queue !== undefined) this.#makeReady(queue)
   }
 
   waitsOn(database: number, key: string): Wait[] {
-    return (this.#queues.get(database)?.get(key)?.waiters() ?? []).map(({ wait }) => wait)
+    return (this.#queues[database]?.get(key)?.waiters() ?? []).map(({ wait }) => wait)
   }
 
   firstWaitOn(database: number, key: string): Wait | undefined {
-    return this.#queues.get(database)?.get(key)?.first?.waiter.wait
+    return this.#queues[database]?.get(key)?.first?.waiter.wait
   }
 
   countOn(database: number, key: string): number {
-    return this.#queues.get(database)?.get(key)?.size ?? 0
+    return this.#queues[database]?.get(key)?.size ?? 0
   }
 
   signalAllModified(database: number): void {
-    for (const queue of this.#queues.get(database)?.values() ?? []) this.#makeReady(queue)
+    for (const queue of this.#queues[database]?.values() ?? []) this.#makeReady(queue)
   }
 
   /**
@@ -217,7 +214,7 @@ export class BlockedClients<S> {
 
   /** Sets the time at which a waiter that still waits is served by itself, in place of the one set before. */
   #arm(waiter: Waiter<S>, afterMs = waiter.wait.retryMs): void {
-    if (waiter.retry !== undefined) this.#deadlines.cancel(waiter.retry)
+    this.#deadlines.cancel(waiter.retry)
     waiter.retry = undefined
     const retryMs = waiter.postponed ? POSTPONED_MS : afterMs
     waiter.keepsTime = retryMs !== undefined

@@ -38,11 +38,7 @@ export class BusyClients {
       poll()
     } finally {
       this.active = false
-      context.session = session
-      context.reply = reply
-      context.request = request
-      context.db = db
-      context.isTopLevel = isTopLevel
+      Object.assign(context, { session, reply, request, db, isTopLevel })
     }
   }
 

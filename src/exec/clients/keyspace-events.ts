@@ -2,9 +2,7 @@
 // selects.
 
 import { fitsInHeap } from '../../base/working-memory.js'
-import type { Database, KeyspaceHooks } from '../../keyspace/keyspace.js'
 import type { PubSub } from './pubsub.js'
-import type { Removals } from '../removals.js'
 import { TEXT_BYTES_MAX } from '../request-size.js'
 
 export type Notifier = (kind: string, event: string, key: string, database: number, subkeys?: readonly string[]) => void
@@ -42,19 +40,4 @@ export function keyspaceNotifier(letters: string, pubsub: PubSub): Notifier | un
 function fitsInMessage(key: string, subkeys: readonly string[]): boolean {
   const bytes = subkeys.reduce((sum, subkey) => sum + subkey.length + SUBKEY_FRAME_BYTES, key.length)
   return bytes <= TEXT_BYTES_MAX && fitsInHeap(3 * bytes + subkeys.length * SUBKEY_HEAP_BYTES)
-}
-
-/** What a keyspace tells of itself; it is asked for what costs its hot paths something only when that is wanted. */
-export function keyspaceHooks(
-  letters: string,
-  removals: Removals,
-  notify: (kind: string, event: string, key: string, db: Database) => void,
-): KeyspaceHooks {
-  return {
-    reserveExpiry: (key, fields) => removals.reserve(key, fields),
-    onExpired: (db, key) => removals.expired(db, key),
-    onFieldsExpired: (db, key, fields, emptied) => removals.fieldsExpired(db, key, fields, emptied),
-    ...(letters.includes('n') && { onCreated: (db: Database, key: string) => notify('n', 'new', key, db) }),
-    ...(letters.includes('m') && { onMissed: (db: Database, key: string) => notify('m', 'keymiss', key, db) }),
-  }
 }

@@ -29,7 +29,7 @@ export class Pause {
       // The wall clock may have stepped since the running pause began.
       this.#untilMs = Math.max(nowMs + Math.ceil(this.#deadlines.leftMs(this.#end)), untilMs)
     }
-    if (this.#end !== undefined) this.#deadlines.cancel(this.#end)
+    this.#deadlines.cancel(this.#end)
     this.#end = this.#deadlines.add(Math.max(this.#untilMs - nowMs, 0), () => this.end())
   }
 
@@ -43,7 +43,7 @@ export class Pause {
   end(): void {
     if (this.mode === undefined) return
     this.mode = this.#failingOver ? 'write' : undefined
-    if (this.#end !== undefined) this.#deadlines.cancel(this.#end)
+    this.#deadlines.cancel(this.#end)
     this.#end = undefined
     this.#onEnd()
   }

@@ -4,14 +4,10 @@ import type { ClientSession } from './session.js'
 
 export class SessionRegistry implements Iterable<ClientSession> {
   readonly #sessions = new Map<number, ClientSession>()
-  #lastId = 0
-
-  get lastId(): number {
-    return this.#lastId
-  }
+  lastId = 0
 
   newId(): number {
-    return ++this.#lastId
+    return ++this.lastId
   }
 
   add(session: ClientSession): void {

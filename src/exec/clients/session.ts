@@ -7,7 +7,6 @@
 
 import { assert } from '../../base/assert.js'
 import { replyErrors } from '../../base/errors.js'
-import type { CommandRenames } from '../../commands/table/renames.js'
 import type { AclUser } from '../../commands/acl/acl-user.js'
 import type { FollowSet } from '../../commands/stream/follow/follow-set.js'
 import type { Session, TrackingState } from '../../commands/table/session.js'
@@ -26,52 +25,7 @@ import type { SessionWait, WaitKind } from './session-wait.js'
 import type { ClientHandler, Transport } from './transport.js'
 import type { WatchedKey } from './watched-keys.js'
 import { sizeRefusal, UNCHECKED_REQUEST_BYTES } from '../request-size.js'
-
-/** What a session needs of the executor. */
-export interface SessionHost {
-  readonly renames?: CommandRenames
-  /** Runs or queues one command, or makes the session wait. */
-  execute(session: ClientSession, request: Request): void
-  /** As execute(), for a request in chunks that are not in the journal yet. */
-  executeLarge(session: ClientSession, request: LargeRequest): void
-  /** Answers a request with an error instead of running it. */
-  refuse(session: ClientSession, row: undefined, text: string): void
-  /** Whether the session is inside a command that changes nothing, and so may fail at any point. */
-  isReading?(session: ClientSession): boolean
-  /** Its command waits for the device, and it may have sent more. */
-  lookAhead?(session: ClientSession): void
-  /** The session has output or wants to end. */
-  enlist(session: ClientSession): void
-  /** Ends a wait for keys; false when there was none. */
-  unblock(session: ClientSession, how: 'timeout' | 'error'): boolean
-  /** Back to the state of a new connection: transaction, WATCH, subscriptions, followed streams, monitor. */
-  reset(session: ClientSession): void
-  /** The client ends: it waits for nothing any more. */
-  stopWaiting(session: ClientSession): void
-  /** Serves a blocked client at once if its keys are ready and its reply waits only for cold data. */
-  serveIfWoken?(session: ClientSession): void
-  /** Whether CLIENT PAUSE or FAILOVER is postponing commands. */
-  readonly isPaused?: boolean
-  /** The connection is gone. */
-  closed(session: ClientSession): void
-  /** What the client holds in memory may have changed. */
-  noteMemory(session: ClientSession): void
-  /** The client does not take its output at once. */
-  noteUnsent?(session: ClientSession): void
-  /** The session's next commands may run, at the end of a tick. */
-  resumeLater?(session: ClientSession): void
-  /** An error reply was written. */
-  countError(text: string): void
-  /** Checks client-output-buffer-limit; true when the client must go. */
-  overOutputLimit(session: ClientSession): boolean
-  /** Whether the client will be closed for its output. */
-  outputFull(session: ClientSession): boolean
-  readonly nowMs: number
-  /** Whether new clients must authenticate first. */
-  readonly passwordRequired: boolean
-  /** The user that new clients begin as. */
-  readonly defaultUser: AclUser
-}
+import type { Executor } from '../executor.js'
 
 /** The output of one tick. */
 export interface SealedOutput {
@@ -157,7 +111,7 @@ export class ClientSession implements Session, ClientHandler {
   closing = false
   closed = false
 
-  readonly #host: SessionHost
+  readonly #host: Executor
   #authenticated: boolean
   /** Its connection was given up: what was buffered is gone. */
   #ended = false
@@ -173,10 +127,10 @@ export class ClientSession implements Session, ClientHandler {
   constructor(
     readonly id: number,
     readonly transport: Transport,
-    host: SessionHost,
+    host: Executor,
   ) {
     this.#host = host
-    this.reply = new ClientReply(host, () => host.isReading?.(this) === true)
+    this.reply = new ClientReply(host, () => host.isReading(this))
     if (transport.releasesChunks === true) this.reply.loans = new Loans()
     this.account = host.defaultUser
     this.createdAtMs = host.nowMs
@@ -260,7 +214,7 @@ export class ClientSession implements Session, ClientHandler {
     return SESSION_BYTES + buffers + queued + names * NAME_BYTES + (this.followSet?.memoryBytes ?? 0)
   }
   get outputFull(): boolean {
-    return this.#host.outputFull(this)
+    return this.#host.parts.outputLimits.isFull(this)
   }
   /** Its command has changed something, and has further steps. */
   get isHalfDone(): boolean {
@@ -313,7 +267,7 @@ export class ClientSession implements Session, ClientHandler {
     const refusal = sizeRefusal(request)
     if (refusal !== undefined) this.#refuse(refusal)
     else if (request.large === undefined) this.#host.execute(this, request)
-    else this.#host.executeLarge(this, request as LargeRequest)
+    else this.#host.large.execute(this, request as LargeRequest)
   }
 
   #refuse(refusal: string): void {
@@ -352,7 +306,7 @@ export class ClientSession implements Session, ClientHandler {
   }
 
   onPartialInput(): void {
-    if (this.waitsFor('records')) this.#host.lookAhead?.(this)
+    if (this.waitsFor('records')) this.#host.lookAhead(this)
     else if (this.waitsFor('reader')) this.#resumeIfRead()
     this.#applyBackPressure()
     this.#host.noteMemory(this)
@@ -366,7 +320,7 @@ export class ClientSession implements Session, ClientHandler {
   #resumeIfRead(): void {
     if (this.hasTooMuchUnsent(UNSENT_BYTES_MAX / 2)) return
     this.endWait('reader')
-    this.#host.resumeLater?.(this)
+    this.#host.tick.resume(this)
   }
 
   #outputLeft(): void {
@@ -394,20 +348,20 @@ export class ClientSession implements Session, ClientHandler {
   }
 
   onHangUp(): void {
-    if (!this.#hasHungUp) this.#hungUpInPause = this.#host.isPaused === true
+    if (!this.#hasHungUp) this.#hungUpInPause = this.#host.isPaused
     this.#hasHungUp = true
     if (this.transport.isOutputLost) {
       // A replica's link would otherwise go on sending.
       if (this.following) return this.close('now')
       this.longReply?.drained()
       if (this.waitsFor('reader')) this.#resumeIfRead()
-    } else if (this.waitsFor('keys')) this.#host.serveIfWoken?.(this)
+    } else if (this.waitsFor('keys')) this.#host.serveIfWoken(this)
     this.#endIfBlocked()
   }
 
   /** As in Redis, the end of input cancels a wait for other clients, and the client's later commands do not run. */
   #endIfBlocked(): void {
-    const isPaused = this.waitsFor('admission') && this.#hungUpInPause && this.#host.isPaused === true
+    const isPaused = this.waitsFor('admission') && this.#hungUpInPause && this.#host.isPaused
     if (this.waitsFor('keys') || isPaused) this.onInputEnd()
   }
 
@@ -416,7 +370,7 @@ export class ClientSession implements Session, ClientHandler {
   }
 
   waitsForServer(): boolean {
-    return !this.waitsFor('keys') && !(this.waitsFor('admission') && this.#host.isPaused === true)
+    return !this.waitsFor('keys') && !(this.waitsFor('admission') && this.#host.isPaused)
   }
 
   readsStore(): boolean {
@@ -484,7 +438,7 @@ export class ClientSession implements Session, ClientHandler {
   }
 
   unblock(how: 'timeout' | 'error'): boolean {
-    return this.#host.unblock(this, how)
+    return this.#host.runner.waits.unblock(this, how)
   }
 
   /** Runs the postponed command, and those that the client has sent meanwhile. Between commands only. */
@@ -503,7 +457,7 @@ export class ClientSession implements Session, ClientHandler {
   #runAgain(request: Request, retried: ColdRead | undefined): void {
     this.wait = undefined
     this.retried = retried
-    if (isToBeStaged(request)) this.#host.executeLarge(this, request)
+    if (isToBeStaged(request)) this.#host.large.execute(this, request)
     else this.#host.execute(this, request)
     this.retried = undefined
     if (this.#hasHungUp) this.#endIfBlocked()
@@ -589,7 +543,7 @@ export class ClientSession implements Session, ClientHandler {
     }
     if (last) this.transport.endAfterSend()
     else if (this.transport.unsentBytes > 0) this.#host.overOutputLimit(this)
-    if (this.transport.unsentBytes > 0) this.#host.noteUnsent?.(this)
+    if (this.transport.unsentBytes > 0) this.#host.noteUnsent(this)
     this.#outputLeft()
     starts?.start()
   }

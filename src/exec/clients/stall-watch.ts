@@ -1,51 +1,48 @@
 // Gives up a client that takes nothing of its output. A socket becomes writable only when a third of its buffer is
 // free, which takes a slow reader minutes, so the kernel is asked how much it still has.
 
-import type { Deadline, Deadlines } from '../scheduler/deadlines.js'
-import type { Transport } from './transport.js'
+import type { Executor } from '../executor.js'
+import type { Deadline } from '../scheduler/deadlines.js'
+import type { ClientSession } from './session.js'
 
 const CHECK_MS = 1000
 
+/** Runs until the session's wait ends. */
 export class StallWatch {
-  readonly #deadlines: Deadlines
-  readonly #transport: Transport
-  readonly #timeoutMs: () => number
-  readonly #onStalled: () => void
-  #deadline: Deadline | undefined = undefined
-  #progressMs = 0
+  readonly #host: Executor
+  readonly #session: ClientSession
+  #deadline: Deadline
+  #progressMs: number
   /** At the last check; undefined if output has left since. */
   #kernelBytes: number | undefined = undefined
 
-  /** @param timeoutMs gives 0 for never */
-  constructor(deadlines: Deadlines, transport: Transport, timeoutMs: () => number, onStalled: () => void) {
-    this.#deadlines = deadlines
-    this.#transport = transport
-    this.#timeoutMs = timeoutMs
-    this.#onStalled = onStalled
-    this.noteProgress()
-    this.#schedule()
+  constructor(host: Executor, session: ClientSession) {
+    this.#host = host
+    this.#session = session
+    this.#progressMs = host.deadlines.nowMs
+    this.#deadline = host.deadlines.add(CHECK_MS, () => this.#check())
   }
 
   noteProgress(): void {
-    this.#progressMs = this.#deadlines.nowMs
+    this.#progressMs = this.#host.deadlines.nowMs
     this.#kernelBytes = undefined
   }
 
   stop(): void {
-    if (this.#deadline !== undefined) this.#deadlines.cancel(this.#deadline)
-    this.#deadline = undefined
-  }
-
-  #schedule(): void {
-    this.#deadline = this.#deadlines.add(CHECK_MS, () => this.#check())
+    this.#host.deadlines.cancel(this.#deadline)
   }
 
   #check(): void {
-    const kernelBytes = this.#transport.kernelOutputBytes?.() ?? 0
-    if (kernelBytes !== (this.#kernelBytes ?? kernelBytes) || this.#transport.unsentBytes === 0) this.noteProgress()
+    const { deadlines, parts } = this.#host
+    const { transport } = this.#session
+    const kernelBytes = transport.kernelOutputBytes?.() ?? 0
+    if (kernelBytes !== (this.#kernelBytes ?? kernelBytes) || transport.unsentBytes === 0) this.noteProgress()
     this.#kernelBytes = kernelBytes
-    if (this.#deadlines.nowMs - this.#progressMs < (this.#timeoutMs() || Infinity)) return this.#schedule()
-    this.#deadline = undefined
-    this.#onStalled()
+    if (deadlines.nowMs - this.#progressMs < (parts.streamTimeoutMs() || Infinity)) {
+      this.#deadline = deadlines.add(CHECK_MS, () => this.#check())
+    } else {
+      parts.stalled(this.#session)
+      this.#session.abandonOutput()
+    }
   }
 }

@@ -224,7 +224,7 @@ export class Tracking implements TrackingCommands {
       const other = this.#host.sessions.get(redirect)
       if (other === undefined || other.closing) {
         state.broken = true
-        if (session.protocol === 3) session.push(this.#brokenText(redirect))
+        if (session.protocol === 3) session.push(this.#text(3, ['tracking-redir-broken'], redirect))
         return
       }
       receiver = other
@@ -234,25 +234,18 @@ export class Tracking implements TrackingCommands {
     else if (redirect !== 0 && receiver.subscriber) receiver.push(this.#text(2, ['message', CHANNEL], keys))
   }
 
-  #text(protocol: 2 | 3, words: readonly string[], keys: readonly string[] | undefined): Buffer[] {
+  /** @param last the keys, undefined for all of them, or the id of a client */
+  #text(protocol: 2 | 3, words: readonly string[], last: readonly string[] | number | undefined): Buffer[] {
     const writer = this.#encoder
     writer.protocol = protocol
     writer.push(words.length + 1)
     for (const word of words) writer.latin1(word)
-    if (keys === undefined) writer.nullBulk()
+    if (last === undefined) writer.nullBulk()
+    else if (typeof last === 'number') writer.integer(last)
     else {
-      writer.array(keys.length)
-      for (const key of keys) writer.latin1(key)
+      writer.array(last.length)
+      for (const key of last) writer.latin1(key)
     }
-    return writer.take()
-  }
-
-  #brokenText(redirect: number): Buffer[] {
-    const writer = this.#encoder
-    writer.protocol = 3
-    writer.push(2)
-    writer.latin1('tracking-redir-broken')
-    writer.integer(redirect)
     return writer.take()
   }
 }

@@ -108,9 +108,7 @@ export class WaitQueue<S> {
   }
 
   hasOnly(pools: ReadonlySet<string>): boolean {
-    if (pools.size < this.#poolSizes().size) return false
-    for (const pool of this.#poolSizes().keys()) if (!pools.has(pool)) return false
-    return true
+    return pools.isSupersetOf(this.#poolSizes())
   }
 
   #poolSizes(): Map<string, number> {

@@ -15,17 +15,9 @@ export class WatchedKeys {
   size = 0
 
   watch(watcher: ClientSession, database: number, key: string, existed: boolean): void {
-    let keys = this.#byDatabase.get(database)
-    if (keys === undefined) {
-      keys = new Map()
-      this.#byDatabase.set(database, keys)
-    }
-    let watchers = keys.get(key)
-    if (watchers === undefined) {
-      watchers = new Map()
-      keys.set(key, watchers)
-      this.size++
-    }
+    const keys = this.#byDatabase.getOrInsertComputed(database, () => new Map())
+    const watchers = keys.getOrInsertComputed(key, () => new Map())
+    if (watchers.size === 0) this.size++
     if (watchers.has(watcher)) return
     watchers.set(watcher, existed)
     watcher.watchedKeys.push({ database, key })
@@ -64,9 +56,7 @@ export class WatchedKeys {
    * was absent and still is did not change.
    */
   signalAllModified(database: number, exists: (key: string) => boolean): void {
-    const keys = this.#byDatabase.get(database)
-    if (keys === undefined) return
-    for (const [key, watchers] of keys) {
+    for (const [key, watchers] of this.#byDatabase.get(database) ?? []) {
       const present = exists(key)
       for (const [watcher, existed] of watchers) {
         if (present || existed) watcher.watchBroken = true

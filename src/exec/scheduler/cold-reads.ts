@@ -18,7 +18,7 @@ import type { Database } from '../../keyspace/keyspace.js'
 import type { KeyValue } from '../../types/key-value.js'
 import type { ClientSession } from '../clients/session.js'
 import { Convoys } from './convoys.js'
-import type { Convoy } from './convoys.js'
+import type { Convoy, Follower } from './convoys.js'
 import { callsOf, DECLARED_MAX } from './declared-keys.js'
 import type { CommandRunner } from '../command-runner.js'
 
@@ -91,17 +91,12 @@ export class ColdReads {
     const contested = isContested ? (miss.queue ?? hashOfRow(miss.rows[0])) : undefined
     const ahead = contested === undefined ? undefined : this.#convoys.ahead(contested, before)
     const rows = ahead === undefined ? miss.rows : []
-    const arrival = this.#suspend(session, command, request, {
-      rows,
-      lane,
-      kept: keyspace.rows.attempt.kept,
-      isMiss: true,
-    })
-    const resume = (): void => arrival.queue()
-    if (ahead !== undefined) return void ahead.followers.push({ wait: arrival.cold, resume })
-    if (contested !== undefined) this.#convoys.lead(contested, arrival.cold, before)
-    if (rows.length === 0) resume()
-    else void keyspace.rows.fetch(rows).then(resume)
+    const { kept } = keyspace.rows.attempt
+    const follower = this.#suspend(session, command, request, { rows, lane, kept, isMiss: true })
+    if (ahead !== undefined) return void ahead.followers.push(follower)
+    if (contested !== undefined) this.#convoys.lead(contested, follower.wait, before)
+    if (rows.length === 0) follower.resume()
+    else void keyspace.rows.fetch(rows).then(follower.resume)
   }
 
   /** Suspends a command after one of its steps. The next step may miss as often as a new command. */
@@ -109,18 +104,13 @@ export class ColdReads {
     const copy = session.retried?.request
     session.retried = undefined
     const suspension = { rows: [], lane: 'background', kept: undefined, isMiss: false, copy } as const
-    this.#suspend(session, command, request, suspension).queue()
+    this.#suspend(session, command, request, suspension).resume()
   }
 
   /** Suspends a command that has not begun, until the returned function is called. Only when mayRetry(). */
   postpone(session: ClientSession, command: CommandEntry, request: Request): () => void {
-    const arrival = this.#suspend(session, command, request, {
-      rows: [],
-      lane: 'foreground',
-      kept: session.retried?.kept,
-      isMiss: false,
-    })
-    return () => arrival.queue()
+    const kept = session.retried?.kept
+    return this.#suspend(session, command, request, { rows: [], lane: 'foreground', kept, isMiss: false }).resume
   }
 
   /**
@@ -147,7 +137,7 @@ export class ColdReads {
     command: CommandEntry,
     request: Request,
     { rows, lane, kept, isMiss, copy }: Suspension,
-  ): Arrival {
+  ): Follower {
     const before = session.retried
     const hasYielded = lane === 'background' || before?.hasYielded === true
     const pins = new Pins()
@@ -175,11 +165,36 @@ export class ColdReads {
     }
     session.beginWait({ kind: 'records', read: cold })
     this.waiting++
-    return new Arrival(this.#host, session, cold, rows, lane, () => {
+    const onEnd = (): void => {
       this.waiting--
       pins.release()
       this.#convoys.ended(cold)
-    })
+    }
+    return { wait: cold, resume: this.#resumption(session, cold, rows, lane, onEnd) }
+  }
+
+  /** Returns what queues the command, once `refs` can be read without waiting for the disk. */
+  #resumption(session: ClientSession, cold: ColdRead, refs: readonly RowRef[], lane: Lane, onEnd: () => void) {
+    const host = this.#host
+    // The store at the time of the miss; a reload replaces it.
+    const { rows } = host.keyspace
+    let next = 0
+    const queue = (): void => {
+      if (lane === 'scan') host.scheduler.addScan(work, session)
+      else if (lane === 'foreground') host.scheduler.addForeground(work)
+      else host.scheduler.add(work)
+    }
+    const work = (isOver: () => boolean): void => {
+      if (session.wait?.kind !== 'records' || session.wait.read !== cold) return onEnd()
+      while (next < refs.length && !host.held && host.keyspace.rows === rows) {
+        load(refs[next++])
+        if (isOver()) return queue()
+      }
+      session.retry()
+      // Only now: admitting the command may unload values.
+      onEnd()
+    }
+    return queue
   }
 }
 
@@ -216,43 +231,6 @@ export class Pins {
 
   release(): void {
     for (const { object, parts } of this.#pinned.splice(0)) object.unpin(parts)
-  }
-}
-
-/** Rows that can be read without waiting for the disk, and the command that waits for them. */
-class Arrival {
-  /** The store at the time of the miss; a reload replaces it. */
-  readonly #rows: unknown
-  #next = 0
-
-  constructor(
-    readonly host: CommandRunner,
-    readonly session: ClientSession,
-    readonly cold: ColdRead,
-    readonly refs: readonly RowRef[],
-    readonly lane: Lane,
-    readonly onEnd: () => void,
-  ) {
-    this.#rows = host.keyspace.rows
-  }
-
-  queue(): void {
-    const { scheduler } = this.host
-    if (this.lane === 'scan') scheduler.addScan(this.#work, this.session)
-    else if (this.lane === 'foreground') scheduler.addForeground(this.#work)
-    else scheduler.add(this.#work)
-  }
-
-  readonly #work = (isOver: () => boolean): void => {
-    const { session, cold, refs, host } = this
-    if (session.wait?.kind !== 'records' || session.wait.read !== cold) return this.onEnd()
-    while (this.#next < refs.length && !host.held && host.keyspace.rows === this.#rows) {
-      load(refs[this.#next++])
-      if (isOver()) return this.queue()
-    }
-    session.retry()
-    // Only now: admitting the command may unload values.
-    this.onEnd()
   }
 }
 

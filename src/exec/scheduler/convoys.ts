@@ -7,7 +7,7 @@
 /** The hash of a row, or PageMiss.queue. */
 type Missed = number | object
 
-interface Follower {
+export interface Follower {
   readonly wait: Wait
   readonly resume: () => void
 }

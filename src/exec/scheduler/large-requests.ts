@@ -9,7 +9,6 @@
 import { ReplyError } from '../../base/errors.js'
 import { STAGE_COMMAND } from '../../commands/server/staged.js'
 import type { CommandEntry } from '../../commands/table/table.js'
-import type { LargeArgument } from '../../resp/large-argument.js'
 import type { LargeRequest } from '../../resp/large-request.js'
 import type { Staging } from '../../storage/wal/effects.js'
 import type { ClientSession } from '../clients/session.js'
@@ -35,7 +34,7 @@ export class LargeRequests {
     if (host.runner.dead || session.closing) return
     if (host.refusal(session, command, request) !== undefined) return host.execute(session, request)
     if (host.mustWait(session, command, request)) session.beginWait({ kind: 'admission', request })
-    else new Stage(host, session, command, request, staging, () => ++this.#lastId).begin()
+    else this.#stage(session, command, request, staging)
   }
 
   #executeWhole(session: ClientSession, request: LargeRequest): void {
@@ -47,57 +46,37 @@ export class LargeRequests {
       this.#host.enlist(session)
     }
   }
-}
 
-class Stage {
-  readonly #arguments: LargeArgument[]
-  /** Of the first of #arguments. */
-  #id: number
-  #nextChunk = 0
-
-  constructor(
-    readonly host: Executor,
-    readonly session: ClientSession,
-    readonly command: CommandEntry,
-    readonly request: LargeRequest,
-    readonly staging: Staging,
-    readonly nextId: () => number,
-  ) {
-    this.#arguments = Array.from(request.large.values())
-    this.#id = nextId()
-  }
-
-  begin(): void {
-    this.session.beginWait({ kind: 'task' })
-    this.staging.holders++
-    this.host.scheduler.add(this.#work)
-  }
-
-  readonly #work = (): void => {
-    const { host, session, command, request, staging } = this
-    const isOver = session.closing || host.runner.dead || host.runner.sink.usableStaging !== staging
-    const isHeld = host.runner.server.cluster?.router.holds(session, command, request) === true
-    if (!isOver && !isHeld && this.#arguments.length > 0 && host.refusal(session, command, request) === undefined) {
-      host.runner.background(() => this.#writePart(this.#arguments[0]))
-      return host.scheduler.add(this.#work)
+  #stage(session: ClientSession, command: CommandEntry, request: LargeRequest, staging: Staging): void {
+    const host = this.#host
+    const { runner } = host
+    const left = Array.from(request.large.values())
+    let [id, nextChunk] = [++this.#lastId, 0]
+    const writePart = (): void => {
+      const chunks = left[0].chunks.slice(nextChunk, nextChunk + CHUNKS_PER_PART)
+      runner.context.sideEffect(0, [STAGE_COMMAND, id, nextChunk, ...chunks])
+      nextChunk += chunks.length
+      if (nextChunk < left[0].chunks.length) return
+      left.shift()!.staged = { id, snapshots: staging.snapshots }
+      id = ++this.#lastId
+      nextChunk = 0
     }
-    session.endWait('task')
-    if (!session.closing && !host.runner.dead) {
-      session.beginWait({ kind: 'admission', request })
-      session.resume()
+    const work = (): void => {
+      const isOver = session.closing || runner.dead || runner.sink.usableStaging !== staging
+      const isHeld = host.server.cluster?.router.holds(session, command, request) === true
+      if (!isOver && !isHeld && left.length > 0 && host.refusal(session, command, request) === undefined) {
+        runner.background(writePart)
+        return host.scheduler.add(work)
+      }
+      session.endWait('task')
+      if (!session.closing && !runner.dead) {
+        session.beginWait({ kind: 'admission', request })
+        session.resume()
+      }
+      staging.holders--
     }
-    staging.holders--
-  }
-
-  #writePart(argument: LargeArgument): void {
-    const first = this.#nextChunk
-    const chunks = argument.chunks.slice(first, first + CHUNKS_PER_PART)
-    this.host.runner.context.sideEffect(0, [STAGE_COMMAND, this.#id, first, ...chunks])
-    this.#nextChunk += chunks.length
-    if (this.#nextChunk < argument.chunks.length) return
-    argument.staged = { id: this.#id, snapshots: this.staging.snapshots }
-    this.#arguments.shift()
-    this.#id = this.nextId()
-    this.#nextChunk = 0
+    session.beginWait({ kind: 'task' })
+    staging.holders++
+    host.scheduler.add(work)
   }
 }

@@ -5,46 +5,39 @@ import type { Reply } from '../../resp/reply.js'
 import type { ClientSession } from '../clients/session.js'
 import type { CommandRunner } from '../command-runner.js'
 
-export class LaterReplies {
-  readonly #host: CommandRunner
-
-  constructor(host: CommandRunner) {
-    this.#host = host
+/** See Server.later. In a transaction nobody can wait: the answer is that of now. */
+export function replyLater(
+  runner: CommandRunner,
+  session: ClientSession,
+  work: Promise<unknown>,
+  done: (reply: Reply) => void,
+): void {
+  // A session that applies a primary's commands goes on during a wait, and its replies are discarded.
+  if (runner.context.inGroup || session.wait !== undefined) {
+    work.catch(() => undefined)
+    return done(session.reply)
   }
+  session.beginWait({ kind: 'task' })
+  const fail = (error: unknown): void => {
+    if (error instanceof ReplyError) throw error
+    session.reply.error(`ERR ${error instanceof Error ? error.message : String(error)}`)
+  }
+  work.then(
+    () => finish(runner, session, () => done(session.reply)),
+    error => finish(runner, session, () => fail(error)),
+  )
+}
 
-  /** See Server.later. In a transaction nobody can wait: the answer is that of now. */
-  begin(session: ClientSession, work: Promise<unknown>, done: (reply: Reply) => void): void {
-    // A session that applies a primary's commands goes on during a wait, and its replies are discarded.
-    if (this.#host.context.inGroup || session.wait !== undefined) {
-      work.catch(() => undefined)
-      done(session.reply)
-      return
+function finish(runner: CommandRunner, session: ClientSession, answer: () => void): void {
+  session.endWait('task')
+  if (session.closed || runner.dead) return
+  const position = session.reply.position
+  runner.background(() => {
+    try {
+      answer()
+    } catch (error) {
+      runner.failures.answer(error, session, position, session.lastCommand, runner.context.request)
     }
-    session.beginWait({ kind: 'task' })
-    work.then(
-      () => this.#finish(session, () => done(session.reply)),
-      (error: unknown) =>
-        this.#finish(session, () => {
-          if (error instanceof ReplyError) throw error
-          session.reply.error(`ERR ${error instanceof Error ? error.message : String(error)}`)
-        }),
-    )
-  }
-
-  #finish(session: ClientSession, answer: () => void): void {
-    const host = this.#host
-    session.endWait('task')
-    if (session.closed || host.dead) return
-    const position = session.reply.position
-    host.background(() => {
-      try {
-        answer()
-      } catch (error) {
-        host.failures.answer(error, session, position, session.lastCommand, host.context.request)
-      }
-    })
-    if (session.replyMode === 'off') session.reply.truncate(position)
-    host.tick.enlist(session)
-    host.tick.resume(session)
-  }
+  })
+  runner.tick.answered(session, position)
 }

@@ -10,10 +10,9 @@ import { isAllocationFailure } from '../../base/allocation.js'
 import { CorruptionError, ReplyError, StoreError } from '../../base/errors.js'
 import type { LongReply } from '../../commands/shared/long-reply.js'
 import type { Request } from '../../resp/request.js'
-import type { Deadlines } from './deadlines.js'
 import type { ClientSession } from '../clients/session.js'
 import { StallWatch } from '../clients/stall-watch.js'
-import type { CommandScheduler } from './command-scheduler.js'
+import type { Executor } from '../executor.js'
 
 /** Bytes handed to a client's socket ahead of what it takes. */
 const UNSENT_BYTES_MAX = 256 * 1024
@@ -23,30 +22,13 @@ const TURN_BYTES = 256 * 1024
 const SEND_BYTES = 64 * 1024
 const WRITES_PER_SEND = 64
 
-export interface StreamHost {
-  readonly deadlines: Deadlines
-  readonly scheduler: CommandScheduler
-  /** Milliseconds without progress after which a client is closed; 0 for never. */
-  streamTimeoutMs(): number
-  /** Corrupt data was met in the middle of the reply to `request`. */
-  corrupt(error: CorruptionError, doing: string, request: Request): void
-  /** An invariant is broken. */
-  panic(error: unknown, doing: string): void
-  /** The client has its whole reply and goes on. */
-  streamed(session: ClientSession): void
-  /** The client was closed for taking nothing. */
-  stalled(session: ClientSession): void
-  /** The client was closed because memory or the store failed in the middle of its reply. */
-  cutOff(session: ClientSession, error: Error): void
-}
-
 export class ReplyStreams {
-  readonly #host: StreamHost
+  readonly #host: Executor
   readonly #running = new Set<RunningReply>()
   /** Replies begun ever. */
   started = 0
 
-  constructor(host: StreamHost) {
+  constructor(host: Executor) {
     this.#host = host
   }
 
@@ -55,9 +37,7 @@ export class ReplyStreams {
   }
 
   get pinnedBytes(): number {
-    let bytes = 0
-    for (const { reply } of this.#running) bytes += reply.cost.pinnedBytes
-    return bytes
+    return this.#running.values().reduce((bytes, { reply }) => bytes + reply.cost.pinnedBytes, 0)
   }
 
   /** The session's command leaves the rest of its answer to `reply`. @param request its own copy */
@@ -72,7 +52,7 @@ export class ReplyStreams {
   waitForReader(session: ClientSession): void {
     if (session.halted || !session.hasTooMuchUnsent()) return
     session.beginWait({ kind: 'reader' })
-    watchForStall(this.#host, session)
+    session.stallWatch = new StallWatch(this.#host, session)
   }
 
   /** Ends all, and the connections of their clients: the data they read are about to be closed. */
@@ -90,7 +70,7 @@ export class RunningReply {
   #ended = false
 
   constructor(
-    readonly host: StreamHost,
+    readonly host: Executor,
     readonly session: ClientSession,
     readonly reply: LongReply,
     readonly request: Request,
@@ -101,7 +81,7 @@ export class RunningReply {
   start(): void {
     if (this.#ended) return
     this.#started = true
-    watchForStall(this.host, this.session)
+    this.session.stallWatch = new StallWatch(this.host, this.session)
     this.#schedule()
   }
 
@@ -141,15 +121,15 @@ export class RunningReply {
     } catch (error) {
       // The reply's header has announced more than can be sent, so only closing the connection tells the client.
       if (error instanceof CorruptionError) {
-        this.host.corrupt(error, this.session.lastCommand, this.request)
+        this.host.parts.corrupt(error, this.session.lastCommand, this.request)
         return this.session.abandonOutput()
       }
       // Writing a reply changes no data, so the other clients can go on.
       if (error instanceof ReplyError || error instanceof StoreError || isAllocationFailure(error)) {
-        this.host.cutOff(this.session, error as Error)
+        this.host.parts.cutOff(this.session, error as Error)
         return this.session.abandonOutput()
       }
-      this.host.panic(error, this.session.lastCommand)
+      this.host.parts.panic(error, this.session.lastCommand)
       this.session.close('now')
       this.end()
     }
@@ -186,15 +166,8 @@ export class RunningReply {
   finish(): void {
     if (this.#ended) return
     this.end()
-    this.host.streamed(this.session)
+    this.session.endReply()
+    this.host.tick.enlist(this.session)
+    this.host.tick.resume(this.session)
   }
-}
-
-/** Until the session's wait ends. */
-function watchForStall(host: StreamHost, session: ClientSession): void {
-  const giveUp = (): void => {
-    host.stalled(session)
-    session.abandonOutput()
-  }
-  session.stallWatch = new StallWatch(host.deadlines, session.transport, () => host.streamTimeoutMs(), giveUp)
 }

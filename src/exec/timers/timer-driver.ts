@@ -1,7 +1,6 @@
 // Runs the due timers of stream policies between commands, in short slices. Each run is one journal record. A timer
 // that needs cold pages steps aside while they are fetched. See docs/internals/delivery.md#timers.
 
-import type { Clock } from 'millrace-client/shared/clock'
 import { isAllocationFailure } from '../../base/allocation.js'
 import { assert } from '../../base/assert.js'
 import { CorruptionError, ReplyError } from '../../base/errors.js'
@@ -14,6 +13,7 @@ import { runTimer } from '../../commands/queue/timer.js'
 import type { CommandContext } from '../../commands/table/context.js'
 import type { PolicyTimers } from '../../commands/table/server.js'
 import type { Database, Keyspace } from '../../keyspace/keyspace.js'
+import { addon } from '../../native/addon.js'
 import { PageMiss } from '../../storage/cache/page-misses.js'
 import { Retry } from '../../storage/cache/retry.js'
 import { ClockSteps } from '../../types/queue/policy/clock-steps.js'
@@ -44,21 +44,6 @@ const RETIMED_PER_STEP = 8
 const COLD_RUNS_MAX = 64
 const CACHED_GENERATIONS_MAX = 4096
 
-export interface TimerHost {
-  readonly clock: Clock
-  readonly executor: Executor
-  readonly counters: Map<string, number>
-  /** False while loading, paused, a replica, or unable to write the journal. */
-  mayRun(): boolean
-  /** Checkpoints lag so far behind that writes wait. */
-  congested(): boolean
-  /** How long the machine has been suspended since it booted. */
-  suspendedMs(): number
-  enforceBudget(): void
-  onCorruption(error: CorruptionError): void
-  took(ms: number): void
-}
-
 /** A run that has missed pages. */
 interface ColdRun {
   readonly retry: Retry
@@ -70,8 +55,10 @@ export class TimerDriver implements PolicyTimers {
   manual = false
   readonly counters: Map<string, number>
   readonly workerTime = new ServiceTime()
-  readonly #host: TimerHost
-  readonly #steps = new ClockSteps(() => this.#host.suspendedMs())
+  readonly #executor: Executor
+  readonly #mayRun: () => boolean
+  readonly #took: (ms: number) => void
+  readonly #steps = new ClockSteps(() => addon.suspendedMs())
   #stepLoggedUs = -Infinity
   #retiming: RetimingPass | undefined
   /** Stands for no client, so that CLIENT TRACKING NOLOOP hides a timer's changes from nobody. */
@@ -93,11 +80,14 @@ export class TimerDriver implements PolicyTimers {
   /** The longest sleep that was begun since the last observation. */
   #sleepMs = 0
 
-  constructor(host: TimerHost) {
-    this.#host = host
-    this.counters = host.counters
-    this.#task = new Task(host.clock, SLICES, isOver => this.#slice(isOver))
-    this.#session = new ClientSession(0, NO_TRANSPORT, host.executor)
+  /** @param mayRun false while loading, paused, a replica, or unable to write the journal */
+  constructor(executor: Executor, mayRun: () => boolean, took: (ms: number) => void) {
+    this.#executor = executor
+    this.#mayRun = mayRun
+    this.#took = took
+    this.counters = executor.parts.stats.delivery
+    this.#task = new Task(executor.parts.clock, SLICES, isOver => this.#slice(isOver))
+    this.#session = new ClientSession(0, NO_TRANSPORT, executor)
   }
 
   start(): void {
@@ -105,7 +95,7 @@ export class TimerDriver implements PolicyTimers {
     const keyspace = this.#follow()
     this.#observe()
     const hasData = [...keyspace.allDatabases()].some(db => db.size > 0)
-    this.workerTime.begin(this.#host.executor.runner.clock.nowMs, hasData)
+    this.workerTime.begin(this.#executor.runner.clock.nowMs, hasData)
     this.#wakeAt(this.#steps.isPending ? 0 : queuesOf(keyspace).timers.soonestMs)
   }
 
@@ -120,7 +110,7 @@ export class TimerDriver implements PolicyTimers {
 
   /** Runs everything that is due, with blocking reads. For a controlled clock. */
   runDue(isOver: IsOver = () => false): void {
-    const { clock } = this.#host
+    const { clock } = this.#executor.parts
     this.#forgetRuns()
     this.#readClock()
     const [nowMs, service] = [clock.nowMs(), this.mayRun ? 'serving' : 'suspended'] as const
@@ -135,7 +125,7 @@ export class TimerDriver implements PolicyTimers {
 
   /** Detects a clock step, from the same clock readings that commands use. */
   #watchClock(): void {
-    const { runner, server } = this.#host.executor
+    const { runner, server } = this.#executor
     this.#follow()
     if (runner.clock.nowMs === 0) return
     const stepMs = this.#steps.observe(runner.clock.nowMs, runner.clock.lastUs / 1000)
@@ -147,7 +137,7 @@ export class TimerDriver implements PolicyTimers {
   }
 
   #noteStep(stepMs: number): void {
-    const { runner, server } = this.#host.executor
+    const { runner, server } = this.#executor
     this.workerTime.shift(stepMs)
     if (runner.clock.lastUs - this.#stepLoggedUs < STEP_LOG_PAUSE_US) return
     this.#stepLoggedUs = runner.clock.lastUs
@@ -156,28 +146,28 @@ export class TimerDriver implements PolicyTimers {
   }
 
   #readClock(): void {
-    this.#host.executor.runner.clock.beginTick()
+    this.#executor.runner.clock.beginTick()
     this.#watchClock()
   }
 
   get mayRun(): boolean {
-    return !this.#host.executor.runner.dead && this.#host.mayRun()
+    return !this.#executor.runner.dead && this.#mayRun()
   }
 
   get #service(): Service {
     if (!this.mayRun) return 'suspended'
-    return this.#host.congested() ? 'congested' : 'serving'
+    return this.#executor.server.durability.congested ? 'congested' : 'serving'
   }
 
   /** The current keyspace; a reload or a full synchronization replaces it. */
   #follow(): Keyspace {
-    const { keyspace } = this.#host.executor
+    const { keyspace } = this.#executor
     if (keyspace === this.#keyspace) return keyspace
     this.#keyspace = keyspace
     this.#rebuild = new IndexRebuild(keyspace, generation => this.#databaseOf(keyspace, generation))
     this.#retiming = new RetimingPass(this.#steps, keyspace, {
       databaseOf: generation => this.#databaseOf(keyspace, generation),
-      run: (db, work) => this.#retime(keyspace, db, work),
+      run: (db, work) => this.#runPass(keyspace, db, 'the correction of deadlines', work),
     })
     this.#forgetRuns()
     this.#databases.clear()
@@ -193,7 +183,7 @@ export class TimerDriver implements PolicyTimers {
 
   #wakeAt(unixMs: number): void {
     if (!this.#started || unixMs > this.#wakeMs || this.#task.isPending) return
-    const nowMs = this.#host.clock.nowMs()
+    const nowMs = this.#executor.parts.clock.nowMs()
     const delayMs = Math.min(unixMs - nowMs, POLL_MS)
     this.#cancel()
     this.#wakeMs = nowMs + delayMs
@@ -209,7 +199,7 @@ export class TimerDriver implements PolicyTimers {
   }
 
   #observe(): void {
-    const { clock } = this.#host.executor.runner
+    const { clock } = this.#executor.runner
     this.#readClock()
     if (!this.manual) this.workerTime.observe(clock.nowMs, clock.lastUs / 1000, this.#service, this.#sleepMs)
     this.#sleepMs = 0
@@ -217,7 +207,7 @@ export class TimerDriver implements PolicyTimers {
 
   #slice(isOver: IsOver): void {
     this.#observe()
-    const { clock } = this.#host
+    const { clock } = this.#executor.parts
     const keyspace = this.#follow()
     this.#wakeMs = -Infinity
     let nextMs = this.#hasScan(keyspace) ? 0 : queuesOf(keyspace).timers.soonestMs
@@ -225,24 +215,21 @@ export class TimerDriver implements PolicyTimers {
       this.#forgetRuns()
       nextMs = Infinity
     } else if (nextMs <= clock.nowMs() || this.#ready.length > 0) {
-      nextMs = this.#host.congested() ? clock.nowMs() + CONGESTED_POLL_MS : this.#runSlice(isOver)
+      if (this.#executor.server.durability.congested) nextMs = clock.nowMs() + CONGESTED_POLL_MS
+      else {
+        const startUs = clock.monotonicUs()
+        nextMs = this.#run(isOver, true)
+        this.#took((clock.monotonicUs() - startUs) / 1000)
+      }
     }
     this.#wakeMs = Infinity
     this.#wakeAt(nextMs)
-    this.#host.executor.tick.endIfDue()
-  }
-
-  #runSlice(isOver: IsOver): number {
-    const { clock } = this.#host
-    const startUs = clock.monotonicUs()
-    const nextMs = this.#run(isOver, true)
-    this.#host.took((clock.monotonicUs() - startUs) / 1000)
-    return nextMs
+    this.#executor.tick.endIfDue()
   }
 
   /** Returns when to go on, in Unix ms. */
   #run(isOver: IsOver, mayFetch: boolean): number {
-    const { runner } = this.#host.executor
+    const { runner } = this.#executor
     const keyspace = this.#follow()
     // A tick that is under way may have read the clock before the timer was due.
     this.#readClock()
@@ -260,26 +247,27 @@ export class TimerDriver implements PolicyTimers {
 
   /** Whether a pass over the keys has work. */
   #hasScan(keyspace: Keyspace): boolean {
-    const { nowMs, lastUs } = this.#host.executor.runner.clock
+    const { nowMs, lastUs } = this.#executor.runner.clock
     return this.#retiming!.hasWork(nowMs) || this.#rebuild!.hasWork(lastUs) || this.#adopting(keyspace) !== undefined
   }
 
-  #retime(keyspace: Keyspace, db: Database, work: (ctx: CommandContext) => void): void {
-    const { runner } = this.#host.executor
+  /** Runs a step of a pass over the keys as one journal record. */
+  #runPass(keyspace: Keyspace, db: Database, doing: string, work: (ctx: CommandContext) => void): void {
+    const { runner } = this.#executor
     runner.background(() => {
       this.#bind(keyspace, db)
       try {
         work(runner.context)
       } catch (error) {
         runner.context.abandonRecord()
-        runner.failures.stop(error, 'the correction of deadlines')
+        runner.failures.stop(error, doing)
       }
     })
   }
 
   /** Databases take turns, since the definitions of one may never stop changing. */
   #adopting(keyspace: Keyspace): Database | undefined {
-    const { server } = this.#host.executor
+    const { server } = this.#executor
     const indexes: number[] = []
     for (const [index, space] of queuesOf(keyspace).prefixes.spaces) {
       const hasWork = mayRecheck(server, space) || mayAdopt(server, space)
@@ -289,30 +277,25 @@ export class TimerDriver implements PolicyTimers {
   }
 
   #adoptSome(keyspace: Keyspace, db: Database): void {
-    const { context, failures } = this.#host.executor.runner
-    this.#bind(keyspace, db)
-    this.#adoptionSteps++
-    try {
+    this.#runPass(keyspace, db, 'the adoption of streams', context => {
+      this.#adoptionSteps++
       const space = queuesOf(db).prefixes!
       if (mayAdopt(context.server, space)) adoptSome(context, ADOPTED_PER_STEP)
       if (mayRecheck(context.server, space)) recheckSome(context, ADOPTED_PER_STEP)
-    } catch (error) {
-      context.abandonRecord()
-      failures.stop(error, 'the adoption of streams')
-    }
+    })
   }
 
   /** Queues a batch of due timers. Returns when the one after them is due. */
   #refill(keyspace: Keyspace): number {
-    const { runner } = this.#host.executor
+    const { runner } = this.#executor
     const index = queuesOf(keyspace).timers
-    this.#host.enforceBudget()
+    this.#executor.parts.budget?.enforce()
     if (this.#rebuild!.hasWork(runner.clock.lastUs)) runner.background(() => this.#rebuild!.step(runner.clock.lastUs))
     for (let i = 0; i < RETIMED_PER_STEP && this.#retiming!.hasWork(runner.clock.nowMs); i++) {
       this.#retiming!.step(runner.clock.nowMs)
     }
     const adopting = this.#adopting(keyspace)
-    if (adopting !== undefined) runner.background(() => this.#adoptSome(keyspace, adopting))
+    if (adopting !== undefined) this.#adoptSome(keyspace, adopting)
     const { nowMs } = runner.clock
     const busy = this.#busy.take(nowMs, BATCH / 2)
     this.#ready = []
@@ -344,7 +327,7 @@ export class TimerDriver implements PolicyTimers {
   }
 
   #fire(keyspace: Keyspace, timer: Timer, mayFetch: boolean): void {
-    const { context, failures } = this.#host.executor.runner
+    const { context, failures } = this.#executor.runner
     const { attempt, misses } = keyspace.rows
     const { timers } = queuesOf(keyspace)
     const name = timerName(timer)
@@ -363,7 +346,7 @@ export class TimerDriver implements PolicyTimers {
     } catch (error) {
       if (error instanceof PageMiss) return this.#fetch(keyspace, timer, error, found)
       found?.db.fenceIfTorn(error, found.key)
-      if (error instanceof CorruptionError) this.#host.onCorruption(error)
+      if (error instanceof CorruptionError) this.#executor.parts.corrupt(error, 'stream timer', undefined)
       else if (!(error instanceof ReplyError || (misses.armed && isAllocationFailure(error)))) {
         context.abandonRecord()
         return failures.stop(error, 'a stream timer')
@@ -378,7 +361,7 @@ export class TimerDriver implements PolicyTimers {
   }
 
   #bind(keyspace: Keyspace, db: Database): void {
-    const { context } = this.#host.executor.runner
+    const { context } = this.#executor.runner
     context.session = this.#session
     context.reply = this.#session.reply
     context.request = NO_REQUEST

@@ -61,17 +61,13 @@ export async function importFiles(
   dir: string,
   options: ImportOptions = {},
 ): Promise<ImportReport> {
-  const files: SourceFile[] = []
-  try {
-    // All at once: a running Redis deletes them when it rewrites its AOF.
-    for (const path of paths) {
-      const fd = openSync(path, 'r')
-      files.push({ path, fd, size: fstatSync(fd).size })
-    }
-    return await load(files, dir, options)
-  } finally {
-    for (const { fd } of files) closeSync(fd)
-  }
+  using opened = new DisposableStack()
+  // All at once: a running Redis deletes them when it rewrites its AOF.
+  const files = paths.map(path => {
+    const fd = opened.adopt(openSync(path, 'r'), closeSync)
+    return { path, fd, size: fstatSync(fd).size }
+  })
+  return await load(files, dir, options)
 }
 
 async function load(files: readonly SourceFile[], dir: string, options: ImportOptions): Promise<ImportReport> {

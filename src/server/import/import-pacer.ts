@@ -65,7 +65,7 @@ export class ImportPacer {
     await this.#idle()
     this.#syncing ??= this.#sync()
     this.#batchBytes = this.#appendedBytes = 0
-    this.#written = this.#checkpoint()
+    this.#written = this.#store.checkpoint().catch((error: Error) => void (this.#failure ??= error))
   }
 
   async #idle(): Promise<void> {
@@ -82,9 +82,5 @@ export class ImportPacer {
 
   #throwIfFailed(): void {
     if (this.#failure !== undefined) throw new UsageError(`The import cannot be written. ${this.#failure.message}.`)
-  }
-
-  #checkpoint(): Promise<void> {
-    return this.#store.checkpoint().catch((error: Error) => void (this.#failure ??= error))
   }
 }

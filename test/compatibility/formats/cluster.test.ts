@@ -31,7 +31,7 @@ for (const fixture of fixturesOf('cluster', RECORD_VERSION)) {
     const nodes = []
     for (const name of ['node0', 'node1'])
       nodes.push(await startInProcess(t, join(root, name), values, undefined, { clock }))
-    t.ok(nodes[1].server.replayedRecords > 20)
+    t.ok(nodes[1].server.dataset.replayedRecords > 20)
     for (const { server, port } of nodes) {
       await until('the node has found its shard', () => server.clusterNode!.shard)
       // Unpacked files are copies, which no node trusts by itself.

@@ -60,7 +60,7 @@ for (let version = FIRST; version <= LAST; version++) {
     const values = { databases: 300, checkpointReplayRecords: 0 }
     const { server, port } = await startInProcess(t, dir, values, undefined, { clock })
     const client = new Redis(port, '127.0.0.1', { protocol: 2 })
-    await work(client, server.replayedRecords).finally(() => client.disconnect())
+    await work(client, server.dataset.replayedRecords).finally(() => client.disconnect())
     await server.close({ save: false })
   }
 

@@ -29,7 +29,7 @@ export class Link extends Duplex {
   readonly #latencyMs: number
   readonly #commands: string[][] = []
   readonly #parser = new Parser({ returnReply: words => this.#commands.push(words), returnError: () => undefined })
-  #session: ReturnType<MillraceServer['accept']> | undefined
+  #session: ReturnType<MillraceServer['network']['accept']> | undefined
   #running: string[] | undefined
   #heldReply: string | undefined
   #isHeld = false
@@ -118,7 +118,7 @@ export class Link extends Duplex {
       const reply = Buffer.concat(chunks).toString('latin1')
       this.#replied(reply, this.front.executed(this, this.#running!, reply))
     }
-    this.#session ??= this.front.server.accept(Object.assign(new FakeTransport(), { send }))
+    this.#session ??= this.front.server.network.accept(Object.assign(new FakeTransport(), { send }))
     this.#session.onRequest(requestOf(command))
     // A node that thaws runs the commands of several links in one event.
     time.afterEvent?.()

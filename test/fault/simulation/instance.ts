@@ -89,7 +89,7 @@ export class Client {
   #stopped = false
 
   constructor({ server }: Instance) {
-    this.session = server.accept(this.#transport)
+    this.session = server.network.accept(this.#transport)
     Object.assign(this.#transport, { peek: () => this.#parser.peek() })
     this.#transport.onResume = () => {
       this.#stopped = false

@@ -107,7 +107,7 @@ t.test('rename-command applies to clients and scripts, but not to ACL rules or t
   await server.close({ save: false })
 
   const again = await start(t, dir, 'rename-command SET ""\nrename-command INCR ""')
-  t.ok(again.server.replayedRecords > 0)
+  t.ok(again.server.dataset.replayedRecords > 0)
   t.same(await again.client.lines(['GET n', 'GET a']), ['$1\r\n7\r\n', '$1\r\n1\r\n'])
   t.ok((await again.client.text('GET', 'large')) === `$${large.length}\r\n${large}\r\n`)
 })

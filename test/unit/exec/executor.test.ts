@@ -5,6 +5,7 @@ import type { CommandContext } from '../../../src/commands/table/context.js'
 import { defineCommand, Flag } from '../../../src/commands/table/spec.js'
 import type { CommandSpec } from '../../../src/commands/table/spec.js'
 import { ExecHarness } from '../../support/exec-harness.js'
+import { replyLater } from '../../../src/exec/scheduler/later-replies.js'
 
 type Run = (ctx: CommandContext, args: string[]) => void
 
@@ -295,7 +296,7 @@ t.test('CLIENT PAUSE keeps commands back and lets them go on in order', async t 
 t.test('work that ends later holds back the client, and only that client', async t => {
   const { harness, client } = setUp(t)
   let finish: () => void = () => undefined
-  harness.executor.laterReplies.begin(client.session, new Promise<void>(resolve => (finish = resolve)), reply =>
+  replyLater(harness.executor.runner, client.session, new Promise<void>(resolve => (finish = resolve)), reply =>
     reply.ok(),
   )
   t.ok(client.session.halted)

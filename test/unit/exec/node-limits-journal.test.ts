@@ -11,8 +11,7 @@ t.test('the limits head the first record, and the next one after each time they 
   t.notOk(journal.isDue)
   values.streamNodeMaxEntries = 7
   t.notOk(journal.isDue)
-  journal.makeDue()
-  t.ok(journal.isDue)
+  journal.isDue = true
   t.same(journal.take().slice(0, 5), ['XNODELIMITS', 7, 4096, 60, 50], 'as they are then')
   t.equal(taken, 2)
   t.notOk(journal.isDue)

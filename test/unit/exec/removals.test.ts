@@ -19,7 +19,7 @@ function watched(running: boolean) {
     closeRecord: tell('close'),
   }
   const stats = new ServerStats()
-  const removals = new Removals({ context: context as unknown as ExecContext, running }, stats)
+  const removals = new Removals({ context: context as unknown as ExecContext, running, stats })
   const db = { index: 3, remove: tell('remove') } as unknown as Database
   return { removals, stats, db, told }
 }

@@ -181,7 +181,7 @@ t.test('when writes pause after a burst, a checkpoint spares the next start thei
   await until('a checkpoint', () => node.server.durability.figures().packedKeys === 1000)
   await node.server.durability.checkpoint()
   await node.server.close({ save: false })
-  t.equal((await startNode(t, {}, node.dir)).server.replayedRecords, 0)
+  t.equal((await startNode(t, {}, node.dir)).server.dataset.replayedRecords, 0)
 })
 
 t.test('a higher bound packs what is below it, and nothing else', SLOW, async t => {

@@ -44,7 +44,7 @@ t.test('a checkpoint that is asked for at once has them all', SLOW, async t => {
   const first = await startInProcess(t, dir)
   await first.server.close({ save: true })
   const { server, connect } = await startInProcess(t, dir)
-  t.equal(server.replayedRecords, 0)
+  t.equal(server.dataset.replayedRecords, 0)
   t.equal(await (await connect()).text('XLEN', 'ballast'), ':50000\r\n')
 })
 

@@ -69,7 +69,7 @@ t.test('replay repeats no search and gives the same streams', async t => {
   const journal = Buffer.concat(effects).latin1Slice()
   t.same(journal.match(/\n(XREADGROUP|XCLAIM|XAUTOCLAIM|ACKED|~)\r/g), null)
   const second = await startInProcess(t, dir)
-  t.ok(effects.length > 1000 && second.server.replayedRecords > 0)
+  t.ok(effects.length > 1000 && second.server.dataset.replayedRecords > 0)
   t.same(await fullState(await second.connect()), full)
 })
 

@@ -12,7 +12,7 @@ t.test('a reload brings back directory and journal, and the node limits stay as 
   await client.command('CONFIG', 'SET', 'stream-node-max-entries', '7')
   await client.command('SET', 'short', 'v', 'PX', '1')
   t.equal(await client.text('DEBUG', 'LOADAOF'), '+OK\r\n')
-  t.ok(server.replayedRecords >= 100, `${server.replayedRecords} records`)
+  t.ok(server.dataset.replayedRecords >= 100, `${server.dataset.replayedRecords} records`)
   t.equal(await client.text('XLEN', 's'), ':100\r\n')
   t.equal(await client.text('GET', 'saved'), '$1\r\nv\r\n')
   t.match(await client.text('CONFIG', 'GET', 'stream-node-max-entries'), /\$1\r\n7\r\n/)

@@ -19,7 +19,7 @@ export function fieldsOf(words: any[]): Record<string, any> {
 
 export class Stored {
   #server!: MillraceServer
-  #session!: ReturnType<MillraceServer['accept']>
+  #session!: ReturnType<MillraceServer['network']['accept']>
   #writes = -1
   #reply: any
   readonly #parser = new Parser({
@@ -35,7 +35,7 @@ export class Stored {
 
   follow(server: MillraceServer): void {
     this.#server = server
-    this.#session = server.accept(new FakeTransport())
+    this.#session = server.network.accept(new FakeTransport())
     this.#writes = -1
   }
 

@@ -1,18 +1,18 @@
 import t from 'tap'
 import { ClientSession } from '../../../../src/exec/clients/session.js'
-import type { SessionHost } from '../../../../src/exec/clients/session.js'
+import type { Executor } from '../../../../src/exec/executor.js'
 import { LargeArgument } from '../../../../src/resp/large-argument.js'
 import { LargeRequest } from '../../../../src/resp/large-request.js'
 import { requestOf } from '../../../../src/resp/request.js'
 import { FakeTransport } from '../../../support/exec-harness.js'
 
-class FakeHost implements SessionHost {
+class FakeHost {
   get keyspace(): never {
     throw new Error('no pipeline is shown here')
   }
   nowMs = 1000
   passwordRequired = false
-  readonly defaultUser = {} as SessionHost['defaultUser']
+  readonly defaultUser = {} as Executor['defaultUser']
   readonly events: string[] = []
   /** What a command does; the words are its name and nothing else. */
   onExecute: (session: ClientSession) => void = () => undefined
@@ -20,16 +20,18 @@ class FakeHost implements SessionHost {
     this.events.push(request.text(0))
     this.onExecute(session)
   }
-  executeLarge(session: ClientSession, request: { text(i: number): string }): void {
-    this.events.push(`large ${request.text(0)}`)
-    this.onExecute(session)
+  readonly large = {
+    execute: (session: ClientSession, request: { text(i: number): string }): void => {
+      this.events.push(`large ${request.text(0)}`)
+      this.onExecute(session)
+    },
   }
   enlist(): void {
     this.events.push('enlist')
   }
-  unblock(_session: ClientSession, how: string): boolean {
-    this.events.push(`unblock ${how}`)
-    return true
+  readonly tick = { resume() {} }
+  readonly runner = {
+    waits: { unblock: (_session: ClientSession, how: string) => this.events.push(`unblock ${how}`) > 0 },
   }
   reset(): void {
     this.events.push('reset')
@@ -42,7 +44,10 @@ class FakeHost implements SessionHost {
   }
   refuse() {}
   noteMemory() {}
-  outputFull() {
+  noteUnsent() {}
+  lookAhead() {}
+  serveIfWoken() {}
+  isReading() {
     return false
   }
   countError(): void {}
@@ -65,7 +70,7 @@ function setUp(passwordRequired = false) {
   const host = new FakeHost()
   host.passwordRequired = passwordRequired
   const transport = new CountingTransport()
-  return { host, transport, session: new ClientSession(1, transport, host) }
+  return { host, transport, session: new ClientSession(1, transport, host as unknown as Executor) }
 }
 
 t.test('parsing goes on until a command makes the client wait or end', async t => {
