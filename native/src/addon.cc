@@ -2,19 +2,11 @@
 
 #include "binding.h"
 
-namespace millrace {
-namespace {
-
-napi_value Init(napi_env env, napi_value exports) {
-  for (Exporter* exporter : {ExportCodecs, ExportFileCache, ExportFiles, ExportJournal, ExportLibm, ExportLmdbPages,
-                             ExportLua, ExportMemory, ExportRdb, ExportReactor, ExportRowFile, ExportSockets,
-                             ExportThreads}) {
-    if (!exporter(env, exports)) return nullptr;
+NAPI_MODULE_INIT() {
+  for (const auto& [name, callback] : millrace::Exports::all) {
+    napi_value function = nullptr;
+    if (napi_create_function(env, name, NAPI_AUTO_LENGTH, callback, nullptr, &function) != napi_ok) return nullptr;
+    if (napi_set_named_property(env, exports, name, function) != napi_ok) return nullptr;
   }
   return exports;
 }
-
-}  // namespace
-}  // namespace millrace
-
-NAPI_MODULE(NODE_GYP_MODULE_NAME, millrace::Init)

@@ -1,18 +1,32 @@
-// What the N-API bindings share. A binding reads its arguments, calls plain C++ and returns a number. Unless it says
-// otherwise, it returns -EINVAL for arguments of the wrong kind. Only src/native/ calls them, and has their contracts.
+// Exports plain C++ functions to JavaScript. A function's parameters say which arguments it takes, and it is called
+// only if they are of those kinds. Only src/native/ calls the functions, and has their contracts.
 #pragma once
 
 #include <node_api.h>
 
+#include <array>
 #include <cerrno>
+#include <concepts>
 #include <cstdint>
-#include <initializer_list>
+#include <limits>
+#include <span>
 #include <string>
 #include <string_view>
-
-#include "bytes.h"
+#include <tuple>
+#include <vector>
 
 namespace millrace {
+
+using Bytes = std::span<uint8_t>;
+// Three arguments: a Buffer, and the start and end of a range in it.
+struct Slice : Bytes {};
+// A Buffer that is still used after the call, and so must be given to Keep().
+struct SharedBytes : Bytes {
+  napi_value value = nullptr;
+};
+
+// The result of a system call, or -errno if it has failed.
+inline int64_t OrErrno(int64_t result) { return result < 0 ? -errno : result; }
 
 inline napi_value Number(napi_env env, int64_t value) {
   napi_value result = nullptr;
@@ -22,74 +36,118 @@ inline napi_value Number(napi_env env, int64_t value) {
   return result;
 }
 
-// The first `kCount` arguments of a call. Reading one that is missing or of another kind gives an empty value and makes
-// ok() false, so a binding reads all of them and checks once.
+// Reads the first `kCount` arguments of a call in order. One that is missing or of another kind makes ok() false.
 template <size_t kCount>
 class Arguments {
  public:
   Arguments(napi_env env, napi_callback_info info) : env_(env) {
-    if (napi_get_cb_info(env, info, &count_, values_, nullptr, nullptr) != napi_ok) count_ = 0;
+    if (kCount > 0 && napi_get_cb_info(env, info, &count_, values_.data(), nullptr, nullptr) != napi_ok) count_ = 0;
   }
 
   bool ok() const { return ok_; }
+
+  // These two take no argument.
+  void Read(napi_env& env) { env = env_; }
+  void Read(uv_loop_s*& loop) { Require(napi_get_uv_event_loop(env_, &loop) == napi_ok); }
+
+  void Read(napi_value& value) { value = Next(); }
+  // Anything but a number is NaN.
+  void Read(double& number) {
+    if (napi_get_value_double(env_, Next(), &number) != napi_ok) number = std::numeric_limits<double>::quiet_NaN();
+  }
+  // A bool is a number too.
+  template <std::integral T>
+  void Read(T& number) {
+    int64_t value = 0;
+    Require(napi_get_value_int64(env_, Next(), &value) == napi_ok && (std::is_signed_v<T> || value >= 0));
+    number = static_cast<T>(value);
+  }
+  // A Buffer or a typed array.
+  template <typename T>
+  void Read(std::span<T>& items) {
+    void* data = nullptr;
+    size_t length = 0;
+    Require(napi_get_buffer_info(env_, Next(), &data, &length) == napi_ok);
+    items = {static_cast<T*>(data), length / sizeof(T)};
+  }
+  // The bytes of a Buffer, as a std::string or a std::string_view.
+  template <std::convertible_to<std::string_view> T>
+  void Read(T& text) {
+    std::span<char> bytes;
+    Read(bytes);
+    text = std::string_view(bytes.data(), bytes.size());
+  }
+  void Read(Slice& slice) {
+    Bytes bytes;
+    size_t from = 0, to = 0;
+    ReadAll(bytes, from, to);
+    if (Require(from <= to && to <= bytes.size())) slice = {bytes.subspan(from, to - from)};
+  }
+  void Read(SharedBytes& shared) {
+    shared.value = values_[next_];
+    Read(static_cast<Bytes&>(shared));
+  }
+  // The object behind a handle. A closed one counts as invalid.
+  template <typename T>
+  void Read(T*& object) {
+    void* data = nullptr;
+    Require(napi_get_value_external(env_, Next(), &data) == napi_ok && static_cast<T*>(data)->IsOpen());
+    object = static_cast<T*>(data);
+  }
+
+  void ReadAll(auto&... targets) { (Read(targets), ...); }
+
+ private:
   bool Require(bool condition) {
     if (!condition) ok_ = false;
     return condition;
   }
+  napi_value Next() { return Require(next_ < count_) ? values_[next_++] : nullptr; }
 
-  napi_value Value(size_t index) { return Require(index < count_) ? values_[index] : nullptr; }
-
-  int64_t Integer(size_t index) {
-    int64_t value = 0;
-    Require(napi_get_value_int64(env_, Value(index), &value) == napi_ok);
-    return value;
-  }
-  int Int(size_t index) { return static_cast<int>(Integer(index)); }
-  size_t Size(size_t index, size_t max = SIZE_MAX) {
-    const int64_t value = Integer(index);
-    return Require(value >= 0 && static_cast<size_t>(value) <= max) ? static_cast<size_t>(value) : 0;
-  }
-
-  Bytes Buffer(size_t index) {
-    void* data = nullptr;
-    size_t length = 0;
-    if (!Require(napi_get_buffer_info(env_, Value(index), &data, &length) == napi_ok)) return {};
-    return {static_cast<uint8_t*>(data), length};
-  }
-  // Reads three arguments: a Buffer, and the start and end of a range in it.
-  Bytes Range(size_t index) {
-    const Bytes bytes = Buffer(index);
-    const size_t to = Size(index + 2, bytes.length);
-    const size_t from = Size(index + 1, to);
-    return {bytes.data + from, to - from};
-  }
-  // A typed array with at least `count` records of `words_each` words.
-  uint32_t* Words(size_t index, size_t count, size_t words_each) {
-    const Bytes bytes = Buffer(index);
-    Require(count <= bytes.length / (words_each * sizeof(uint32_t)));
-    return reinterpret_cast<uint32_t*>(bytes.data);
-  }
-  // These two read a Buffer as well.
-  std::string_view View(size_t index) {
-    const Bytes bytes = Buffer(index);
-    return {reinterpret_cast<const char*>(bytes.data), bytes.length};
-  }
-  std::string Text(size_t index) { return std::string(View(index)); }
-
-  // The object behind the handle that is the first argument, or null. A closed one counts as invalid.
-  template <typename T>
-  T* Handle() {
-    void* data = nullptr;
-    const bool is_handle = napi_get_value_external(env_, Value(0), &data) == napi_ok;
-    return Require(is_handle && static_cast<T*>(data)->IsOpen()) ? static_cast<T*>(data) : nullptr;
-  }
-
- private:
   const napi_env env_;
-  napi_value values_[kCount] = {};
+  std::array<napi_value, kCount> values_ = {};
   size_t count_ = kCount;
+  size_t next_ = 0;
   bool ok_ = true;
 };
+
+// The number of arguments that a parameter takes.
+template <typename T>
+constexpr size_t kTaken = std::same_as<T, Slice> ? 3 : std::same_as<T, napi_env> || std::same_as<T, uv_loop_s*> ? 0 : 1;
+
+inline napi_value Invalid(napi_env env) { return Number(env, -EINVAL); }
+inline napi_value Undefined(napi_env) { return nullptr; }
+
+// Calls `kFunction`, which returns an integer, a napi_value or nothing. `kRefuse` answers invalid arguments.
+template <auto kFunction, auto kRefuse = Invalid>
+napi_value Bind(napi_env env, napi_callback_info info) {
+  const auto call = [&]<typename Result, typename... Parameters>(Result (*)(Parameters...)) -> napi_value {
+    Arguments<(kTaken<Parameters> + ... + 0)> arguments(env, info);
+    std::tuple<Parameters...> values;
+    std::apply([&](auto&... each) { arguments.ReadAll(each...); }, values);
+    if (!arguments.ok()) return kRefuse(env);
+    if constexpr (std::same_as<Result, napi_value>) return std::apply(kFunction, values);
+    else if constexpr (std::is_void_v<Result>) std::apply(kFunction, values);
+    else return Number(env, static_cast<int64_t>(std::apply(kFunction, values)));
+    return nullptr;
+  };
+  return call(kFunction);
+}
+
+// A file exports functions by defining one of these, which addon.cc finds in `all`.
+struct Exports {
+  using Named = std::pair<const char*, napi_callback>;
+  static inline std::vector<Named> all;
+
+  Exports(std::initializer_list<Named> functions) { all.insert(all.end(), functions); }
+};
+
+// Keeps a value alive until the reference is deleted.
+inline napi_ref Keep(napi_env env, napi_value value) {
+  napi_ref reference = nullptr;
+  napi_create_reference(env, value, 1, &reference);
+  return reference;
+}
 
 // A handle that owns `object`, and deletes it when it is collected.
 template <typename T>
@@ -116,25 +174,5 @@ inline void CallFromLoop(napi_env env, napi_ref function, size_t number) {
   }
   napi_close_handle_scope(env, scope);
 }
-
-struct NamedBinding {
-  const char* name;
-  napi_callback callback;
-};
-
-// False when N-API refuses.
-inline bool Export(napi_env env, napi_value exports, std::initializer_list<NamedBinding> bindings) {
-  for (const auto& [name, callback] : bindings) {
-    napi_value function = nullptr;
-    if (napi_create_function(env, name, NAPI_AUTO_LENGTH, callback, nullptr, &function) != napi_ok) return false;
-    if (napi_set_named_property(env, exports, name, function) != napi_ok) return false;
-  }
-  return true;
-}
-
-// Each *_binding.cc defines one of these, which calls Export().
-using Exporter = bool(napi_env env, napi_value exports);
-Exporter ExportCodecs, ExportFileCache, ExportFiles, ExportJournal, ExportLibm, ExportLmdbPages, ExportLua,
-    ExportMemory, ExportRdb, ExportReactor, ExportRowFile, ExportSockets, ExportThreads;
 
 }  // namespace millrace

@@ -19,7 +19,7 @@ import type { RowFileAddon } from './row-file.js'
 import type { StallAlarmAddon } from './stall-alarm.js'
 import type { LoopCpuMeterAddon } from './loop-cpu-meter.js'
 
-/** What the *_binding.cc files of native/src/ export. They check their own arguments. */
+/** What native/src/ exports through binding.h. The functions check their own arguments. */
 export interface Addon
   extends
     BusErrorAddon,
@@ -65,7 +65,7 @@ export interface Addon
   unsentInKernel(fd: number): number
   tryReceive(fd: number, bytes: Uint8Array): number
   tryAccept(fd: number): number
-  socketPair(fds: Uint8Array): number
+  socketPair(fds: Int32Array): number
   sendDatagram(address: Buffer, message: Buffer): number
   tuneSocket(fd: number, keepAliveS: number): void
   socketAddress(fd: number, ofPeer: 0 | 1): string

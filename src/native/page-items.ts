@@ -1,4 +1,4 @@
-// Indexes and copies the items of a page in bulk. See native/src/storage/page_items.h and wire_entries.h.
+// Indexes and copies the items of a page in bulk. See native/src/storage/page_items.cc and wire_entries.h.
 
 import { addon } from './addon.js'
 

@@ -2,7 +2,7 @@
 
 import { addon } from './addon.js'
 
-/** By ExchangeStage of native/src/net/peer_exchange.h. */
+/** By Stage of native/src/net/peer_exchange.cc. */
 const FAILED = [undefined, 'connecting', 'writing', 'reading', undefined] as const
 
 export interface Exchange {

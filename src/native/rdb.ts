@@ -5,9 +5,9 @@ import { addon } from './addon.js'
 export interface RdbAddon {
   /** Continues the checksum in `sum`: eight bytes, little-endian. */
   updateCrc64(bytes: Uint8Array, sum: Uint8Array): number
-  /** See lzf.h. `offsets` holds those of input and output, and is advanced. Negative for malformed input. */
+  /** See lzf.cc. `offsets` holds those of input and output, and is advanced. Negative for malformed input. */
   expandLzf(input: Uint8Array, output: Uint8Array, offsets: Uint32Array): number
-  /** See stream_node.h. Returns a NODE_RESULT. */
+  /** See stream_node.cc. Returns a NODE_RESULT. */
   unpackStreamNode(listpack: Uint8Array, output: Uint8Array, index: Uint32Array): number
 }
 

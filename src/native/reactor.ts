@@ -10,7 +10,7 @@ import { addon } from './addon.js'
 
 /** The addon's part. Handles are opaque; numbers below zero are -errno. */
 export interface ReactorAddon {
-  reactorOpen(onEvents: (events: number) => void, input: Buffer, events: Buffer): unknown
+  reactorOpen(onEvents: (events: number) => void, input: Buffer, events: Int32Array): unknown
   reactorDuplicate(fd: number): number
   reactorAdd(handle: unknown, fd: number): number
   reactorWatch(handle: unknown, slot: number, watched: number): void
@@ -63,7 +63,7 @@ export class Reactor {
   readonly #handle: unknown
   readonly #turn: TurnListener
   readonly #input = Buffer.allocUnsafeSlow(INPUT_BYTES)
-  readonly #events: Int32Array
+  readonly #events = new Int32Array(EVENTS_MAX * EVENT.WORDS)
   readonly #handlers: (SocketHandler | undefined)[] = []
   /** The events that are not dispatched yet: [#at, #count). */
   #at = 0
@@ -71,9 +71,7 @@ export class Reactor {
 
   constructor(turn: TurnListener) {
     this.#turn = turn
-    const events = Buffer.alloc(EVENTS_MAX * EVENT.WORDS * 4)
-    this.#events = new Int32Array(events.buffer, events.byteOffset, EVENTS_MAX * EVENT.WORDS)
-    this.#handle = addon.reactorOpen(count => this.#onEvents(count), this.#input, events)
+    this.#handle = addon.reactorOpen(count => this.#onEvents(count), this.#input, this.#events)
     if (typeof this.#handle === 'number') {
       throw new UsageError(`The system refuses an epoll set for the connections (${getSystemErrorName(this.#handle)}).`)
     }

@@ -31,23 +31,21 @@ napi_value Resume(napi_env env, napi_callback_info info) {
   // Counted first: few calls bring a buffer, and N-API would make an `undefined` for the others.
   if (napi_get_cb_info(env, info, &count, nullptr, nullptr, &data) != napi_ok) return nullptr;
   LuaHost* host = static_cast<LuaHost*>(data);
-  host->given = count == 1 ? Arguments<1>(env, info).Buffer(0) : Bytes{};
+  host->given = {};
+  if (count == 1) Arguments<1>(env, info).Read(host->given);
   host->fiber.Enter();
   return nullptr;
 }
 
-// luaOpen(control, reply, memoryBytesMax, deprecated, version): its resume(), or undefined when there is no memory. The
-// first operation must be kOpWire.
-napi_value Open(napi_env env, napi_callback_info info) {
-  Arguments<5> args(env, info);
-  const Bytes control = args.Buffer(0);
-  LuaHost* host = control.length == sizeof(ControlBlock) ? new (std::nothrow) LuaHost() : nullptr;
+// Returns the interpreter's resume(), or undefined when there is no memory. The first operation must be kOpWire.
+napi_value Open(napi_env env, Bytes control, Bytes reply, size_t memory_bytes_max, napi_value deprecated, int version) {
+  LuaHost* host = control.size() == sizeof(ControlBlock) ? new (std::nothrow) LuaHost() : nullptr;
   if (host == nullptr) return nullptr;
-  host->control = reinterpret_cast<ControlBlock*>(control.data);
-  host->reply = args.Buffer(1);
-  host->memory.bytes_max = args.Size(2);
-  napi_get_value_bool(env, args.Value(3), &host->deprecated);
-  host->version = args.Int(4);
+  host->control = reinterpret_cast<ControlBlock*>(control.data());
+  host->reply = reply;
+  host->memory.bytes_max = memory_bytes_max;
+  napi_get_value_bool(env, deprecated, &host->deprecated);
+  host->version = version;
   host->state = OpenState(host);
   napi_value resume = nullptr;
   if (host->state == nullptr || lua_cpcall(host->state, PrepareJobs, nullptr) != 0 ||
@@ -61,18 +59,13 @@ napi_value Open(napi_env env, napi_callback_info info) {
   return resume;
 }
 
-// luaStopWatchdog(resume): ends the watchdog's thread and releases its signal without waiting for the finalizer
-napi_value StopWatchdog(napi_env env, napi_callback_info info) {
+// Ends the watchdog's thread and releases its signal without waiting for the finalizer.
+void StopWatchdog(napi_env env, napi_value resume) {
   void* host = nullptr;
-  napi_unwrap(env, Arguments<1>(env, info).Value(0), &host);
-  if (host != nullptr) static_cast<LuaHost*>(host)->watchdog.Stop();
-  return nullptr;
+  if (napi_unwrap(env, resume, &host) == napi_ok) static_cast<LuaHost*>(host)->watchdog.Stop();
 }
+
+const Exports kExports = {{"luaOpen", Bind<Open, Undefined>}, {"luaStopWatchdog", Bind<StopWatchdog>}};
 
 }  // namespace
-
-bool ExportLua(napi_env env, napi_value exports) {
-  return Export(env, exports, {{"luaOpen", Open}, {"luaStopWatchdog", StopWatchdog}});
-}
-
 }  // namespace millrace

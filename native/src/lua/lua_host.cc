@@ -76,8 +76,8 @@ void CloseState(LuaHost* host, lua_State* L) {
 }
 
 void AdoptWire(LuaHost* host) {
-  host->wire = host->given.data;
-  host->wire_capacity = host->given.length;
+  host->wire = host->given.data();
+  host->wire_capacity = host->given.size();
 }
 
 [[gnu::noinline]] void GrowWire(lua_State* L, LuaHost* host, size_t needed) {

@@ -11,10 +11,10 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <span>
 
 #include <lua.hpp>
 
-#include "bytes.h"
 #include "lua/fiber.h"
 #include "lua/lua_control_block.h"
 #include "lua/lua_intern_table.h"
@@ -31,10 +31,10 @@ struct LuaHost {
   Fiber fiber;
   ControlBlock* control = nullptr;
   // The Buffer that came with the last operation or answer, if one did.
-  Bytes given;
-  Bytes reply;
+  std::span<uint8_t> given;
+  std::span<uint8_t> reply;
   // The Buffer with the arguments of the last run.
-  Bytes input;
+  std::span<uint8_t> input;
 
   // Bytes on their way to TypeScript.
   uint8_t* wire = nullptr;

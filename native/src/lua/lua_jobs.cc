@@ -120,10 +120,10 @@ bool IsPlain(lua_State* L) {
 
 bool Run(lua_State* L, LuaHost* host) {
   const ControlBlock& control = *host->control;
-  if (control.to < control.from || control.to > host->input.length) luaL_error(L, "no request");
+  if (control.to < control.from || control.to > host->input.size()) luaL_error(L, "no request");
   host->client_protocol = (control.flags & kFlagResp3) != 0 ? 3 : 2;
   host->script_protocol = 2;
-  ArgumentReader reader(host->input.data + control.from, control.to - control.from);
+  ArgumentReader reader(host->input.data() + control.from, control.to - control.from);
   const int64_t keys = control.keys;
   const int64_t others = std::max<int64_t>(reader.Count() - control.skip - keys, 0);
   const char* bytes = nullptr;
@@ -149,8 +149,8 @@ bool Run(lua_State* L, LuaHost* host) {
 }
 
 bool Compile(lua_State* L, LuaHost* host) {
-  const char* source = reinterpret_cast<const char*>(host->given.data);
-  if (CompileText(L, source == nullptr ? "" : source, host->given.length, host->chunk_name) != 0) {
+  const char* source = reinterpret_cast<const char*>(host->given.data());
+  if (CompileText(L, source == nullptr ? "" : source, host->given.size(), host->chunk_name) != 0) {
     size_t length = 0;
     const char* text = lua_tolstring(L, -1, &length);
     WireBytes(L, host, text, length);
@@ -282,7 +282,7 @@ void DoJobs(void* user) {
     const uint32_t operation = host->control->message;
     bool is_done = true;
     host->wire_used = 0;
-    if (operation == kOpRun && host->given.data != nullptr) host->input = host->given;
+    if (operation == kOpRun && host->given.data() != nullptr) host->input = host->given;
     if (operation == kOpWire) AdoptWire(host);
     else if (operation == kOpDrop) CallQuietly(host->state, Drop);
     else if (operation == kOpCollect) CallQuietly(host->state, Collect);

@@ -81,11 +81,11 @@ inline __attribute__((always_inline)) bool PushAnswer(lua_State* L, LuaHost* hos
     host->is_aborted = true;
     Kill(L, "Script aborted");
   }
-  const Bytes reply = host->given.data != nullptr ? host->given : host->reply;
-  if (!is_answered || control.number > reply.length || !PushReply(L, reply.data, control.number)) {
+  const std::span reply = host->given.data() != nullptr ? host->given : host->reply;
+  if (!is_answered || control.number > reply.size() || !PushReply(L, reply.data(), control.number)) {
     RaiseText(L, "internal error while a script was running");
   }
-  const bool is_error = reply.data[0] == '-';
+  const bool is_error = reply.data()[0] == '-';
   if (service == kServiceCommand && control.command_us >= control.slow_us) Ask(host, kServiceSlow, 0);
   return is_error;
 }

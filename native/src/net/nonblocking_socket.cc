@@ -1,4 +1,4 @@
-#include "net/nonblocking_socket.h"
+// Socket calls that never wait, and need neither the event loop nor Node's streams.
 
 #include <arpa/inet.h>
 #include <netinet/tcp.h>
@@ -7,27 +7,24 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <cstring>
 
+#include "binding.h"
+
 namespace millrace {
+namespace {
 
-int64_t TryReceive(int fd, uint8_t* bytes, size_t length) {
-  for (;;) {
-    const ssize_t received = recv(fd, bytes, length, MSG_DONTWAIT);
-    if (received >= 0) return received;
-    if (errno != EINTR) return -errno;
-  }
+// Bytes received, 0 at the end of the stream, or -errno (-EAGAIN: no input).
+int64_t TryReceive(int fd, Bytes bytes) {
+  return OrErrno(TEMP_FAILURE_RETRY(recv(fd, bytes.data(), bytes.size(), MSG_DONTWAIT)));
 }
 
+// The descriptor of a new connection, closed on exec and not blocking, or -errno (-EAGAIN: no connection is pending).
 int64_t TryAccept(int fd) {
-  for (;;) {
-    const int accepted = accept4(fd, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
-    if (accepted >= 0) return accepted;
-    if (errno != EINTR) return -errno;
-  }
+  return OrErrno(TEMP_FAILURE_RETRY(accept4(fd, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK)));
 }
 
+// Sets TCP_NODELAY, and keep-alive probes after `keep_alive_s` idle seconds (0 for none).
 void TuneSocket(int fd, int keep_alive_s) {
   constexpr int kProbes = 3;
   // Linux refuses more, and would then wait its own two hours.
@@ -43,6 +40,7 @@ void TuneSocket(int fd, int keep_alive_s) {
   set(SOL_SOCKET, SO_KEEPALIVE, 1);
 }
 
+// '1.2.3.4:5' or '[::1]:5', of the peer's end of a TCP connection or our own; '?:0' on failure.
 std::string SocketAddress(int fd, bool of_peer) {
   union {
     sockaddr any;
@@ -65,27 +63,40 @@ std::string SocketAddress(int fd, bool of_peer) {
   return "[" + std::string(ip) + "]:" + std::to_string(ntohs(address.v6.sin6_port));
 }
 
-int SocketPair(int fds[2]) {
-  return socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, fds) == 0 ? 0 : -errno;
+napi_value AddressText(napi_env env, int fd, bool of_peer) {
+  napi_value text = nullptr;
+  napi_create_string_latin1(env, SocketAddress(fd, of_peer).c_str(), NAPI_AUTO_LENGTH, &text);
+  return text;
 }
 
-int SendDatagram(const uint8_t* address, size_t address_length, const uint8_t* message, size_t length) {
+// Two connected Unix stream sockets, closed on exec and not blocking. Returns 0 or -errno.
+int64_t SocketPair(std::span<int> fds) {
+  if (fds.size() != 2) return -EINVAL;
+  return OrErrno(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, fds.data()));
+}
+
+// Sends one datagram to a Unix socket, whose address is abstract if it begins with a zero byte. Returns 0 or -errno.
+int SendDatagram(Bytes address, Bytes message) {
   sockaddr_un target = {};
-  if (address_length == 0 || address_length > sizeof(target.sun_path)) return -EINVAL;
+  if (address.empty() || address.size() > sizeof(target.sun_path)) return -EINVAL;
   target.sun_family = AF_UNIX;
-  std::memcpy(target.sun_path, address, address_length);
+  std::memcpy(target.sun_path, address.data(), address.size());
   const int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   if (fd < 0) return -errno;
   // The receiver's queue may be full for a moment.
   const timeval timeout = {5, 0};
   setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout));
-  const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + address_length);
-  int result = 0;
-  do {
-    result = sendto(fd, message, length, MSG_NOSIGNAL, reinterpret_cast<sockaddr*>(&target), size) < 0 ? -errno : 0;
-  } while (result == -EINTR);
+  const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + address.size());
+  const auto* to = reinterpret_cast<sockaddr*>(&target);
+  const bool is_sent = TEMP_FAILURE_RETRY(sendto(fd, message.data(), message.size(), MSG_NOSIGNAL, to, size)) >= 0;
+  const int result = is_sent ? 0 : -errno;
   close(fd);
   return result;
 }
 
+const Exports kExports = {{"tryReceive", Bind<TryReceive>}, {"tryAccept", Bind<TryAccept>},
+                          {"tuneSocket", Bind<TuneSocket>}, {"socketAddress", Bind<AddressText>},
+                          {"socketPair", Bind<SocketPair>}, {"sendDatagram", Bind<SendDatagram>}};
+
+}  // namespace
 }  // namespace millrace

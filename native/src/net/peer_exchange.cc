@@ -1,4 +1,5 @@
-#include "net/peer_exchange.h"
+// A blocking request to another server: connect, send, and read the expected number of reply lines. MIGRATE is atomic
+// because nothing else runs meanwhile.
 
 #include <netdb.h>
 #include <netinet/in.h>
@@ -6,21 +7,20 @@
 #include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
+#include <uv.h>
 
 #include <algorithm>
-#include <cerrno>
-#include <ctime>
+
+#include "binding.h"
 
 namespace millrace {
 namespace {
 
 constexpr size_t kReadBytes = 64 * 1024;
 
-int64_t NowMs() {
-  timespec now = {};
-  clock_gettime(CLOCK_MONOTONIC, &now);
-  return int64_t{now.tv_sec} * 1000 + now.tv_nsec / 1000000;
-}
+enum Stage : char { kConnecting = 1, kWriting = 2, kReading = 3, kDone = 4 };
+
+int64_t NowMs() { return static_cast<int64_t>(uv_hrtime() / 1000000); }
 
 // Waits until the socket is ready for `events`, or has failed, which the next call reports. False on a timeout.
 bool Ready(int fd, short events, int timeout_ms) {
@@ -58,22 +58,17 @@ int Dial(const std::string& host, int port, int timeout_ms) {
   return -1;
 }
 
-bool SendAll(int fd, const uint8_t* bytes, size_t length, int timeout_ms) {
-  size_t sent = 0;
-  while (sent < length) {
-    const ssize_t some = send(fd, bytes + sent, length - sent, MSG_NOSIGNAL);
-    if (some > 0) {
-      sent += static_cast<size_t>(some);
-    } else if (some < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) {
-      if (!Ready(fd, POLLOUT, timeout_ms)) return false;
-    } else if (some == 0 || errno != EINTR) {
-      return false;
-    }
-  }
-  return true;
+// After a send or a receive that moved no bytes: waits, and says whether to try again.
+bool MayRetry(ssize_t result, int fd, short events, int timeout_ms) {
+  return result < 0 && (errno == EINTR || (errno == EAGAIN && Ready(fd, events, timeout_ms)));
 }
 
-bool ReadLines(int fd, size_t lines, std::string* reply, int timeout_ms) {
+Stage SendAndRead(int fd, Bytes request, size_t lines, std::string* reply, int timeout_ms) {
+  while (!request.empty()) {
+    const ssize_t some = send(fd, request.data(), request.size(), MSG_NOSIGNAL);
+    if (some > 0) request = request.subspan(static_cast<size_t>(some));
+    else if (!MayRetry(some, fd, POLLOUT, timeout_ms)) return kWriting;
+  }
   char bytes[kReadBytes];
   while (lines > 0) {
     const ssize_t some = recv(fd, bytes, sizeof(bytes), 0);
@@ -81,27 +76,27 @@ bool ReadLines(int fd, size_t lines, std::string* reply, int timeout_ms) {
       reply->append(bytes, static_cast<size_t>(some));
       const auto ended = static_cast<size_t>(std::count(bytes, bytes + some, '\n'));
       lines -= std::min(ended, lines);
-    } else if (some < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) {
-      if (!Ready(fd, POLLIN, timeout_ms)) return false;
-    } else if (some == 0 || errno != EINTR) {
-      return false;
+    } else if (!MayRetry(some, fd, POLLIN, timeout_ms)) {
+      return kReading;
     }
   }
-  return true;
+  return kDone;
 }
+
+// Sends `request` and reads until `lines` lines have come, each step within `timeout_ms`. Returns a Buffer whose first
+// byte is kDone, or the step that failed or took too long. What came follows it.
+napi_value Exchange(napi_env env, std::string host, int port, int timeout_ms, Bytes request, size_t lines) {
+  std::string reply(1, kConnecting);
+  if (const int fd = Dial(host, port, timeout_ms); fd >= 0) {
+    reply[0] = SendAndRead(fd, request, lines, &reply, timeout_ms);
+    close(fd);
+  }
+  napi_value result = nullptr;
+  napi_create_buffer_copy(env, reply.size(), reply.data(), nullptr, &result);
+  return result;
+}
+
+const Exports kExports = {{"exchange", Bind<Exchange, Undefined>}};
 
 }  // namespace
-
-ExchangeStage Exchange(const std::string& host, int port, int timeout_ms, const uint8_t* request, size_t length,
-                       size_t lines, std::string* reply) {
-  const int fd = Dial(host, port, timeout_ms);
-  if (fd < 0) return ExchangeStage::kConnecting;
-  ExchangeStage stage = ExchangeStage::kWriting;
-  if (SendAll(fd, request, length, timeout_ms)) {
-    stage = ReadLines(fd, lines, reply, timeout_ms) ? ExchangeStage::kDone : ExchangeStage::kReading;
-  }
-  close(fd);
-  return stage;
-}
-
 }  // namespace millrace

@@ -185,11 +185,9 @@ void Reactor::ReceiveQueued() {
 
 void Reactor::Receive(size_t slot) {
   const size_t room = std::min(input_bytes_ - used_, kReceiveBytesMax);
-  ssize_t received;
-  do {
-    // Not recv(), for the reason in socket_send.cc.
-    received = syscall(SYS_recvfrom, sockets_[slot].fd, input_ + used_, room, MSG_DONTWAIT, nullptr, nullptr);
-  } while (received < 0 && errno == EINTR);
+  // Not recv(), for the reason in socket_send.cc.
+  const ssize_t received = TEMP_FAILURE_RETRY(
+      syscall(SYS_recvfrom, sockets_[slot].fd, input_ + used_, room, MSG_DONTWAIT, nullptr, nullptr));
   if (received > 0) {
     Report(slot, static_cast<int32_t>(received), used_);
     used_ += static_cast<size_t>(received);

@@ -12,9 +12,9 @@ namespace {
 // A reactor, and the JavaScript objects that it uses.
 struct ReactorHandle {
   napi_env env;
-  napi_ref callback = nullptr;
-  napi_ref input = nullptr;
-  napi_ref events = nullptr;
+  napi_ref callback;
+  napi_ref input;
+  napi_ref events;
   Reactor* reactor = nullptr;
   LoopCleanup cleanup = {};
 
@@ -32,90 +32,28 @@ void OnEvents(void* context, size_t events) {
   CallFromLoop(handle->env, handle->callback, events);
 }
 
-// reactorOpen(onEvents, input, events): a handle, or -errno
-napi_value Open(napi_env env, napi_callback_info info) {
-  Arguments<3> args(env, info);
-  const Bytes input = args.Buffer(1);
-  const Bytes events = args.Buffer(2);
-  uv_loop_t* loop = nullptr;
-  if (!args.ok() || napi_get_uv_event_loop(env, &loop) != napi_ok) return Number(env, -EINVAL);
-  auto* handle = new ReactorHandle{env};
-  napi_create_reference(env, args.Value(0), 1, &handle->callback);
-  napi_create_reference(env, args.Value(1), 1, &handle->input);
-  napi_create_reference(env, args.Value(2), 1, &handle->events);
-  handle->reactor = new Reactor(input.data, input.length, reinterpret_cast<ReactorEvent*>(events.data),
-                                events.length / sizeof(ReactorEvent), OnEvents, handle);
+// A handle, or -errno.
+napi_value Open(napi_env env, uv_loop_t* loop, napi_value on_events, SharedBytes input, SharedBytes events) {
+  auto* handle = new ReactorHandle{env, Keep(env, on_events), Keep(env, input.value), Keep(env, events.value)};
+  handle->reactor = new Reactor(input.data(), input.size(), reinterpret_cast<ReactorEvent*>(events.data()),
+                                events.size() / sizeof(ReactorEvent), OnEvents, handle);
   const napi_value result = NewHandle(env, handle);
   if (const int status = handle->reactor->Start(loop); status != 0) return Number(env, status);
   handle->cleanup.Register(env, loop, [handle] { handle->Stop(); });
   return result;
 }
 
-// reactorAdd(handle, fd)
-napi_value Add(napi_env env, napi_callback_info info) {
-  Arguments<2> args(env, info);
-  const auto* handle = args.Handle<ReactorHandle>();
-  const int fd = args.Int(1);
-  return Number(env, args.ok() ? handle->reactor->Add(fd) : -EINVAL);
-}
+int64_t Duplicate(int fd) { return OrErrno(fcntl(fd, F_DUPFD_CLOEXEC, 0)); }
+int Add(ReactorHandle* handle, int fd) { return handle->reactor->Add(fd); }
+void Watch(ReactorHandle* handle, size_t slot, int watched) { handle->reactor->Watch(slot, watched); }
+size_t ReceiveMore(ReactorHandle* handle) { return handle->reactor->ReceiveMore(); }
+void Close(ReactorHandle* handle, size_t slot) { handle->reactor->Close(slot); }
+void Stop(ReactorHandle* handle) { handle->Stop(); }
 
-// reactorDuplicate(fd)
-napi_value Duplicate(napi_env env, napi_callback_info info) {
-  Arguments<1> args(env, info);
-  const int fd = args.Int(0);
-  if (!args.ok()) return Number(env, -EINVAL);
-  const int duplicate = fcntl(fd, F_DUPFD_CLOEXEC, 0);
-  return Number(env, duplicate < 0 ? -errno : duplicate);
-}
-
-// reserveWatch(fd)
-napi_value Reserve(napi_env env, napi_callback_info info) {
-  Arguments<1> args(env, info);
-  const int fd = args.Int(0);
-  uv_loop_t* loop = nullptr;
-  return Number(env, args.ok() && napi_get_uv_event_loop(env, &loop) == napi_ok ? ReserveWatch(loop, fd) : -EINVAL);
-}
-
-// reactorWatch(handle, slot, watched)
-napi_value Watch(napi_env env, napi_callback_info info) {
-  Arguments<3> args(env, info);
-  const auto* handle = args.Handle<ReactorHandle>();
-  const size_t slot = args.Size(1);
-  const int watched = args.Int(2);
-  if (args.ok()) handle->reactor->Watch(slot, watched);
-  return nullptr;
-}
-
-// reactorReceiveMore(handle)
-napi_value ReceiveMore(napi_env env, napi_callback_info info) {
-  Arguments<1> args(env, info);
-  const auto* handle = args.Handle<ReactorHandle>();
-  return Number(env, args.ok() ? static_cast<int64_t>(handle->reactor->ReceiveMore()) : -EINVAL);
-}
-
-// reactorClose(handle, slot)
-napi_value Close(napi_env env, napi_callback_info info) {
-  Arguments<2> args(env, info);
-  const auto* handle = args.Handle<ReactorHandle>();
-  const size_t slot = args.Size(1);
-  if (args.ok()) handle->reactor->Close(slot);
-  return nullptr;
-}
-
-// reactorStop(handle)
-napi_value Stop(napi_env env, napi_callback_info info) {
-  Arguments<1> args(env, info);
-  if (auto* handle = args.Handle<ReactorHandle>()) handle->Stop();
-  return nullptr;
-}
+const Exports kExports = {{"reactorOpen", Bind<Open>}, {"reactorDuplicate", Bind<Duplicate>}, {"reactorAdd", Bind<Add>},
+                          {"reactorWatch", Bind<Watch>}, {"reactorReceiveMore", Bind<ReceiveMore>},
+                          {"reactorClose", Bind<Close>}, {"reactorStop", Bind<Stop>},
+                          {"reserveWatch", Bind<ReserveWatch>}};
 
 }  // namespace
-
-bool ExportReactor(napi_env env, napi_value exports) {
-  return Export(env, exports,
-                {{"reactorOpen", Open}, {"reactorDuplicate", Duplicate}, {"reactorAdd", Add}, {"reactorWatch", Watch},
-                 {"reactorReceiveMore", ReceiveMore}, {"reserveWatch", Reserve}, {"reactorClose", Close},
-                 {"reactorStop", Stop}});
-}
-
 }  // namespace millrace

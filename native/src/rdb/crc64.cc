@@ -1,6 +1,8 @@
-#include "rdb/crc64.h"
+// CRC-64/Jones, the checksum of Redis' RDB format: reflected, starting from zero, not inverted.
 
 #include <cstring>
+
+#include "binding.h"
 
 #if defined(__x86_64__)
 #include <wmmintrin.h>
@@ -96,8 +98,6 @@ FOLD_TARGET uint64_t ByFolding(uint64_t crc, const uint8_t* bytes, size_t blocks
 }
 #endif
 
-}  // namespace
-
 uint64_t Crc64(uint64_t crc, const uint8_t* bytes, size_t length) {
 #ifdef FOLD_TARGET
   static const bool has_instruction = HasInstruction();
@@ -109,4 +109,16 @@ uint64_t Crc64(uint64_t crc, const uint8_t* bytes, size_t length) {
   return ByTable(crc, bytes, length);
 }
 
+int UpdateCrc64(Bytes bytes, Bytes sum) {
+  uint64_t crc = 0;
+  if (sum.size() != sizeof crc) return -EINVAL;
+  std::memcpy(&crc, sum.data(), sizeof crc);
+  crc = Crc64(crc, bytes.data(), bytes.size());
+  std::memcpy(sum.data(), &crc, sizeof crc);
+  return 0;
+}
+
+const Exports kExports = {{"updateCrc64", Bind<UpdateCrc64>}};
+
+}  // namespace
 }  // namespace millrace

@@ -1,6 +1,10 @@
-#include "rdb/lzf.h"
+// LZF decompression. The input is a sequence of runs, each opened by a control byte:
+//   000nnnnn                    n + 1 literal bytes follow
+//   nnnooooo [more] oooooooo    repeat n + 2 bytes (n = 7: plus `more`) from offset + 1 bytes back in the output
 
 #include <cstring>
+
+#include "binding.h"
 
 namespace millrace {
 namespace {
@@ -19,20 +23,21 @@ void Repeat(uint8_t* to, size_t distance, size_t length, size_t room) {
   }
 }
 
-}  // namespace
-
-bool ExpandLzf(const uint8_t* in, size_t in_length, size_t* in_at, uint8_t* out, size_t out_length, size_t* out_at) {
-  size_t at = *in_at;
-  size_t to = *out_at;
-  while (at < in_length) {
+// Continues at the offsets in input and output, and advances them to the first run that is incomplete or does not fit.
+// Output beyond its offset is undefined. -EILSEQ for a reference to before the output's start.
+int ExpandLzf(Bytes in, Bytes out, std::span<uint32_t> offsets) {
+  if (offsets.size() < 2 || offsets[1] > out.size()) return -EINVAL;
+  size_t at = offsets[0];
+  size_t to = offsets[1];
+  while (at < in.size()) {
     const size_t control = in[at];
-    const size_t left = in_length - at - 1;
-    const size_t room = out_length - to;
+    const size_t left = in.size() - at - 1;
+    const size_t room = out.size() - to;
     if (control < kLiteralsMax) {
       const size_t length = control + 1;
       // A copy of constant size is inlined.
-      if (left >= kLiteralsMax && room >= kLiteralsMax) std::memcpy(out + to, in + at + 1, kLiteralsMax);
-      else if (left >= length && room >= length) std::memcpy(out + to, in + at + 1, length);
+      if (left >= kLiteralsMax && room >= kLiteralsMax) std::memcpy(&out[to], &in[at + 1], kLiteralsMax);
+      else if (left >= length && room >= length) std::memcpy(&out[to], &in[at + 1], length);
       else break;
       at += 1 + length;
       to += length;
@@ -42,15 +47,18 @@ bool ExpandLzf(const uint8_t* in, size_t in_length, size_t* in_at, uint8_t* out,
     if (operands > left) break;
     const size_t length = (control >> 5) + 2 + (operands == 2 ? in[at + 1] : 0);
     const size_t distance = ((control & 31) << 8 | in[at + operands]) + 1;
-    if (distance > to) return false;
+    if (distance > to) return -EILSEQ;
     if (length > room) break;
-    Repeat(out + to, distance, length, room);
+    Repeat(&out[to], distance, length, room);
     at += 1 + operands;
     to += length;
   }
-  *in_at = at;
-  *out_at = to;
-  return true;
+  offsets[0] = static_cast<uint32_t>(at);
+  offsets[1] = static_cast<uint32_t>(to);
+  return 0;
 }
 
+const Exports kExports = {{"expandLzf", Bind<ExpandLzf>}};
+
+}  // namespace
 }  // namespace millrace

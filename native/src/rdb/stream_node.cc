@@ -1,12 +1,21 @@
-#include "rdb/stream_node.h"
+// Validates a stream node of Redis (src/rdb/stream-node-rdb.ts) and converts its entries to the RESP of a stream page.
 
 #include <charconv>
 #include <cstring>
 #include <utility>
 #include <vector>
 
+#include "binding.h"
+
 namespace millrace {
 namespace {
+
+// The index has one record for the node, then one for each live entry. An ID is four words, most significant first.
+//   node:  ID of the last entry, live or not (on input: the node's key); end of the master fields; live; deleted
+//   entry: ID; end of the entry; start of its fields; number of fields
+constexpr size_t kNodeRecordWords = 7;
+
+enum NodeResult { kOk = 0, kOutputFull = 1, kIndexFull = 2, kMalformed = 3 };
 
 using Id = std::pair<uint64_t, uint64_t>;
 
@@ -100,7 +109,7 @@ class Unpacker {
     }
     if (live != live_ || deleted != deleted_ || (elements != kCountUnknown && elements != in_.count)) return failure_;
     Record(0, master_.back(), live, deleted);
-    return NodeResult::kOk;
+    return kOk;
   }
 
  private:
@@ -139,7 +148,7 @@ class Unpacker {
   bool LiveEntry(uint64_t fields, bool same) {
     if (last_ <= last_live_ || !Reserve(0)) return false;
     if (++live_ == records_) {
-      failure_ = NodeResult::kIndexFull;
+      failure_ = kIndexFull;
       return false;
     }
     if (ms_end_ == nullptr || last_.first != last_live_.first) {
@@ -175,7 +184,7 @@ class Unpacker {
 
   bool Reserve(size_t length) {
     if (static_cast<size_t>(end_ - at_) >= length + kFrameBytes) return true;
-    failure_ = NodeResult::kOutputFull;
+    failure_ = kOutputFull;
     return false;
   }
 
@@ -212,7 +221,7 @@ class Unpacker {
   char* const end_;
   uint32_t* const index_;
   const size_t records_;
-  NodeResult failure_ = NodeResult::kMalformed;
+  NodeResult failure_ = kMalformed;
   // Master field i is the output between master_[i] and master_[i + 1].
   std::vector<size_t> master_;
   Id key_, last_, last_live_;
@@ -223,16 +232,17 @@ class Unpacker {
   char* ms_end_ = nullptr;
 };
 
-}  // namespace
-
-NodeResult UnpackStreamNode(const uint8_t* listpack, size_t length, uint8_t* out, size_t out_length, uint32_t* index,
-                            size_t records) {
-  if (length <= kHeaderBytes || LittleEndian(listpack, 4) != length || listpack[length - 1] != 0xff) {
-    return NodeResult::kMalformed;
-  }
-  const Elements elements = {listpack + kHeaderBytes, listpack + length - 1};
-  Unpacker unpacker(elements, reinterpret_cast<char*>(out), out_length, index, records);
-  return unpacker.Run(LittleEndian(listpack + 4, 2));
+// The output is the master fields as bulk strings, followed by the live entries. Returns a NodeResult.
+int UnpackStreamNode(Bytes listpack, std::span<char> out, std::span<uint32_t> index) {
+  if (index.size() < kNodeRecordWords || out.size() > UINT32_MAX) return -EINVAL;
+  const size_t length = listpack.size();
+  if (length <= kHeaderBytes || LittleEndian(&listpack[0], 4) != length || listpack.back() != 0xff) return kMalformed;
+  const Elements elements = {&listpack[kHeaderBytes], &listpack.back()};
+  Unpacker unpacker(elements, out.data(), out.size(), index.data(), index.size() / kNodeRecordWords);
+  return unpacker.Run(LittleEndian(&listpack[4], 2));
 }
 
+const Exports kExports = {{"unpackStreamNode", Bind<UnpackStreamNode>}};
+
+}  // namespace
 }  // namespace millrace

@@ -1,20 +1,27 @@
-#include "runtime/heap_trim.h"
+// Returns the allocator's free memory to the system a little at a time. glibc's malloc_trim does it all at once, at
+// about 0.2 ms per MiB, and blocks all allocation meanwhile; a server may free half a gigabyte in a moment.
+//
+// A pass allocates the free blocks, large ones first, and holds them so that it meets none twice. It releases their
+// pages with madvise, and frees them at the end. A request that finds no free block meanwhile gets a mapping of its
+// own, once SetHeapThresholds has been called. If it extended the heap, the next pass would hold that part too, and the
+// address space would grow with every pass.
+//
+// It reaches free blocks of 32 KiB or more in the calling thread's arena. A pass belongs to one thread.
 
-#ifdef __GLIBC__
 #include <fcntl.h>
 #include <malloc.h>
 #include <sys/mman.h>
 #include <unistd.h>
-#endif
 
 #include <chrono>
 #include <cstdio>
 #include <cstdlib>
 #include <mutex>
+#include <vector>
+
+#include "binding.h"
 
 namespace millrace {
-
-#ifdef __GLIBC__
 namespace {
 
 // The allocator's header. With it, each size is a power of two.
@@ -68,13 +75,29 @@ void CountPass(int change) {
   ApplyThreshold();
 }
 
-}  // namespace
-
+// Fixes how much free memory a heap keeps at its end, and the size from which a block is a mapping of its own. False
+// if the allocator refuses.
 bool SetHeapThresholds(int free_bytes_max, int mapped_bytes) {
   const std::lock_guard<std::mutex> lock(threshold_mutex);
   mapped_bytes_min = mapped_bytes;
   return ApplyThreshold() && mallopt(M_TRIM_THRESHOLD, free_bytes_max) == 1;
 }
+
+class HeapPass {
+ public:
+  ~HeapPass();
+
+  // Works for about `us_max`, beginning a pass if necessary. False when it is over, at the latest after `bytes_max`.
+  bool Step(uint64_t bytes_max, uint64_t us_max);
+
+ private:
+  bool TakeOne(uint64_t bytes_max);
+
+  std::vector<void*> blocks_;
+  size_t level_ = 0;
+  bool active_ = false;
+  uint64_t released_ = 0;
+};
 
 HeapPass::~HeapPass() {
   for (void* block : blocks_) free(block);
@@ -122,14 +145,13 @@ bool HeapPass::TakeOne(uint64_t bytes_max) {
   return true;
 }
 
-#else
+thread_local HeapPass pass;
 
-// Other allocators are left alone.
-bool SetHeapThresholds(int, int) { return false; }
-HeapPass::~HeapPass() = default;
-bool HeapPass::Step(uint64_t, uint64_t) { return false; }
-bool HeapPass::TakeOne(uint64_t) { return false; }
+bool TrimSome(size_t bytes_max, size_t us_max) { return pass.Step(bytes_max, us_max); }
+int TrimAll() { return malloc_trim(0); }
 
-#endif
+const Exports kExports = {
+    {"trimHeap", Bind<TrimAll>}, {"trimHeapSome", Bind<TrimSome>}, {"trimHeapEnds", Bind<SetHeapThresholds>}};
 
+}  // namespace
 }  // namespace millrace

@@ -1,4 +1,9 @@
-#include "storage/bus_error.h"
+// Handles SIGBUS, which a process gets when it touches a mapped page that cannot be read: the device has failed, or the
+// file was truncated. In a guarded file, zeros replace the page, and its reader detects them as corruption. Anywhere
+// else, the process exits with a message.
+//
+// Invariants: (1) the count of faults rises before anybody can see zeros; (2) RestorePages() knows every page of zeros,
+// or the process ends; (3) a fault of the writing thread is always fatal, because it might store the zeros.
 
 #include <fcntl.h>
 #include <signal.h>
@@ -12,6 +17,8 @@
 #include <cstdlib>
 #include <cstring>
 #include <memory>
+
+#include "binding.h"
 
 namespace millrace {
 namespace {
@@ -115,8 +122,8 @@ Range MappingOf(const char* path) {
   return range;
 }
 
-}  // namespace
-
+// A fatal fault then writes `message`, up to 4 KiB of it, to standard error and exits with status 1. 0, or -errno.
+// A fault in LMDB's lock.mdb writes the other message.
 int InstallBusErrorHandler(std::string_view message, std::string_view reader_table_message) {
   fatal_message.Set(message);
   fatal_reader_table_message.Set(reader_table_message);
@@ -126,30 +133,10 @@ int InstallBusErrorHandler(std::string_view message, std::string_view reader_tab
   return sigaction(SIGBUS, &action, nullptr) == 0 ? 0 : -errno;
 }
 
-int GuardMapped(const char* path) {
-  // An embedded server installs no handler.
-  if (fatal_message.length == 0) return -ENOTSUP;
-  UnguardMapped();
-  page_bytes = static_cast<uintptr_t>(sysconf(_SC_PAGESIZE));
-  const Range range = MappingOf(path);
-  if (range.from == 0) return -ENOENT;
-  const int fd = open(path, O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return -errno;
-  map_fd.store(fd);
-  map_to.store(range.to);
-  map_from.store(range.from);
-  return 0;
-}
-
-void UnguardMapped() {
-  RestorePages();
-  map_from.store(0);
-  const int fd = map_fd.exchange(-1);
-  if (fd >= 0) close(fd);
-}
-
+// The number of pages replaced since the process started.
 int64_t ReadFaults() { return faults.load(); }
 
+// Maps the file again where its pages were replaced, so that the next access retries the device. Returns their number.
 int64_t RestorePages() {
   int64_t count = 0;
   for (auto& slot : replaced) {
@@ -162,6 +149,36 @@ int64_t RestorePages() {
   return count;
 }
 
+// Call it before the file is unmapped.
+void UnguardMapped() {
+  RestorePages();
+  map_from.store(0);
+  const int fd = map_fd.exchange(-1);
+  if (fd >= 0) close(fd);
+}
+
+// Guards a file that is already mapped, except its first two pages. One file is guarded at a time. 0, or -errno.
+int GuardMapped(std::string path) {
+  // An embedded server installs no handler.
+  if (fatal_message.length == 0) return -ENOTSUP;
+  UnguardMapped();
+  page_bytes = static_cast<uintptr_t>(sysconf(_SC_PAGESIZE));
+  const Range range = MappingOf(path.c_str());
+  if (range.from == 0) return -ENOENT;
+  const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  if (fd < 0) return -errno;
+  map_fd.store(fd);
+  map_to.store(range.to);
+  map_from.store(range.from);
+  return 0;
+}
+
+// Makes the faults of the calling thread fatal in a guarded file too. It applies to one thread at a time.
 void MakeBusErrorFatal() { fatal_thread.store(syscall(SYS_gettid)); }
 
+const Exports kExports = {{"installBusErrorHandler", Bind<InstallBusErrorHandler>}, {"guardMapped", Bind<GuardMapped>},
+                          {"unguardMapped", Bind<UnguardMapped>}, {"readFaults", Bind<ReadFaults>},
+                          {"restorePages", Bind<RestorePages>}, {"makeBusErrorFatal", Bind<MakeBusErrorFatal>}};
+
+}  // namespace
 }  // namespace millrace

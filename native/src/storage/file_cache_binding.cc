@@ -17,12 +17,7 @@ napi_value Refuse(napi_env env) {
 }
 
 // The handle has no finalizer: the collector may come after the file is unmapped, when a sweep is no longer safe.
-napi_value StartSweeper(napi_env env, napi_callback_info info) {
-  Arguments<3> args(env, info);
-  const std::string path = args.Text(0);
-  const size_t keep_bytes = args.Size(1);
-  const size_t reach_bytes = args.Size(2);
-  if (!args.ok()) return Refuse(env);
+napi_value StartSweeper(napi_env env, std::string path, size_t keep_bytes, size_t reach_bytes) {
   auto sweeper = std::make_unique<CacheSweeper>(path, keep_bytes, reach_bytes);
   napi_value handle = nullptr;
   if (napi_create_object(env, &handle) != napi_ok) return nullptr;
@@ -31,12 +26,9 @@ napi_value StartSweeper(napi_env env, napi_callback_info info) {
   return handle;
 }
 
-napi_value StopSweeper(napi_env env, napi_callback_info info) {
+void StopSweeper(napi_env env, napi_value handle) {
   void* sweeper = nullptr;
-  if (napi_remove_wrap(env, Arguments<1>(env, info).Value(0), &sweeper) == napi_ok) {
-    delete static_cast<CacheSweeper*>(sweeper);
-  }
-  return nullptr;
+  if (napi_remove_wrap(env, handle, &sweeper) == napi_ok) delete static_cast<CacheSweeper*>(sweeper);
 }
 
 struct DropJob {
@@ -55,10 +47,7 @@ struct DropJob {
   }
 };
 
-napi_value DropFromCache(napi_env env, napi_callback_info info) {
-  Arguments<1> args(env, info);
-  const size_t fd = args.Size(0);
-  if (!args.ok()) return Refuse(env);
+napi_value DropFromCache(napi_env env, size_t fd) {
   auto job = std::make_unique<DropJob>();
   job->fd = static_cast<int>(fd);
   napi_value name = nullptr;
@@ -73,20 +62,14 @@ napi_value DropFromCache(napi_env env, napi_callback_info info) {
   return promise;
 }
 
-napi_value BytesToAlignment(napi_env env, napi_callback_info info) {
-  Arguments<2> args(env, info);
-  const uint8_t* data = args.Buffer(0).data;
-  const size_t alignment = args.Size(1);
-  if (!args.ok() || alignment == 0) return Refuse(env);
-  return Number(env, static_cast<int64_t>((alignment - reinterpret_cast<uintptr_t>(data) % alignment) % alignment));
+napi_value BytesToAlignment(napi_env env, Bytes bytes, size_t alignment) {
+  if (alignment == 0) return Refuse(env);
+  return Number(env, (alignment - reinterpret_cast<uintptr_t>(bytes.data()) % alignment) % alignment);
 }
+
+const Exports kExports = {{"startSweeper", Bind<StartSweeper, Refuse>}, {"stopSweeper", Bind<StopSweeper>},
+                          {"dropFromCache", Bind<DropFromCache, Refuse>},
+                          {"bytesToAlignment", Bind<BytesToAlignment, Refuse>}};
 
 }  // namespace
-
-bool ExportFileCache(napi_env env, napi_value exports) {
-  return Export(env, exports,
-                {{"startSweeper", StartSweeper}, {"stopSweeper", StopSweeper}, {"dropFromCache", DropFromCache},
-                 {"bytesToAlignment", BytesToAlignment}});
-}
-
 }  // namespace millrace

@@ -9,49 +9,24 @@ namespace {
 
 constexpr size_t kPageBytesMin = 512;
 
-// isLmdbTreePage(page, reference, pageCount, inFreeList)
-napi_value IsTreePage(napi_env env, napi_callback_info info) {
-  Arguments<4> args(env, info);
-  const Bytes page = args.Buffer(0);
-  const size_t reference = args.Size(1), page_count = args.Size(2), in_free_list = args.Size(3);
-  if (!args.ok() || page.length < kPageBytesMin) return Number(env, -EINVAL);
-  return Number(env, LmdbIsTreePage(page.data, page.length, reference, page_count, in_free_list != 0));
+int IsTreePage(Bytes page, size_t reference, size_t page_count, bool in_free_list) {
+  if (page.size() < kPageBytesMin) return -EINVAL;
+  return LmdbIsTreePage(page.data(), page.size(), reference, page_count, in_free_list);
 }
 
-// isLmdbFreeRecord(record, ownPages, pageBytes, pageCount)
-napi_value IsFreeRecord(napi_env env, napi_callback_info info) {
-  Arguments<4> args(env, info);
-  const Bytes record = args.Buffer(0), own_pages = args.Buffer(1);
-  const size_t page_bytes = args.Size(2), page_count = args.Size(3);
-  if (!args.ok() || page_bytes < kPageBytesMin) return Number(env, -EINVAL);
-  const size_t pages = own_pages.length / page_bytes;
-  const uint8_t* const first_page = pages == 0 ? nullptr : own_pages.data;
-  return Number(env, LmdbIsFreeRecord(record.data, record.length, first_page, page_bytes, pages, page_count));
+int IsFreeRecord(Bytes record, Bytes own_pages, size_t page_bytes, size_t page_count) {
+  if (page_bytes < kPageBytesMin) return -EINVAL;
+  const size_t pages = own_pages.size() / page_bytes;
+  const uint8_t* const first_page = pages == 0 ? nullptr : own_pages.data();
+  return LmdbIsFreeRecord(record.data(), record.size(), first_page, page_bytes, pages, page_count);
 }
 
-// lmdbMetaSeal(meta)
-napi_value MetaSeal(napi_env env, napi_callback_info info) {
-  Arguments<1> args(env, info);
-  const Bytes meta = args.Buffer(0);
-  if (!args.ok() || meta.length < kMetaTreesEnd) return Number(env, -EINVAL);
-  return Number(env, LmdbMetaSeal(meta.data + kMetaTreesAt));
+int64_t MetaSeal(Bytes meta) {
+  return meta.size() < kMetaTreesEnd ? -EINVAL : int64_t{LmdbMetaSeal(&meta[kMetaTreesAt])};
 }
 
-// decompressRow(stored, dictionary, target)
-napi_value Decompress(napi_env env, napi_callback_info info) {
-  Arguments<3> args(env, info);
-  const Bytes stored = args.Buffer(0), dictionary = args.Buffer(1), target = args.Buffer(2);
-  if (!args.ok()) return Number(env, -EINVAL);
-  return Number(env, DecompressRow({stored.data, stored.length}, {dictionary.data, dictionary.length}, target.data,
-                                   target.length));
-}
+const Exports kExports = {{"isLmdbTreePage", Bind<IsTreePage>}, {"isLmdbFreeRecord", Bind<IsFreeRecord>},
+                          {"lmdbMetaSeal", Bind<MetaSeal>}, {"decompressRow", Bind<DecompressRow>}};
 
 }  // namespace
-
-bool ExportLmdbPages(napi_env env, napi_value exports) {
-  return Export(env, exports,
-                {{"isLmdbTreePage", IsTreePage}, {"isLmdbFreeRecord", IsFreeRecord}, {"lmdbMetaSeal", MetaSeal},
-                 {"decompressRow", Decompress}});
-}
-
 }  // namespace millrace

@@ -1,22 +1,41 @@
 #include "storage/read_pool.h"
 
+#include <sched.h>
 #include <signal.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 #include <uv.h>
 
-#include <chrono>
 #include <utility>
 
 #include "check.h"
-#include "runtime/batch_scheduling.h"
 
 namespace millrace {
 namespace {
 
 constexpr size_t kStackBytes = 256 * 1024;
+// Short, because a thread that the main thread waits for runs after a slice of each other one. Needs Linux 6.12.
+constexpr uint64_t kSliceNs = 400'000;
 
-uint64_t NowNs() {
-  const auto now = std::chrono::steady_clock::now().time_since_epoch();
-  return static_cast<uint64_t>(std::chrono::duration_cast<std::chrono::nanoseconds>(now).count());
+// The first version of what sched_setattr takes; the C library of Debian 12 does not declare it.
+struct SchedulingAttributes {
+  uint32_t bytes = sizeof(SchedulingAttributes);
+  uint32_t policy = SCHED_BATCH;
+  uint64_t flags = 0;
+  int32_t nice = 0;
+  uint32_t priority = 0;
+  uint64_t slice_ns = kSliceNs;
+  uint64_t deadline_ns = 0;
+  uint64_t period_ns = 0;
+};
+
+// Gives the calling thread short time slices, and keeps it from preempting another when it wakes up.
+void UseBatchScheduling() {
+  // A policy that the operator has chosen stays.
+  if (sched_getscheduler(0) != SCHED_OTHER) return;
+  SchedulingAttributes attributes = {.nice = getpriority(PRIO_PROCESS, 0)};
+  syscall(SYS_sched_setattr, 0, &attributes, 0);
 }
 
 }  // namespace
@@ -55,7 +74,7 @@ ReadPool::~ReadPool() {
 
 void ReadPool::Submit(ReadJob* job) {
   CHECK(pthread_equal(pthread_self(), owner_), "only the owner submits jobs");
-  job->submitted_ns = NowNs();
+  job->submitted_ns = uv_hrtime();
   std::unique_lock lock(mutex_);
   if (waiting_.length >= idle_ && threads_.size() < threads_max_ && !StartThread() && threads_.empty()) {
     // No thread can be started. Blocking here is slow, but correct.
@@ -112,7 +131,7 @@ bool ReadPool::StartThread() {
 void ReadPool::Work() {
   pthread_setname_np(pthread_self(), "millrace-read");
   // Otherwise each completed read would preempt the owner, which has to process it.
-  UseBatchScheduling(0);
+  UseBatchScheduling();
   Scratch scratch;
   WindowReader windows(file_, scratch, [this] { Wake(); });
   std::unique_lock lock(mutex_);
@@ -157,7 +176,7 @@ void ReadPool::Run(ReadJob* job, Scratch& scratch, WindowReader& windows) {
     }
   }
   scratch.Shrink();
-  job->took_ns = NowNs() - job->submitted_ns;
+  job->took_ns = uv_hrtime() - job->submitted_ns;
 }
 
 }  // namespace millrace

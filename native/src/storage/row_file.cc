@@ -273,26 +273,25 @@ int64_t RowFile::Read(RowQuery& query, Mode mode, Scratch& scratch) {
 }
 
 int64_t RowFile::Decode(const RowQuery& query, ByteSpan stored) const {
-  if ((query.flags & kRowCompressed) != 0 && stored.length > 0 && stored.data[0] >= kCompressedMark) {
-    const ByteSpan dictionary = {reinterpret_cast<const uint8_t*>(dictionary_.data()), dictionary_.size()};
-    return Verified(query, DecompressRow(stored, dictionary, query.target, query.capacity));
+  if ((query.flags & kRowCompressed) != 0 && stored.size() > 0 && stored[0] >= kCompressedMark) {
+    return Verified(query, DecompressRow(stored, dictionary_, {query.target, query.capacity}));
   }
-  if (stored.length > 0 && stored.length <= query.capacity) std::memcpy(query.target, stored.data, stored.length);
-  return Verified(query, static_cast<int64_t>(stored.length));
+  if (stored.size() > 0 && stored.size() <= query.capacity) std::memcpy(query.target, stored.data(), stored.size());
+  return Verified(query, static_cast<int64_t>(stored.size()));
 }
 
-int64_t DecompressRow(ByteSpan stored, ByteSpan dictionary, uint8_t* target, size_t capacity) {
-  const size_t header = stored.length > 0 && stored.data[0] == 254 ? 4 : 8;
-  if (stored.length < header || stored.data[0] < 254) return kRowBadChecksum;
+int64_t DecompressRow(ByteSpan stored, std::string_view dictionary, std::span<uint8_t> target) {
+  const size_t header = stored.size() > 0 && stored[0] == 254 ? 4 : 8;
+  if (stored.size() < header || stored[0] < 254) return kRowBadChecksum;
   uint64_t length = 0;
-  for (size_t i = header == 4 ? 1 : 4; i < header; i++) length = length << 8 | stored.data[i];
-  if (length > stored.length * kCompressionRatioMax) return kRowBadChecksum;
-  if (length > capacity) return static_cast<int64_t>(length);
-  if (length > LZ4_MAX_INPUT_SIZE || stored.length > INT32_MAX) return kRowBadChecksum;
+  for (size_t i = header == 4 ? 1 : 4; i < header; i++) length = length << 8 | stored[i];
+  if (length > stored.size() * kCompressionRatioMax) return kRowBadChecksum;
+  if (length > target.size()) return static_cast<int64_t>(length);
+  if (length > LZ4_MAX_INPUT_SIZE || stored.size() > INT32_MAX) return kRowBadChecksum;
   const int decoded = LZ4_decompress_safe_usingDict(
-      reinterpret_cast<const char*>(stored.data + header), reinterpret_cast<char*>(target),
-      static_cast<int>(stored.length - header), static_cast<int>(length),
-      reinterpret_cast<const char*>(dictionary.data), static_cast<int>(dictionary.length));
+      reinterpret_cast<const char*>(stored.data() + header), reinterpret_cast<char*>(target.data()),
+      static_cast<int>(stored.size() - header), static_cast<int>(length), dictionary.data(),
+      static_cast<int>(dictionary.size()));
   return decoded == static_cast<int>(length) ? int64_t{decoded} : kRowBadChecksum;
 }
 

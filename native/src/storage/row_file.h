@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <mutex>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -14,10 +15,7 @@
 
 namespace millrace {
 
-struct ByteSpan {
-  const uint8_t* data;
-  size_t length;
-};
+using ByteSpan = std::span<const uint8_t>;
 
 // src/native/row-file.ts repeats these numbers and the flags.
 enum RowStatus : int64_t {
@@ -42,8 +40,8 @@ enum RowFlag : uint32_t {
 // A query's flags hold the table number from this bit up, because a row's checksum covers the table number.
 constexpr unsigned kRowTableShift = 8;
 
-// Decodes a value that lmdb has compressed. Returns kRowBadChecksum or the length, which may exceed `capacity`.
-int64_t DecompressRow(ByteSpan stored, ByteSpan dictionary, uint8_t* target, size_t capacity);
+// Decodes a value that lmdb has compressed. Returns kRowBadChecksum or the length, which may exceed the target's.
+int64_t DecompressRow(ByteSpan stored, std::string_view dictionary, std::span<uint8_t> target);
 
 struct RowQuery {
   uint64_t transaction;

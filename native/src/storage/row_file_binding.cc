@@ -67,34 +67,27 @@ struct Binding {
   }
 };
 
-// From the control block, and from the key and the target that follow the handle.
-template <size_t kCount>
-RowQuery QueryOf(Arguments<kCount>& args, const ControlBlock& control) {
-  const Bytes target = args.Buffer(2);
-  return {static_cast<uint64_t>(control.transaction), static_cast<uint64_t>(control.root), args.View(1),
-          static_cast<uint32_t>(control.flags), static_cast<uint64_t>(control.from), target.data, target.length, {}};
+RowQuery QueryOf(const ControlBlock& control, std::string_view key, Bytes target) {
+  return {static_cast<uint64_t>(control.transaction), static_cast<uint64_t>(control.root), key,
+          static_cast<uint32_t>(control.flags), static_cast<uint64_t>(control.from), target.data(), target.size(), {}};
 }
 
-// From the plan and the target that follow the handle.
-template <size_t kCount>
-WindowQuery WindowOf(Arguments<kCount>& args) {
+// False if `key` is no valid plan for that target.
+bool ReadPlan(std::string_view key, Bytes target, WindowQuery& query) {
   const auto whole = [](double number) { return static_cast<uint64_t>(number); };
-  const Bytes key = args.Buffer(1), target = args.Buffer(2);
-  const bool is_aligned = reinterpret_cast<uintptr_t>(key.data) % alignof(WindowPlan) == 0;
-  if (!args.Require(key.length == sizeof(WindowPlan) && is_aligned)) return {};
-  const auto& plan = *reinterpret_cast<const WindowPlan*>(key.data);
-  WindowQuery query = {whole(plan.transaction), whole(plan.pages_root), whole(plan.deltas_root),
-                       whole(plan.records_root), whole(plan.tree_id), {}, target.data};
-  if (!args.Require(plan.page_count >= 1 && plan.page_count <= kWindowPagesMax)) return query;
+  const bool is_aligned = reinterpret_cast<uintptr_t>(key.data()) % alignof(WindowPlan) == 0;
+  if (key.size() != sizeof(WindowPlan) || !is_aligned) return false;
+  const auto& plan = *reinterpret_cast<const WindowPlan*>(key.data());
+  query = {whole(plan.transaction), whole(plan.pages_root), whole(plan.deltas_root), whole(plan.records_root),
+           whole(plan.tree_id), {}, target.data()};
+  if (!(plan.page_count >= 1 && plan.page_count <= kWindowPagesMax)) return false;
   query.pages.reserve(whole(plan.page_count));
   for (size_t i = 0; i < plan.page_count; i++) {
     const auto& [id, is_chunk, entries, body_bytes] = plan.pages[i];
-    args.Require(entries >= 0 && entries <= UINT32_MAX && body_bytes >= 0 && body_bytes <= UINT32_MAX);
+    if (!(entries >= 0 && entries <= UINT32_MAX && body_bytes >= 0 && body_bytes <= UINT32_MAX)) return false;
     query.pages.push_back({whole(id), is_chunk != 0, whole(entries), whole(body_bytes)});
   }
-  args.Require(query.TargetBytes() <= target.length);
-  args.Require(reinterpret_cast<uintptr_t>(target.data) % alignof(uint32_t) == 0);
-  return query;
+  return query.TargetBytes() <= target.size() && reinterpret_cast<uintptr_t>(target.data()) % alignof(uint32_t) == 0;
 }
 
 void OnDone(uv_async_t* signal) {
@@ -119,25 +112,17 @@ void OnPrepare(uv_prepare_t* waker) {
   static_cast<Binding*>(waker->data)->pool->Wake();
 }
 
-// rowFileOpen(path, pageBytes, dictionary, threadsMax, control, onDone): a handle, or -errno
-napi_value Open(napi_env env, napi_callback_info info) {
-  Arguments<6> args(env, info);
-  const std::string path = args.Text(0);
-  const size_t page_bytes = args.Size(1, UINT32_MAX);
-  std::string dictionary = args.Text(2);
-  const size_t threads_max = args.Size(3);
-  const Bytes control = args.Buffer(4);
-  const napi_value callback = args.Value(5);
-  uv_loop_t* loop = nullptr;
-  args.Require(page_bytes >= 512 && control.length == sizeof(ControlBlock));
-  if (!args.ok() || napi_get_uv_event_loop(env, &loop) != napi_ok) return Number(env, -EINVAL);
+// A handle, or -errno.
+napi_value Open(napi_env env, uv_loop_t* loop, std::string path, size_t page_bytes, std::string dictionary,
+                size_t threads_max, SharedBytes control, napi_value callback) {
+  if (page_bytes < 512 || page_bytes > UINT32_MAX || control.size() != sizeof(ControlBlock)) return Invalid(env);
   const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (fd < 0) return Number(env, -errno);
   const int direct_fd = open(path.c_str(), O_RDONLY | O_CLOEXEC | O_DIRECT);
   auto file = std::make_unique<RowFile>(fd, direct_fd, page_bytes, std::move(dictionary));
   auto signal = std::make_unique<uv_async_t>();
   if (const int status = uv_async_init(loop, signal.get(), OnDone); status < 0) return Number(env, status);
-  auto* binding = new Binding{env, reinterpret_cast<ControlBlock*>(control.data)};
+  auto* binding = new Binding{env, reinterpret_cast<ControlBlock*>(control.data())};
   binding->signal = signal.release();
   binding->signal->data = binding;
   uv_unref(reinterpret_cast<uv_handle_t*>(binding->signal));
@@ -148,80 +133,54 @@ napi_value Open(napi_env env, napi_callback_info info) {
   binding->windows = std::make_unique<WindowReader>(*binding->file, binding->scratch, [] {});
   const auto on_done = [binding] { uv_async_send(binding->signal); };
   binding->pool = std::make_unique<ReadPool>(*binding->file, threads_max, on_done);
-  napi_create_reference(env, args.Value(4), 1, &binding->control_ref);
-  napi_create_reference(env, callback, 1, &binding->callback);
+  binding->control_ref = Keep(env, control.value);
+  binding->callback = Keep(env, callback);
   binding->cleanup.Register(env, loop, [binding] { binding->Close(); });
   return NewHandle(env, binding);
 }
 
-// rowFileRead(handle, key, target, mayWait): as RowFile::Read, or undefined for invalid arguments
-napi_value Read(napi_env env, napi_callback_info info) {
-  Arguments<4> args(env, info);
-  Binding* const binding = args.Handle<Binding>();
-  if (binding == nullptr) return nullptr;
-  RowQuery query = QueryOf(args, *binding->control);
-  const auto mode = args.Int(3) != 0 ? RowFile::Mode::kWait : RowFile::Mode::kCachedOnly;
-  if (!args.ok()) return nullptr;
-  const int64_t result = binding->file->Read(query, mode, binding->scratch);
+RowFile::Mode ModeOf(bool may_wait) { return may_wait ? RowFile::Mode::kWait : RowFile::Mode::kCachedOnly; }
+
+// As RowFile::Read.
+int64_t Read(Binding* binding, std::string_view key, Bytes target, bool may_wait) {
+  RowQuery query = QueryOf(*binding->control, key, target);
+  const int64_t result = binding->file->Read(query, ModeOf(may_wait), binding->scratch);
   binding->scratch.Shrink();
-  return Number(env, result);
+  return result;
 }
 
-// rowFileReadWindow(handle, plan, target, mayWait): as WindowReader::Read, or undefined for invalid arguments
-napi_value ReadWindow(napi_env env, napi_callback_info info) {
-  Arguments<4> args(env, info);
-  Binding* const binding = args.Handle<Binding>();
-  if (binding == nullptr) return nullptr;
-  WindowQuery query = WindowOf(args);
-  const auto mode = args.Int(3) != 0 ? RowFile::Mode::kWait : RowFile::Mode::kCachedOnly;
-  if (!args.ok()) return nullptr;
-  const int64_t result = binding->windows->Read(query, mode);
+// As WindowReader::Read, or undefined for an invalid plan.
+napi_value ReadWindow(Binding* binding, std::string_view plan, Bytes target, bool may_wait) {
+  WindowQuery query;
+  if (!ReadPlan(plan, target, query)) return nullptr;
+  const int64_t result = binding->windows->Read(query, ModeOf(may_wait));
   binding->scratch.Shrink();
-  return Number(env, result);
+  return Number(binding->env, result);
 }
 
-// rowFileSubmit(handle, key, target, kind, id): the target must stay alive until the completion
-napi_value Submit(napi_env env, napi_callback_info info) {
-  Arguments<5> args(env, info);
-  Binding* const binding = args.Handle<Binding>();
-  if (binding == nullptr) return Number(env, -EINVAL);
-  RowQuery query = QueryOf(args, *binding->control);
-  const size_t kind = args.Size(3, ReadJob::kReadWindow);
-  const auto id = static_cast<uint32_t>(args.Size(4));
-  WindowQuery window = kind == ReadJob::kReadWindow ? WindowOf(args) : WindowQuery{};
-  if (kind == ReadJob::kReadWindow) query.key = {};
-  if (!args.ok()) return Number(env, -EINVAL);
+// The target must stay alive until the completion.
+int Submit(Binding* binding, std::string_view key, Bytes target, size_t kind, uint32_t id) {
+  const bool is_window = kind == ReadJob::kReadWindow;
+  WindowQuery window;
+  if (kind > ReadJob::kReadWindow || (is_window && !ReadPlan(key, target, window))) return -EINVAL;
+  RowQuery query = QueryOf(*binding->control, is_window ? "" : key, target);
   if (kind == ReadJob::kReadAhead) query.capacity = static_cast<size_t>(binding->control->bytes);
   auto* job = new ReadJob{id, static_cast<ReadJob::Kind>(kind), std::string(query.key), query, std::move(window)};
   job->query.key = job->key;
   if (binding->in_flight++ == 0) uv_ref(reinterpret_cast<uv_handle_t*>(binding->signal));
   binding->pool->Submit(job);
   uv_prepare_start(binding->waker, OnPrepare);
-  return Number(env, 0);
+  return 0;
 }
 
-// rowFileReadsWithoutWaiting(handle): 1 or 0
-napi_value ReadsWithoutWaiting(napi_env env, napi_callback_info info) {
-  const Binding* const binding = Arguments<1>(env, info).Handle<Binding>();
-  return Number(env, binding != nullptr && binding->file->reads_without_waiting() ? 1 : 0);
-}
+bool ReadsWithoutWaiting(Binding* binding) { return binding->file->reads_without_waiting(); }
 
-// rowFileClose(handle): no thread uses a target afterwards
-napi_value Close(napi_env env, napi_callback_info info) {
-  if (Binding* const binding = Arguments<1>(env, info).Handle<Binding>()) binding->Close();
-  return nullptr;
-}
+// No thread uses a target afterwards.
+void Close(Binding* binding) { binding->Close(); }
+
+const Exports kExports = {{"rowFileOpen", Bind<Open>}, {"rowFileRead", Bind<Read, Undefined>},
+                          {"rowFileReadWindow", Bind<ReadWindow, Undefined>}, {"rowFileSubmit", Bind<Submit>},
+                          {"rowFileReadsWithoutWaiting", Bind<ReadsWithoutWaiting>}, {"rowFileClose", Bind<Close>}};
 
 }  // namespace
-
-bool ExportRowFile(napi_env env, napi_value exports) {
-  return Export(env, exports,
-                {{"rowFileOpen", Open},
-                 {"rowFileRead", Read},
-                 {"rowFileReadWindow", ReadWindow},
-                 {"rowFileSubmit", Submit},
-                 {"rowFileReadsWithoutWaiting", ReadsWithoutWaiting},
-                 {"rowFileClose", Close}});
-}
-
 }  // namespace millrace

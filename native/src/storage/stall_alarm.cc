@@ -1,4 +1,4 @@
-#include "storage/stall_alarm.h"
+// Writes a line to the log while the thread that would otherwise write it is waiting for the disk.
 
 #include <fcntl.h>
 #include <signal.h>
@@ -8,6 +8,8 @@
 #include <cerrno>
 #include <cstdio>
 #include <utility>
+
+#include "binding.h"
 
 namespace millrace {
 namespace {
@@ -36,8 +38,7 @@ void Ring(sigval value) {
   if (is_file) close(fd);
 }
 
-}  // namespace
-
+// Call once, before the alarm is set. An empty `log_path` means standard output. Returns 0, or -errno.
 int PrepareStallAlarm(std::string log_path, std::string message) {
   if (prepared != nullptr) return -EEXIST;
   auto* alarm = new Alarm{std::move(log_path), std::move(message), {}};
@@ -54,10 +55,14 @@ int PrepareStallAlarm(std::string log_path, std::string message) {
   return 0;
 }
 
+// The message is logged as a warning after `ms`, unless this is called again before. 0 turns the alarm off.
 void SetStallAlarm(int64_t ms) {
   if (prepared == nullptr) return;
   const itimerspec once{{0, 0}, {static_cast<time_t>(ms / 1000), static_cast<long>(ms % 1000 * 1000000)}};
   timer_settime(prepared->timer, 0, &once, nullptr);
 }
 
+const Exports kExports = {{"prepareStallAlarm", Bind<PrepareStallAlarm>}, {"setStallAlarm", Bind<SetStallAlarm>}};
+
+}  // namespace
 }  // namespace millrace
