@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string_view>
 
 namespace millrace {
 
@@ -11,7 +12,7 @@ class ArgumentReader {
   ArgumentReader(const uint8_t* bytes, size_t length) : at_(bytes), end_(bytes + length) {}
   // Reads '*<count>'; negative when it is not there.
   int64_t Count() { return Header('*'); }
-  bool Next(const char** bytes, size_t* length);
+  bool Next(std::string_view* argument);
 
  private:
   int64_t Header(char type);
@@ -31,11 +32,10 @@ inline int64_t ArgumentReader::Header(char type) {
   return value;
 }
 
-inline bool ArgumentReader::Next(const char** bytes, size_t* length) {
+inline bool ArgumentReader::Next(std::string_view* argument) {
   const int64_t size = Header('$');
   if (size < 0 || end_ - at_ < size + 2) return false;
-  *bytes = reinterpret_cast<const char*>(at_);
-  *length = static_cast<size_t>(size);
+  *argument = {reinterpret_cast<const char*>(at_), static_cast<size_t>(size)};
   at_ += size + 2;
   return true;
 }

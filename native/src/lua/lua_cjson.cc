@@ -1,10 +1,10 @@
-#include "lua/lua_cjson.h"
+#include "lua/lua_json.h"
 
 #include <cstdint>
 #include <cstdio>
 
 #include "lua/lua_integers.h"
-#include "lua/lua_json.h"
+#include "lua/lua_stack.h"
 
 namespace millrace {
 namespace {
@@ -86,18 +86,11 @@ JsonConfig* PushCjson(lua_State* L) {
   lua_newtable(L);
   JsonConfig* config = static_cast<JsonConfig*>(lua_newuserdata(L, sizeof(JsonConfig)));
   *config = JsonConfig();
-  for (const luaL_Reg* one = functions; one->name != nullptr; one++) {
-    lua_pushvalue(L, -1);
-    lua_pushcclosure(L, one->func, 1);
-    lua_setfield(L, -3, one->name);
-  }
-  lua_pop(L, 1);
+  luaL_setfuncs(L, functions, 1);
   lua_pushlightuserdata(L, nullptr);
   lua_setfield(L, -2, "null");
-  lua_pushliteral(L, "cjson");
-  lua_setfield(L, -2, "_NAME");
-  lua_pushliteral(L, "2.1.0");
-  lua_setfield(L, -2, "_VERSION");
+  SetField(L, "_NAME", "cjson");
+  SetField(L, "_VERSION", "2.1.0");
   return config;
 }
 

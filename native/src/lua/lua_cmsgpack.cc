@@ -1,14 +1,12 @@
-#include "lua/lua_cmsgpack.h"
-
-#include <cmath>
-#include <cstdint>
-#include <cstring>
-
-#include "lua/lua_order.h"
-
 // MessagePack as Redis' cmsgpack speaks it: numbers without a fraction are integers, tables whose keys are 1..n arrays.
 
+#include <bit>
+#include <cstdint>
+
 #include "lua/lua_integers.h"
+#include "lua/lua_library.h"
+#include "lua/lua_order.h"
+#include "lua/lua_output.h"
 
 namespace millrace {
 namespace {
@@ -16,52 +14,24 @@ namespace {
 // Deeper tables are packed as nil, so that a cycle ends.
 constexpr int kDepthMax = 16;
 
-// Grows inside a userdata at stack index 1... of the packing call, so that Lua errors free it.
-struct Output {
-  lua_State* L;
-  int index;
-  char* bytes;
-  size_t used;
-  size_t capacity;
-};
-
-void Reserve(Output* out, size_t more) {
-  if (out->used + more <= out->capacity) return;
-  size_t capacity = out->capacity == 0 ? 256 : out->capacity;
-  while (capacity < out->used + more) capacity *= 2;
-  char* moved = static_cast<char*>(lua_newuserdata(out->L, capacity));
-  if (out->used > 0) memcpy(moved, out->bytes, out->used);
-  lua_replace(out->L, out->index);
-  out->bytes = moved;
-  out->capacity = capacity;
-}
-
-void Put(Output* out, const void* bytes, size_t length) {
-  Reserve(out, length);
-  memcpy(out->bytes + out->used, bytes, length);
-  out->used += length;
-}
-
 // A type byte and `size` bytes of `value`, big-endian.
 void PutNumber(Output* out, uint8_t type, uint64_t value, int size) {
-  uint8_t bytes[9];
-  bytes[0] = type;
-  for (int i = 0; i < size; i++) bytes[1 + i] = static_cast<uint8_t>(value >> (8 * (size - 1 - i)));
-  Put(out, bytes, static_cast<size_t>(size) + 1);
+  char* at = out->Reserve(1 + sizeof(value));
+  *at++ = static_cast<char>(type);
+  while (size-- > 0) *at++ = static_cast<char>(value >> (8 * size));
+  out->EndAt(at);
 }
-
-void PutByte(Output* out, uint8_t byte) { Put(out, &byte, 1); }
 
 void PackInteger(Output* out, int64_t value) {
   const uint64_t bits = static_cast<uint64_t>(value);
   if (value >= 0) {
-    if (value <= 127) PutByte(out, static_cast<uint8_t>(value));
+    if (value <= 127) out->Put(static_cast<char>(value));
     else if (value <= 0xff) PutNumber(out, 0xcc, bits, 1);
     else if (value <= 0xffff) PutNumber(out, 0xcd, bits, 2);
     else if (value <= 0xffffffffLL) PutNumber(out, 0xce, bits, 4);
     else PutNumber(out, 0xcf, bits, 8);
   } else if (value >= -32) {
-    PutByte(out, static_cast<uint8_t>(value));
+    out->Put(static_cast<char>(value));
   } else if (value >= -128) {
     PutNumber(out, 0xd0, bits, 1);
   } else if (value >= -32768) {
@@ -73,70 +43,38 @@ void PackInteger(Output* out, int64_t value) {
   }
 }
 
-void PackDouble(Output* out, double value) {
-  const float narrow = static_cast<float>(value);
-  if (static_cast<double>(narrow) == value) {
-    uint32_t bits = 0;
-    memcpy(&bits, &narrow, sizeof(bits));
-    PutNumber(out, 0xca, bits, 4);
-    return;
-  }
-  uint64_t bits = 0;
-  memcpy(&bits, &value, sizeof(bits));
-  PutNumber(out, 0xcb, bits, 8);
-}
-
 void PackNumber(Output* out, lua_Number number) {
-  if (number >= -9223372036854775808.0 && number < 9223372036854775808.0 &&
-      static_cast<lua_Number>(static_cast<int64_t>(number)) == number) {
-    PackInteger(out, static_cast<int64_t>(number));
-  } else {
-    PackDouble(out, number);
-  }
+  const int64_t whole = ToInt64(number);
+  const float narrow = static_cast<float>(number);
+  if (static_cast<lua_Number>(whole) == number) PackInteger(out, whole);
+  else if (narrow == number) PutNumber(out, 0xca, std::bit_cast<uint32_t>(narrow), 4);
+  else PutNumber(out, 0xcb, std::bit_cast<uint64_t>(number), 8);
 }
 
-void PackString(Output* out, const char* bytes, size_t length) {
-  if (length < 32) PutByte(out, static_cast<uint8_t>(0xa0 | length));
+void PackString(Output* out, std::string_view text) {
+  const size_t length = text.size();
+  if (length < 32) out->Put(static_cast<char>(0xa0 | length));
   else if (length <= 0xff) PutNumber(out, 0xd9, length, 1);
   else if (length <= 0xffff) PutNumber(out, 0xda, length, 2);
   else PutNumber(out, 0xdb, length, 4);
-  Put(out, bytes, length);
+  out->Put(text);
 }
 
 void PackCount(Output* out, size_t count, uint8_t fixed, uint8_t wide) {
-  if (count <= 15) PutByte(out, static_cast<uint8_t>(fixed | count));
+  if (count <= 15) out->Put(static_cast<char>(fixed | count));
   else if (count <= 0xffff) PutNumber(out, wide, count, 2);
   else PutNumber(out, static_cast<uint8_t>(wide + 1), count, 4);
-}
-
-// The number of elements when the keys of the table on the top are exactly 1..n, in any order; negative otherwise.
-int64_t ArrayLength(lua_State* L) {
-  int64_t count = 0;
-  int64_t highest = 0;
-  lua_pushnil(L);
-  while (lua_next(L, -2) != 0) {
-    lua_pop(L, 1);
-    const lua_Number key = lua_type(L, -1) == LUA_TNUMBER ? lua_tonumber(L, -1) : 0;
-    if (!(key > 0 && key <= 4294967295.0) || std::floor(key) != key) {
-      lua_pop(L, 1);
-      return -1;
-    }
-    count++;
-    if (static_cast<int64_t>(key) > highest) highest = static_cast<int64_t>(key);
-  }
-  return highest == count ? count : -1;
 }
 
 void PackValue(Output* out, int depth);
 
 void PackTable(Output* out, int depth) {
   lua_State* L = out->L;
-  const int64_t length = ArrayLength(L);
-  if (length >= 0) {
+  int64_t length = 0;
+  if (const int64_t count = CountIndexes(L, &length); count == length) {
     PackCount(out, static_cast<size_t>(length), 0x90, 0xdc);
     for (int64_t i = 1; i <= length; i++) {
-      lua_pushnumber(L, static_cast<lua_Number>(i));
-      lua_rawget(L, -2);
+      lua_rawgeti(L, -1, static_cast<int>(i));
       PackValue(out, depth + 1);
     }
     return;
@@ -156,17 +94,14 @@ void PackTable(Output* out, int depth) {
 void PackValue(Output* out, int depth) {
   lua_State* L = out->L;
   luaL_checkstack(L, 6, "in function mp_check");
-  size_t length = 0;
   int type = lua_type(L, -1);
   if (type == LUA_TTABLE && depth == kDepthMax) type = LUA_TNIL;
   switch (type) {
-    case LUA_TSTRING: {
-      const char* bytes = lua_tolstring(L, -1, &length);
-      PackString(out, bytes, length);
+    case LUA_TSTRING:
+      PackString(out, TextAt(L, -1));
       break;
-    }
     case LUA_TBOOLEAN:
-      PutByte(out, lua_toboolean(L, -1) != 0 ? 0xc3 : 0xc2);
+      out->Put(lua_toboolean(L, -1) != 0 ? '\xc3' : '\xc2');
       break;
     case LUA_TNUMBER:
       PackNumber(out, lua_tonumber(L, -1));
@@ -175,7 +110,7 @@ void PackValue(Output* out, int depth) {
       PackTable(out, depth);
       break;
     default:
-      PutByte(out, 0xc0);
+      out->Put('\xc0');
   }
   lua_pop(L, 1);
 }
@@ -184,13 +119,12 @@ int Pack(lua_State* L) {
   const int count = lua_gettop(L);
   if (count == 0) return luaL_argerror(L, 0, "MessagePack pack needs input.");
   luaL_checkstack(L, 8, "Too many arguments for MessagePack pack.");
-  lua_pushnil(L);
-  Output out = {L, lua_gettop(L), nullptr, 0, 0};
+  Output out(L);
   for (int i = 1; i <= count; i++) {
     lua_pushvalue(L, i);
     PackValue(&out, 0);
   }
-  lua_pushlstring(L, out.bytes, out.used);
+  out.PushResult();
   return 1;
 }
 
@@ -200,10 +134,8 @@ struct Input {
   const uint8_t* end;
 };
 
-int Fail(lua_State* L, const char* text) { return luaL_error(L, text); }
-
 void Need(Input* in, size_t bytes) {
-  if (static_cast<size_t>(in->end - in->at) < bytes) Fail(in->L, "Missing bytes in input.");
+  if (static_cast<size_t>(in->end - in->at) < bytes) luaL_error(in->L, "Missing bytes in input.");
 }
 
 // Takes `size` bytes, big-endian.
@@ -242,20 +174,6 @@ void UnpackMap(Input* in, size_t count) {
   }
 }
 
-void UnpackFloat(Input* in, int size) {
-  const uint64_t bits = Take(in, size);
-  if (size == 8) {
-    double value = 0;
-    memcpy(&value, &bits, sizeof(value));
-    lua_pushnumber(in->L, value);
-    return;
-  }
-  const uint32_t narrow = static_cast<uint32_t>(bits);
-  float value = 0;
-  memcpy(&value, &narrow, sizeof(value));
-  lua_pushnumber(in->L, static_cast<lua_Number>(value));
-}
-
 // Types 0xc0 to 0xdf.
 void UnpackTyped(Input* in, uint8_t type) {
   lua_State* L = in->L;
@@ -266,9 +184,9 @@ void UnpackTyped(Input* in, uint8_t type) {
     case 0xc3:
       return lua_pushboolean(L, type == 0xc3);
     case 0xca:
-      return UnpackFloat(in, 4);
+      return lua_pushnumber(L, std::bit_cast<float>(static_cast<uint32_t>(Take(in, 4))));
     case 0xcb:
-      return UnpackFloat(in, 8);
+      return lua_pushnumber(L, std::bit_cast<double>(Take(in, 8)));
     case 0xcc:
     case 0xcd:
     case 0xce:
@@ -294,7 +212,7 @@ void UnpackTyped(Input* in, uint8_t type) {
     case 0xdf:
       return UnpackMap(in, Take(in, type == 0xde ? 2 : 4));
     default:
-      Fail(L, "Bad data format in input.");
+      luaL_error(L, "Bad data format in input.");
   }
 }
 
@@ -358,17 +276,13 @@ int UnpackLimit(lua_State* L) {
 
 void PushCmsgpack(lua_State* L) {
   lua_newtable(L);
-  constexpr luaL_Reg functions[] = {
-      {"pack", Pack}, {"unpack", Unpack}, {"unpack_one", UnpackOne}, {"unpack_limit", UnpackLimit}, {nullptr, nullptr}};
-  for (const luaL_Reg* one = functions; one->name != nullptr; one++) {
-    lua_pushcfunction(L, one->func);
-    lua_setfield(L, -2, one->name);
-  }
-  lua_pushliteral(L, "cmsgpack");
-  lua_setfield(L, -2, "_NAME");
+  SetField(L, "pack", Pack);
+  SetField(L, "unpack", Unpack);
+  SetField(L, "unpack_one", UnpackOne);
+  SetField(L, "unpack_limit", UnpackLimit);
+  SetField(L, "_NAME", "cmsgpack");
   // What scripts look at to know the behaviour they get.
-  lua_pushliteral(L, "lua-cmsgpack 0.4.0");
-  lua_setfield(L, -2, "_VERSION");
+  SetField(L, "_VERSION", "lua-cmsgpack 0.4.0");
 }
 
 }  // namespace millrace

@@ -1,8 +1,10 @@
 #include "lua/lua_constructors.h"
 
 #include <algorithm>
-#include <cctype>
 #include <vector>
+
+#include "lua/lua_source.h"
+#include "lua/lua_stack.h"
 
 namespace millrace {
 namespace {
@@ -24,8 +26,6 @@ int ArraySize(int items) {
   return items << shift;
 }
 
-bool IsNameByte(char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_' || (c & 0x80) != 0; }
-
 // A number or a comparison operator may come as several tokens.
 class Lexer {
  public:
@@ -35,9 +35,9 @@ class Lexer {
   std::string_view Next() {
     for (;;) {
       Take(rest_.find_first_not_of(" \t\n\v\f\r"));
-      if (!StartsWith("--")) return Take(TokenLength());
+      if (!rest_.starts_with("--")) return Take(TokenLength());
       Take(2);
-      const size_t length = LongStringLength();
+      const size_t length = LongStringLength(rest_);
       Take(length > 0 ? length : rest_.find_first_of("\r\n"));
     }
   }
@@ -45,20 +45,10 @@ class Lexer {
  private:
   std::string_view rest_;
 
-  bool StartsWith(std::string_view text) const { return rest_.substr(0, text.size()) == text; }
-
   std::string_view Take(size_t length) {
     const std::string_view taken = rest_.substr(0, length);
     rest_.remove_prefix(taken.size());
     return taken;
-  }
-
-  size_t LongStringLength() const {
-    if (!StartsWith("[")) return 0;
-    const size_t second = rest_.find_first_not_of('=', 1);
-    if (second == rest_.npos || rest_[second] != '[') return 0;
-    const std::string closer = "]" + std::string(second - 1, '=') + "]";
-    return std::min(rest_.find(closer, second), rest_.size()) + closer.size();
   }
 
   size_t TokenLength() const {
@@ -69,8 +59,8 @@ class Lexer {
       while (end < rest_.size() && rest_[end] != rest_[0]) end += rest_[end] == '\\' ? 2 : 1;
       return end + 1;
     }
-    if (StartsWith("...")) return 3;
-    return StartsWith("==") || StartsWith("..") ? 2 : std::max<size_t>(LongStringLength(), 1);
+    if (rest_.starts_with("...")) return 3;
+    return rest_.starts_with("==") || rest_.starts_with("..") ? 2 : std::max<size_t>(LongStringLength(rest_), 1);
   }
 };
 

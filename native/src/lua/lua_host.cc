@@ -86,20 +86,20 @@ void AdoptWire(LuaHost* host) {
   CHECK(host->wire_capacity >= needed, "a grown wire has the size that was asked for");
 }
 
-void WireBytes(lua_State* L, LuaHost* host, const void* bytes, size_t length) {
-  WireRoom(L, host, length);
-  memcpy(host->wire + host->wire_used, bytes, length);
-  host->wire_used += length;
+void WireBytes(lua_State* L, LuaHost* host, std::string_view bytes) {
+  WireRoom(L, host, bytes.size());
+  memcpy(host->wire + host->wire_used, bytes.data(), bytes.size());
+  host->wire_used += bytes.size();
 }
 
 void WireHeader(lua_State* L, LuaHost* host, char type, int64_t value) {
   EndLine(host, BeginLine(L, host, type, value, 0));
 }
 
-void WireBulk(lua_State* L, LuaHost* host, const char* bytes, size_t length) {
-  char* out = EndLine(host, BeginLine(L, host, '$', static_cast<int64_t>(length), length));
-  memcpy(out, bytes, length);
-  EndLine(host, out + length);
+void WireBulk(lua_State* L, LuaHost* host, std::string_view bytes) {
+  char* out = EndLine(host, BeginLine(L, host, '$', std::ssize(bytes), bytes.size()));
+  memcpy(out, bytes.data(), bytes.size());
+  EndLine(host, out + bytes.size());
 }
 
 }  // namespace millrace

@@ -12,6 +12,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <span>
+#include <string_view>
 
 #include <lua.hpp>
 
@@ -87,10 +88,10 @@ void GrowWire(lua_State* L, LuaHost* host, size_t needed);
 inline void WireRoom(lua_State* L, LuaHost* host, size_t bytes) {
   if (host->wire_used + bytes > host->wire_capacity) GrowWire(L, host, host->wire_used + bytes);
 }
-void WireBytes(lua_State* L, LuaHost* host, const void* bytes, size_t length);
+void WireBytes(lua_State* L, LuaHost* host, std::string_view bytes);
 // `type`, the decimal number, CR LF.
 void WireHeader(lua_State* L, LuaHost* host, char type, int64_t value);
-void WireBulk(lua_State* L, LuaHost* host, const char* bytes, size_t length);
+void WireBulk(lua_State* L, LuaHost* host, std::string_view bytes);
 
 // Hands over to TypeScript; returns with its next operation or its answer on the control block.
 inline void Suspend(LuaHost* host, Service service, size_t number) {

@@ -9,7 +9,7 @@ void Interrupt(lua_State* L, lua_Debug*) {
   LuaHost* host = HostOf(L);
   if (host->killed == nullptr) {
     const uint32_t verdict = Ask(host, kServiceBusy, 0) ? host->control->number : kVerdictKill;
-    if (verdict == kVerdictContinue) return host->watchdog.Snooze();
+    if (verdict == kVerdictContinue) return host->watchdog.Disarm();
     Kill(L, verdict == kVerdictKill ? "Script killed by user with SCRIPT KILL..." : "FUNCTION LOAD timeout");
   }
   RaiseIfKilled(L);

@@ -10,6 +10,7 @@
 #include "lua/lua_resp.h"
 #include "lua/lua_sandbox.h"
 #include "lua/lua_shared_state.h"
+#include "lua/lua_stack.h"
 
 namespace millrace {
 namespace {
@@ -27,10 +28,9 @@ constexpr size_t kShrunkBytesMin = 512;
 // Pushes a table with `count` of the arguments that follow.
 void PushArguments(lua_State* L, ArgumentReader* reader, int64_t count) {
   lua_createtable(L, static_cast<int>(count), 0);
-  const char* bytes = nullptr;
-  size_t length = 0;
-  for (int64_t i = 1; i <= count && reader->Next(&bytes, &length); i++) {
-    lua_pushlstring(L, bytes, length);
+  std::string_view argument;
+  for (int64_t i = 1; i <= count && reader->Next(&argument); i++) {
+    PushValue(L, argument);
     lua_rawseti(L, -2, static_cast<int>(i));
   }
 }
@@ -49,35 +49,23 @@ bool IsErrorTable(lua_State* L) {
 void WireFailure(lua_State* L, LuaHost* host, bool returned) {
   host->wire_used = 0;
   const bool table = lua_istable(L, -1);
-  size_t length = 0;
-  const char* text = nullptr;
-  if (table) {
-    lua_getfield(L, -1, "err");
-    text = lua_tolstring(L, -1, &length);
-  } else {
-    text = lua_tolstring(L, -1, &length);
-    WireBytes(L, host, "ERR ", 4);
+  if (table) lua_getfield(L, -1, "err");
+  else WireBytes(L, host, "ERR ");
+  const char* text = lua_tostring(L, -1);
+  WireBytes(L, host, text == nullptr ? "ERR unknown error" : text);
+  WireBytes(L, host, "\n");
+  if (!table) return WireBytes(L, host, "\ne");
+  lua_getfield(L, -2, "source");
+  lua_getfield(L, -3, "line");
+  const char* source = lua_tostring(L, -2);
+  if (source != nullptr && lua_isnumber(L, -1) != 0) {
+    WireBytes(L, host, lua_pushfstring(L, "%s:%d", source, static_cast<int>(lua_tointeger(L, -1))));
+    lua_pop(L, 1);
   }
-  if (text == nullptr) WireBytes(L, host, "ERR unknown error", 17);
-  else WireBytes(L, host, text, strlen(text));
-  WireBytes(L, host, "\n", 1);
-  if (table) {
-    lua_getfield(L, -2, "source");
-    lua_getfield(L, -3, "line");
-    const char* source = lua_tostring(L, -2);
-    if (source != nullptr && lua_isnumber(L, -1) != 0) {
-      lua_pushfstring(L, "%s:%d", source, static_cast<int>(lua_tointeger(L, -1)));
-      const char* place = lua_tolstring(L, -1, &length);
-      WireBytes(L, host, place, length);
-      lua_pop(L, 1);
-    }
-    lua_getfield(L, -4, "ignore_error_stats_update");
-    const bool counted = lua_toboolean(L, -1) != 0;
-    if (returned) WireBytes(L, host, counted ? "\nR" : "\nr", 2);
-    else WireBytes(L, host, counted ? "\nE" : "\ne", 2);
-  } else {
-    WireBytes(L, host, "\ne", 2);
-  }
+  lua_getfield(L, -4, "ignore_error_stats_update");
+  const bool counted = lua_toboolean(L, -1) != 0;
+  if (returned) WireBytes(L, host, counted ? "\nR" : "\nr");
+  else WireBytes(L, host, counted ? "\nE" : "\ne");
 }
 
 // Calls the function at index 2 with what lies above it; the handler lies at 1. True when it returned a value.
@@ -126,9 +114,8 @@ bool Run(lua_State* L, LuaHost* host) {
   ArgumentReader reader(host->input.data() + control.from, control.to - control.from);
   const int64_t keys = control.keys;
   const int64_t others = std::max<int64_t>(reader.Count() - control.skip - keys, 0);
-  const char* bytes = nullptr;
-  size_t length = 0;
-  for (uint32_t i = 0; i < control.skip && reader.Next(&bytes, &length);) i++;
+  std::string_view argument;
+  for (uint32_t i = 0; i < control.skip && reader.Next(&argument);) i++;
   bool is_guarded = false;
   if ((control.flags & kFlagLibrary) != 0) {
     PushArguments(L, &reader, keys);
@@ -150,10 +137,8 @@ bool Run(lua_State* L, LuaHost* host) {
 
 bool Compile(lua_State* L, LuaHost* host) {
   const char* source = reinterpret_cast<const char*>(host->given.data());
-  if (CompileText(L, source == nullptr ? "" : source, host->given.size(), host->chunk_name) != 0) {
-    size_t length = 0;
-    const char* text = lua_tolstring(L, -1, &length);
-    WireBytes(L, host, text, length);
+  if (CompileText(L, {source == nullptr ? "" : source, host->given.size()}, host->chunk_name) != 0) {
+    WireBytes(L, host, TextAt(L, -1));
     return false;
   }
   if (NeedsNoProxies(L)) {
@@ -220,15 +205,8 @@ int Inspect(lua_State* L) {
   return 0;
 }
 
-bool InspectQuietly(lua_State* L) {
-  bool is_stateless = false;
-  lua_cpcall(L, Inspect, &is_stateless);
-  lua_settop(L, 0);
-  return is_stateless;
-}
-
-void CallQuietly(lua_State* L, lua_CFunction function) {
-  lua_cpcall(L, function, nullptr);
+void CallQuietly(lua_State* L, lua_CFunction function, void* argument = nullptr) {
+  lua_cpcall(L, function, argument);
   lua_settop(L, 0);
 }
 
@@ -280,13 +258,13 @@ void DoJobs(void* user) {
   LuaHost* host = static_cast<LuaHost*>(user);
   for (;;) {
     const uint32_t operation = host->control->message;
-    bool is_done = true;
+    bool is_done = operation != kOpInspect;
     host->wire_used = 0;
     if (operation == kOpRun && host->given.data() != nullptr) host->input = host->given;
     if (operation == kOpWire) AdoptWire(host);
     else if (operation == kOpDrop) CallQuietly(host->state, Drop);
     else if (operation == kOpCollect) CallQuietly(host->state, Collect);
-    else if (operation == kOpInspect) is_done = InspectQuietly(host->state);
+    else if (operation == kOpInspect) CallQuietly(host->state, Inspect, &is_done);
     else is_done = PerformProtected(host);
     Suspend(host, is_done ? kServiceDone : kServiceFailed, host->wire_used);
   }

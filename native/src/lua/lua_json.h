@@ -1,5 +1,7 @@
-// The two halves of cjson, and the settings they share.
+// The library `cjson`: its two halves, and the settings they share.
 #pragma once
+
+#include <string_view>
 
 #include <lua.hpp>
 
@@ -21,6 +23,13 @@ struct JsonConfig {
 
 // A table whose metatable has this field is encoded as an array, even if it is empty.
 constexpr char kArrayMark[] = "__is_cjson_array";
+
+// The bytes that are escaped by a backslash and a letter, and those letters.
+constexpr std::string_view kEscapedBytes = "\"\\/\b\t\n\f\r";
+constexpr std::string_view kEscapeLetters = "\"\\/btnfr";
+
+// Pushes the library's table. Returns the settings of the new table, which live as long as the table's functions.
+JsonConfig* PushCjson(lua_State* L);
 
 // cjson.encode and cjson.decode; upvalue 1 is a userdata that holds the JsonConfig.
 int EncodeJson(lua_State* L);

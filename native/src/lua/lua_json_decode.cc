@@ -1,5 +1,6 @@
 #include "lua/lua_json.h"
 
+#include <charconv>
 #include <cstdint>
 #include <cstdlib>
 #include <cstring>
@@ -37,10 +38,10 @@ struct Input {
   const char* start;
   const char* at;
   // Of the last token: where it begins, and what it holds. Text is on the Lua stack.
-  const char* token_at;
-  lua_Number number;
-  bool boolean;
-  const char* fault;
+  const char* token_at = nullptr;
+  lua_Number number = 0;
+  bool boolean = false;
+  const char* fault = nullptr;
   // Room for a string with escapes, no longer than its text.
   char* scratch;
 };
@@ -51,36 +52,17 @@ Token Fault(Input* in, const char* at, const char* what) {
   return Token::kError;
 }
 
+// Of four digits; -1 if they are none.
 int HexAt(const char* at) {
-  int value = 0;
-  for (int i = 0; i < 4; i++) {
-    const char c = at[i];
-    int digit = 0;
-    if (c >= '0' && c <= '9') digit = c - '0';
-    else if (c >= 'a' && c <= 'f') digit = c - 'a' + 10;
-    else if (c >= 'A' && c <= 'F') digit = c - 'A' + 10;
-    else return -1;
-    value = value * 16 + digit;
-  }
-  return value;
+  uint16_t value = 0;
+  return std::from_chars(at, at + strnlen(at, 4), value, 16).ptr - at == 4 ? value : -1;
 }
 
 char* PutUtf8(char* out, int code) {
-  if (code < 0x80) {
-    *out++ = static_cast<char>(code);
-  } else if (code < 0x800) {
-    *out++ = static_cast<char>(0xc0 | code >> 6);
-    *out++ = static_cast<char>(0x80 | (code & 0x3f));
-  } else if (code < 0x10000) {
-    *out++ = static_cast<char>(0xe0 | code >> 12);
-    *out++ = static_cast<char>(0x80 | (code >> 6 & 0x3f));
-    *out++ = static_cast<char>(0x80 | (code & 0x3f));
-  } else {
-    *out++ = static_cast<char>(0xf0 | code >> 18);
-    *out++ = static_cast<char>(0x80 | (code >> 12 & 0x3f));
-    *out++ = static_cast<char>(0x80 | (code >> 6 & 0x3f));
-    *out++ = static_cast<char>(0x80 | (code & 0x3f));
-  }
+  constexpr int kLeads[] = {0, 0xc0, 0xe0, 0xf0};
+  int following = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
+  *out++ = static_cast<char>(kLeads[following] | code >> (6 * following));
+  while (following-- > 0) *out++ = static_cast<char>(0x80 | (code >> (6 * following) & 0x3f));
   return out;
 }
 
@@ -100,27 +82,6 @@ bool Unicode(const char** at, char** out) {
   *at = behind;
   *out = PutUtf8(*out, code);
   return true;
-}
-
-char Unescape(char c) {
-  switch (c) {
-    case '"':
-    case '\\':
-    case '/':
-      return c;
-    case 'b':
-      return '\b';
-    case 't':
-      return '\t';
-    case 'n':
-      return '\n';
-    case 'f':
-      return '\f';
-    case 'r':
-      return '\r';
-    default:
-      return 0;
-  }
 }
 
 // Pushes the string; `at` is behind its opening quote.
@@ -146,9 +107,9 @@ Token String(Input* in) {
       if (!Unicode(&at, &out)) return Fault(in, at, "invalid unicode escape code");
       continue;
     }
-    const char plain = Unescape(at[1]);
-    if (plain == 0) return Fault(in, at, "invalid escape code");
-    *out++ = plain;
+    const size_t escape = kEscapeLetters.find(at[1]);
+    if (escape == kEscapeLetters.npos) return Fault(in, at, "invalid escape code");
+    *out++ = kEscapedBytes[escape];
     at += 2;
   }
   lua_pushlstring(in->L, in->scratch, static_cast<size_t>(out - in->scratch));
@@ -197,33 +158,25 @@ Token Word(Input* in) {
 
 Token Next(Input* in) {
   while (*in->at == ' ' || *in->at == '\t' || *in->at == '\n' || *in->at == '\r') in->at++;
-  in->token_at = in->at;
-  switch (*in->at) {
+  in->token_at = in->at++;
+  switch (*in->token_at) {
     case '{':
-      in->at++;
       return Token::kObjectBegin;
     case '}':
-      in->at++;
       return Token::kObjectEnd;
     case '[':
-      in->at++;
       return Token::kArrayBegin;
     case ']':
-      in->at++;
       return Token::kArrayEnd;
     case ',':
-      in->at++;
       return Token::kComma;
     case ':':
-      in->at++;
       return Token::kColon;
     case '"':
-      in->at++;
       return String(in);
-    case '\0':
-      return Token::kEnd;
     default:
-      return Word(in);
+      in->at = in->token_at;
+      return *in->at == '\0' ? Token::kEnd : Word(in);
   }
 }
 
@@ -312,13 +265,8 @@ int DecodeJson(lua_State* L) {
   if (length >= 2 && (text[0] == '\0' || text[1] == '\0')) {
     return luaL_error(L, "JSON parser does not support UTF-16 or UTF-32");
   }
-  Input in = {};
-  in.L = L;
-  in.config = JsonConfigOf(L);
-  in.start = text;
-  in.at = text;
   char small[kSmallBytes];
-  in.scratch = small;
+  Input in = {.L = L, .config = JsonConfigOf(L), .start = text, .at = text, .scratch = small};
   if (length > kSmallBytes && memchr(text, '\\', length) != nullptr) {
     in.scratch = static_cast<char*>(lua_newuserdata(L, length));
   }

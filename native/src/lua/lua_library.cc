@@ -13,6 +13,7 @@
 
 #include "lua/lua_host.h"
 #include "lua/lua_integers.h"
+#include "lua/lua_stack.h"
 
 namespace millrace {
 namespace {
@@ -56,11 +57,9 @@ const char* Spec(lua_State* L, const char* at, char* spec, size_t* length) {
 }
 
 void AddQuoted(lua_State* L, luaL_Buffer* out, int argument) {
-  size_t length = 0;
-  const char* text = luaL_checklstring(L, argument, &length);
+  const std::string_view text = CheckText(L, argument);
   luaL_addchar(out, '"');
-  for (size_t i = 0; i < length; i++) {
-    const char byte = text[i];
+  for (const char byte : text) {
     if (byte == '\r') {
       luaL_addlstring(out, "\\r", 2);
     } else if (byte == '\0') {
@@ -90,26 +89,24 @@ void AddItem(lua_State* L, luaL_Buffer* out, char letter, char* spec, size_t len
   if (AddInteger(L, out, letter, {spec, length}, argument)) return;
   char item[kItemMax];
   int written = 0;
-  const auto finish = [&](const char* letters) { strcpy(spec + length, letters); };
-  const char whole[] = {'l', letter, '\0'};
-  const char plain[] = {letter, '\0'};
+  // Integers are formatted as longs.
+  if (std::string_view("diouxX").find(letter) != std::string_view::npos) spec[length++] = 'l';
+  spec[length] = letter;
+  spec[length + 1] = '\0';
   switch (letter) {
     case 'c':
-      finish(plain);
       written = snprintf(item, sizeof(item), spec, ToInt32(luaL_checknumber(L, argument)));
       // The byte 0 ends what C has formatted.
       written = static_cast<int>(strlen(item));
       break;
     case 'd':
     case 'i':
-      finish(whole);
       written = snprintf(item, sizeof(item), spec, CheckInteger(L, argument));
       break;
     case 'o':
     case 'u':
     case 'x':
     case 'X':
-      finish(whole);
       written = snprintf(item, sizeof(item), spec, ToUint64(luaL_checknumber(L, argument)));
       break;
     case 'e':
@@ -117,7 +114,6 @@ void AddItem(lua_State* L, luaL_Buffer* out, char letter, char* spec, size_t len
     case 'f':
     case 'g':
     case 'G': {
-      finish(plain);
       const lua_Number number = luaL_checknumber(L, argument);
       // LuaJIT keeps no sign of a NaN, and tostring shows none.
       written = snprintf(item, sizeof(item), spec, std::isnan(number) ? std::fabs(number) : number);
@@ -127,7 +123,6 @@ void AddItem(lua_State* L, luaL_Buffer* out, char letter, char* spec, size_t len
       AddQuoted(L, out, argument);
       return;
     case 's': {
-      finish(plain);
       size_t size = 0;
       const char* text = luaL_checklstring(L, argument, &size);
       if (memchr(spec, '.', length) == nullptr && size >= 100) {

@@ -1,9 +1,13 @@
-// Functions of Lua's libraries that LuaJIT has otherwise than Lua 5.1, or than Redis.
+// What LuaJIT lacks of the libraries of Redis' Lua 5.1, or has otherwise.
 #pragma once
 
 #include <lua.hpp>
 
 namespace millrace {
+
+// These push the tables of the libraries `cmsgpack` and `struct`.
+void PushCmsgpack(lua_State* L);
+void PushStruct(lua_State* L);
 
 // string.format
 int Format(lua_State* L);

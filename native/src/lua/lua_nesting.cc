@@ -27,7 +27,7 @@ int Protect(lua_State* L, int arguments, int handler) {
   LuaHost* host = HostOf(L);
   if (IsTooDeep(host)) {
     lua_settop(L, handler);
-    lua_pushlstring(L, kTooDeep, sizeof(kTooDeep) - 1);
+    lua_pushstring(L, kTooDeep);
     return LUA_ERRRUN;
   }
   const int depth = host->depth++;
@@ -58,7 +58,7 @@ int Resume(lua_State* L, lua_State* coroutine, int arguments) {
   }
   if (lua_checkstack(coroutine, arguments) == 0) return luaL_error(L, "too many arguments to resume");
   if (IsTooDeep(host, kDepthMax)) {
-    lua_pushlstring(L, kTooDeep, sizeof(kTooDeep) - 1);
+    lua_pushstring(L, kTooDeep);
     return -1;
   }
   lua_xmove(L, coroutine, arguments);
@@ -110,7 +110,7 @@ int IsLess(lua_State* L) {
 void Enter(lua_State* L) {
   LuaHost* host = HostOf(L);
   if (IsTooDeep(host)) {
-    lua_pushlstring(L, kTooDeep, sizeof(kTooDeep) - 1);
+    lua_pushstring(L, kTooDeep);
     lua_error(L);
   }
   host->depth++;
@@ -122,18 +122,13 @@ void Leave(lua_State* L) { HostOf(L)->depth--; }
 int ProtectedCallOfScript(lua_State* L) {
   luaL_checkany(L, 1);
   const int status = Protect(L, lua_gettop(L) - 1, 0);
-  if (status == 0) {
-    lua_pushboolean(L, 1);
-    lua_insert(L, 1);
-    return lua_gettop(L);
-  }
-  if (lua_istable(L, -1)) {
+  if (status != 0 && lua_istable(L, -1)) {
     lua_pushliteral(L, "err");
     lua_rawget(L, -2);
     // What else the member holds, nothing mostly, comes as a third value.
     if (lua_isstring(L, -1)) lua_remove(L, -2);
   }
-  lua_pushboolean(L, 0);
+  lua_pushboolean(L, status == 0);
   lua_insert(L, 1);
   return lua_gettop(L);
 }

@@ -4,10 +4,14 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 
 #include <lua.hpp>
 
 namespace millrace {
+
+// Counts the keys of the table on the top and finds the highest. -1 unless all are whole numbers from 1 to 2^53.
+int64_t CountIndexes(lua_State* L, int64_t* highest);
 
 // The keys of one table, at most one of these at work per table.
 class MemberOrder {
@@ -22,7 +26,6 @@ class MemberOrder {
   struct Key;
   void Collect(lua_State* L);
   void Arrange();
-  static bool Before(const Key& a, const Key& b);
 
   int table_;
   size_t count_ = 0;

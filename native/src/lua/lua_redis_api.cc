@@ -26,17 +26,16 @@ int RaiseText(lua_State* L, const char* text) {
 // Writes an argument that is not interned; returns its length, or kNoArgument when it is neither string nor number.
 [[gnu::noinline]] size_t WireUnknown(lua_State* L, LuaHost* host, int index, bool may_intern) {
   char digits[64];
-  const char* bytes = digits;
-  size_t length = 0;
+  std::string_view text;
   const int type = lua_type(L, index);
-  if (type == LUA_TSTRING) bytes = lua_tolstring(L, index, &length);
-  else if (type == LUA_TNUMBER) length = FormatNumber(lua_tonumber(L, index), digits);
+  if (type == LUA_TSTRING) text = TextAt(L, index);
+  else if (type == LUA_TNUMBER) text = {digits, FormatNumber(lua_tonumber(L, index), digits)};
   else return kNoArgument;
   const size_t from = host->wire_used;
-  WireBulk(L, host, bytes, length);
-  if (type != LUA_TSTRING || !may_intern) return length;
-  host->intern_table.Note(L, index, length, host->wire + from, host->wire_used - from, host->control->known);
-  return length;
+  WireBulk(L, host, text);
+  if (type != LUA_TSTRING || !may_intern) return text.size();
+  host->intern_table.Note(L, index, text.size(), host->wire + from, host->wire_used - from, host->control->known);
+  return text.size();
 }
 
 // Writes the arguments of the running C function from `first` on. False when one is neither string nor number.
@@ -217,11 +216,9 @@ struct Registration {
 const char* NamedArguments(lua_State* L, Registration* found) {
   lua_pushnil(L);
   while (lua_next(L, 1) != 0) {
-    const char* key = lua_type(L, -2) == LUA_TSTRING ? lua_tostring(L, -2) : "";
+    if (lua_type(L, -2) != LUA_TSTRING) return "named argument key given to redis.register_function is not a string";
+    const char* key = lua_tostring(L, -2);
     const int value = lua_gettop(L);
-    if (lua_type(L, -2) != LUA_TSTRING) {
-      return "named argument key given to redis.register_function is not a string";
-    }
     if (strcmp(key, "function_name") == 0) {
       if (lua_isstring(L, value) == 0) {
         return "function_name argument given to redis.register_function must be a string";
@@ -279,10 +276,7 @@ int Register(lua_State* L) {
   lua_tostring(L, -1);
   lua_pushvalue(L, found.callback);
   lua_pushinteger(L, luaL_ref(L, LUA_REGISTRYINDEX));
-  lua_pushboolean(L, 0);
-  if (found.description == 0) lua_pushliteral(L, "0");
-  else lua_pushliteral(L, "1");
-  lua_replace(L, -2);
+  lua_pushstring(L, found.description == 0 ? "0" : "1");
   if (found.description == 0) lua_pushliteral(L, "");
   else lua_pushvalue(L, found.description);
   lua_tostring(L, -1);
@@ -299,60 +293,17 @@ int Register(lua_State* L) {
   return PushAnswer(L, host, kServiceRegister) ? lua_error(L) : 0;
 }
 
-int UnknownMember(lua_State* L) {
-  const char* name = lua_tostring(L, 2);
-  return luaL_error(L, "Script attempted to access nonexistent global variable '%s'", name == nullptr ? "?" : name);
-}
-
-struct Function {
-  const char* name;
-  lua_CFunction function;
-};
-
-constexpr Function kFunctions[] = {{"call", Call},
-                                   {"pcall", ProtectedCall},
-                                   {"error_reply", ErrorReply},
-                                   {"status_reply", StatusReply},
-                                   {"sha1hex", Sha1Hex},
-                                   {"log", Log},
-                                   {"setresp", SetProtocol},
-                                   {"acl_check_cmd", AclCheck},
-                                   {"replicate_commands", ReplicateCommands},
-                                   {"set_repl", SetReplication},
-                                   {"breakpoint", Breakpoint},
-                                   {"debug", Debug}};
-
-struct Constant {
-  const char* name;
-  int value;
-};
-
-constexpr Constant kLevels[] = {{"LOG_DEBUG", 0}, {"LOG_VERBOSE", 1}, {"LOG_NOTICE", 2}, {"LOG_WARNING", 3}};
-constexpr Constant kReplication[] = {
-    {"REPL_NONE", 0}, {"REPL_AOF", 1}, {"REPL_SLAVE", 2}, {"REPL_REPLICA", 2}, {"REPL_ALL", 3}};
-
-template <size_t N>
-void SetConstants(lua_State* L, const Constant (&constants)[N]) {
-  for (const Constant& constant : constants) {
-    lua_pushinteger(L, constant.value);
-    lua_setfield(L, -2, constant.name);
-  }
-}
-
-void SetVersion(lua_State* L) {
+// What both scripts and the code of a library have.
+void SetLogAndVersion(lua_State* L) {
   const int version = HostOf(L)->version;
+  SetField(L, "log", Log);
+  SetField(L, "LOG_DEBUG", 0);
+  SetField(L, "LOG_VERBOSE", 1);
+  SetField(L, "LOG_NOTICE", 2);
+  SetField(L, "LOG_WARNING", 3);
   lua_pushfstring(L, "%d.%d.%d", version >> 16, (version >> 8) & 0xff, version & 0xff);
   lua_setfield(L, -2, "REDIS_VERSION");
-  lua_pushinteger(L, version);
-  lua_setfield(L, -2, "REDIS_VERSION_NUM");
-}
-
-// Gives the table on the top a metatable that refuses unknown names.
-void RefuseUnknown(lua_State* L) {
-  lua_createtable(L, 0, 1);
-  lua_pushcfunction(L, UnknownMember);
-  lua_setfield(L, -2, "__index");
-  lua_setmetatable(L, -2);
+  SetField(L, "REDIS_VERSION_NUM", version);
 }
 
 }  // namespace
@@ -365,25 +316,31 @@ void PushError(lua_State* L, const char* text) {
 
 void PushRedisApi(lua_State* L) {
   lua_newtable(L);
-  for (const Function& function : kFunctions) {
-    lua_pushcfunction(L, function.function);
-    lua_setfield(L, -2, function.name);
-  }
-  SetConstants(L, kLevels);
-  SetConstants(L, kReplication);
-  SetVersion(L);
+  SetField(L, "call", Call);
+  SetField(L, "pcall", ProtectedCall);
+  SetField(L, "error_reply", ErrorReply);
+  SetField(L, "status_reply", StatusReply);
+  SetField(L, "sha1hex", Sha1Hex);
+  SetField(L, "setresp", SetProtocol);
+  SetField(L, "acl_check_cmd", AclCheck);
+  SetField(L, "replicate_commands", ReplicateCommands);
+  SetField(L, "set_repl", SetReplication);
+  SetField(L, "breakpoint", Breakpoint);
+  SetField(L, "debug", Debug);
+  SetField(L, "REPL_NONE", 0);
+  SetField(L, "REPL_AOF", 1);
+  SetField(L, "REPL_SLAVE", 2);
+  SetField(L, "REPL_REPLICA", 2);
+  SetField(L, "REPL_ALL", 3);
+  SetLogAndVersion(L);
 }
 
 void PushLibraryEnvironment(lua_State* L) {
   lua_newtable(L);
   for (const ApiName& api : kApiNames) {
     lua_newtable(L);
-    lua_pushcfunction(L, Register);
-    lua_setfield(L, -2, "register_function");
-    lua_pushcfunction(L, Log);
-    lua_setfield(L, -2, "log");
-    SetConstants(L, kLevels);
-    SetVersion(L);
+    SetField(L, "register_function", Register);
+    SetLogAndVersion(L);
     if (api.is_valkey) SetValkeyVersion(L);
     RefuseUnknown(L);
     Protect(L);
@@ -412,17 +369,13 @@ int ErrorHandler(lua_State* L) {
   for (int level = 1; level <= 2; level++) {
     if (lua_getstack(L, level, &where) == 0 || lua_getinfo(L, "Sl", &where) == 0) break;
     if (strcmp(where.what, "C") == 0) continue;
-    lua_pushstring(L, where.source);
-    lua_setfield(L, 1, "source");
-    lua_pushinteger(L, where.currentline);
-    lua_setfield(L, 1, "line");
+    SetField(L, "source", where.source);
+    SetField(L, "line", where.currentline);
     return 1;
   }
   // The place was lost in a tail call.
-  lua_pushstring(L, HostOf(L)->chunk_name);
-  lua_setfield(L, 1, "source");
-  lua_pushinteger(L, 1);
-  lua_setfield(L, 1, "line");
+  SetField(L, "source", HostOf(L)->chunk_name);
+  SetField(L, "line", 1);
   return 1;
 }
 

@@ -1,7 +1,7 @@
 // The `redis` table of scripts, and the one that library code sees while its functions are declared.
 #pragma once
 
-#include <lua.hpp>
+#include "lua/lua_stack.h"
 
 namespace millrace {
 
@@ -14,12 +14,9 @@ inline constexpr ApiName kApiNames[] = {{"redis", false}, {"server", true}};
 
 // Adds Valkey's own constants to the table on the top. `redis` lacks them, because scripts detect Valkey by them.
 inline void SetValkeyVersion(lua_State* L) {
-  lua_pushliteral(L, "millrace");
-  lua_setfield(L, -2, "SERVER_NAME");
-  lua_pushliteral(L, "9.1.0");
-  lua_setfield(L, -2, "VALKEY_VERSION");
-  lua_pushinteger(L, 0x090100);
-  lua_setfield(L, -2, "VALKEY_VERSION_NUM");
+  SetField(L, "SERVER_NAME", "millrace");
+  SetField(L, "VALKEY_VERSION", "9.1.0");
+  SetField(L, "VALKEY_VERSION_NUM", 0x090100);
 }
 
 // Pushes the table of functions for running scripts.

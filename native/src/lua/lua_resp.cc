@@ -9,6 +9,7 @@
 
 #include "lua/lua_integers.h"
 #include "lua/lua_order.h"
+#include "lua/lua_stack.h"
 
 namespace millrace {
 namespace {
@@ -19,12 +20,11 @@ struct Cursor {
 };
 
 // The line at the cursor without its end; the cursor moves behind it.
-bool Line(Cursor& cursor, const char** text, size_t* length) {
+bool Line(Cursor& cursor, std::string_view* text) {
   const void* cr = memchr(cursor.at, '\r', static_cast<size_t>(cursor.end - cursor.at));
   const uint8_t* stop = static_cast<const uint8_t*>(cr);
   if (stop == nullptr || stop + 1 >= cursor.end) return false;
-  *text = reinterpret_cast<const char*>(cursor.at);
-  *length = static_cast<size_t>(stop - cursor.at);
+  *text = {reinterpret_cast<const char*>(cursor.at), static_cast<size_t>(stop - cursor.at)};
   cursor.at = stop + 2;
   return true;
 }
@@ -39,12 +39,6 @@ bool Integer(Cursor& cursor, int64_t* value) {
   cursor.at = at + 2;
   *value = static_cast<int64_t>(negative ? 0 - sum : sum);
   return true;
-}
-
-void PushTableWith(lua_State* L, const char* field, const char* text, size_t length) {
-  lua_createtable(L, 0, 1);
-  lua_pushlstring(L, text, length);
-  lua_setfield(L, -2, field);
 }
 
 bool Push(lua_State* L, Cursor& cursor);
@@ -101,25 +95,22 @@ bool PushVerbatim(lua_State* L, Cursor& cursor) {
   const char* text = reinterpret_cast<const char*>(cursor.at);
   lua_createtable(L, 0, 1);
   lua_createtable(L, 0, 2);
-  lua_pushlstring(L, text + 4, static_cast<size_t>(length - 4));
-  lua_setfield(L, -2, "string");
-  lua_pushlstring(L, text, 3);
-  lua_setfield(L, -2, "format");
+  SetField(L, "string", std::string_view(text + 4, text + length));
+  SetField(L, "format", std::string_view(text, 3));
   lua_setfield(L, -2, "verbatim_string");
   cursor.at += length + 2;
   return true;
 }
 
 bool PushLine(lua_State* L, Cursor& cursor, uint8_t type) {
-  const char* text = nullptr;
-  size_t length = 0;
-  if (!Line(cursor, &text, &length)) return false;
+  std::string_view text;
+  if (!Line(cursor, &text)) return false;
   switch (type) {
     case '+':
-      PushTableWith(L, "ok", text, length);
+      PushTableWith(L, "ok", text);
       return true;
     case '-':
-      PushTableWith(L, "err", text, length);
+      PushTableWith(L, "err", text);
       lua_pushboolean(L, 1);
       lua_setfield(L, -2, "ignore_error_stats_update");
       return true;
@@ -127,16 +118,14 @@ bool PushLine(lua_State* L, Cursor& cursor, uint8_t type) {
       lua_pushnil(L);
       return true;
     case '#':
-      lua_pushboolean(L, length > 0 && text[0] == 't');
+      lua_pushboolean(L, text.starts_with('t'));
       return true;
     case '(':
-      PushTableWith(L, "big_number", text, length);
+      PushTableWith(L, "big_number", text);
       return true;
     case ',':
-      lua_createtable(L, 0, 1);
       // The line is ended by CR LF, which stops the conversion.
-      lua_pushnumber(L, strtod(text, nullptr));
-      lua_setfield(L, -2, "double");
+      PushTableWith(L, "double", strtod(text.data(), nullptr));
       return true;
     default:
       return false;
@@ -187,30 +176,28 @@ inline __attribute__((always_inline)) bool PushInPlace(lua_State* L, Cursor& cur
 
 bool Push(lua_State* L, Cursor& cursor) { return PushInPlace(L, cursor); }
 
-void WireText(lua_State* L, LuaHost* host, const char* text) { WireBytes(L, host, text, strlen(text)); }
-
-void WireNull(lua_State* L, LuaHost* host) { WireText(L, host, host->client_protocol == 2 ? "$-1\r\n" : "_\r\n"); }
+void WireNull(lua_State* L, LuaHost* host) { WireBytes(L, host, host->client_protocol == 2 ? "$-1\r\n" : "_\r\n"); }
 
 void WireBoolean(lua_State* L, LuaHost* host, bool value) {
   if (host->script_protocol == 2) {
-    if (value) WireText(L, host, ":1\r\n");
+    if (value) WireBytes(L, host, ":1\r\n");
     else WireNull(L, host);
   } else if (host->client_protocol == 2) {
-    WireText(L, host, value ? ":1\r\n" : ":0\r\n");
+    WireBytes(L, host, value ? ":1\r\n" : ":0\r\n");
   } else {
-    WireText(L, host, value ? "#t\r\n" : "#f\r\n");
+    WireBytes(L, host, value ? "#t\r\n" : "#f\r\n");
   }
 }
 
 // A line of its own: what would end it becomes a blank.
-void WireLine(lua_State* L, LuaHost* host, const char* prefix, const char* text, size_t length) {
-  WireText(L, host, prefix);
+void WireLine(lua_State* L, LuaHost* host, const char* prefix, std::string_view text) {
+  WireBytes(L, host, prefix);
   const size_t from = host->wire_used;
-  WireBytes(L, host, text, length);
+  WireBytes(L, host, text);
   for (size_t i = from; i < host->wire_used; i++) {
     if (host->wire[i] == '\r' || host->wire[i] == '\n') host->wire[i] = ' ';
   }
-  WireText(L, host, "\r\n");
+  WireBytes(L, host, "\r\n");
 }
 
 void WireDouble(lua_State* L, LuaHost* host, lua_Number number) {
@@ -219,8 +206,8 @@ void WireDouble(lua_State* L, LuaHost* host, lua_Number number) {
   if (std::isnan(number)) length = static_cast<size_t>(snprintf(text, sizeof(text), "nan"));
   else if (number == 0) length = static_cast<size_t>(snprintf(text, sizeof(text), "%g", number));
   else length = FormatNumber(number, text);
-  if (host->client_protocol == 2) WireBulk(L, host, text, length);
-  else WireLine(L, host, ",", text, length);
+  if (host->client_protocol == 2) WireBulk(L, host, {text, length});
+  else WireLine(L, host, ",", {text, length});
 }
 
 // Pushes the table's own member and says whether it has that type; pops it otherwise.
@@ -251,8 +238,7 @@ void WireMap(lua_State* L, LuaHost* host, bool pairs) {
 
 bool WireVerbatim(lua_State* L, LuaHost* host) {
   if (!Member(L, "string", LUA_TSTRING)) return false;
-  size_t length = 0;
-  const char* text = lua_tolstring(L, -1, &length);
+  const std::string_view text = TextAt(L, -1);
   lua_pushliteral(L, "format");
   lua_rawget(L, -3);
   const char* format = lua_tostring(L, -1);
@@ -261,15 +247,15 @@ bool WireVerbatim(lua_State* L, LuaHost* host) {
     return false;
   }
   if (host->client_protocol == 2) {
-    WireBulk(L, host, text, length);
+    WireBulk(L, host, text);
   } else {
     char three[3] = {' ', ' ', ' '};
     for (int i = 0; i < 3 && format[i] != '\0'; i++) three[i] = format[i];
-    WireHeader(L, host, '=', static_cast<int64_t>(length + 4));
-    WireBytes(L, host, three, 3);
-    WireText(L, host, ":");
-    WireBytes(L, host, text, length);
-    WireText(L, host, "\r\n");
+    WireHeader(L, host, '=', std::ssize(text) + 4);
+    WireBytes(L, host, {three, 3});
+    WireBytes(L, host, ":");
+    WireBytes(L, host, text);
+    WireBytes(L, host, "\r\n");
   }
   lua_pop(L, 2);
   return true;
@@ -301,13 +287,10 @@ void WireArray(lua_State* L, LuaHost* host) {
 
 // Writes the table on the top if it is one of those that stand for something else; they hold one member of that name.
 bool WireSpecial(lua_State* L, LuaHost* host) {
-  size_t length = 0;
   if (Member(L, "err", LUA_TSTRING)) {
-    const char* text = lua_tostring(L, -1);
-    WireLine(L, host, "-", text, strlen(text));
+    WireLine(L, host, "-", lua_tostring(L, -1));
   } else if (Member(L, "ok", LUA_TSTRING)) {
-    const char* text = lua_tostring(L, -1);
-    WireLine(L, host, "+", text, strlen(text));
+    WireLine(L, host, "+", lua_tostring(L, -1));
   } else if (Member(L, "double", LUA_TNUMBER)) {
     WireDouble(L, host, lua_tonumber(L, -1));
   } else if (Member(L, "map", LUA_TTABLE)) {
@@ -315,9 +298,9 @@ bool WireSpecial(lua_State* L, LuaHost* host) {
   } else if (Member(L, "set", LUA_TTABLE)) {
     WireMap(L, host, false);
   } else if (Member(L, "big_number", LUA_TSTRING)) {
-    const char* text = lua_tolstring(L, -1, &length);
-    if (host->client_protocol == 2) WireHeader(L, host, '$', static_cast<int64_t>(length));
-    WireLine(L, host, host->client_protocol == 2 ? "" : "(", text, length);
+    const std::string_view text = TextAt(L, -1);
+    if (host->client_protocol == 2) WireHeader(L, host, '$', std::ssize(text));
+    WireLine(L, host, host->client_protocol == 2 ? "" : "(", text);
   } else if (Member(L, "verbatim_string", LUA_TTABLE)) {
     if (!WireVerbatim(L, host)) {
       lua_pop(L, 1);
@@ -343,18 +326,15 @@ bool IsShortList(lua_State* L) {
 }
 
 void WireTable(lua_State* L, LuaHost* host) {
-  if (lua_checkstack(L, 8) == 0) WireText(L, host, "-ERR reached lua stack limit\r\n");
+  if (lua_checkstack(L, 8) == 0) WireBytes(L, host, "-ERR reached lua stack limit\r\n");
   else if (IsShortList(L) || !WireSpecial(L, host)) WireArray(L, host);
 }
 
 inline void WireValue(lua_State* L, LuaHost* host, int type) {
-  size_t length = 0;
   switch (type) {
-    case LUA_TSTRING: {
-      const char* text = lua_tolstring(L, -1, &length);
-      WireBulk(L, host, text, length);
+    case LUA_TSTRING:
+      WireBulk(L, host, TextAt(L, -1));
       break;
-    }
     case LUA_TBOOLEAN:
       WireBoolean(L, host, lua_toboolean(L, -1) != 0);
       break;

@@ -1,10 +1,5 @@
 #include "lua/lua_sandbox.h"
 
-#include <cstdint>
-#include <cstring>
-
-#include "lua/lua_cjson.h"
-#include "lua/lua_cmsgpack.h"
 #include "lua/lua_constructors.h"
 #include "lua/lua_host.h"
 #include "lua/lua_integers.h"
@@ -13,7 +8,7 @@
 #include "lua/lua_nesting.h"
 #include "lua/lua_redis_api.h"
 #include "lua/lua_source.h"
-#include "lua/lua_struct.h"
+#include "lua/lua_stack.h"
 
 namespace millrace {
 namespace {
@@ -22,14 +17,10 @@ constexpr char kReadOnly[] = "Attempt to modify a readonly table";
 // Its address is the key under which a proxy's metatable keeps the real table.
 char real_table_key;
 
-int RaiseReadOnly(lua_State* L) {
-  lua_pushlstring(L, kReadOnly, sizeof(kReadOnly) - 1);
-  return lua_error(L);
-}
-
 void RefuseProxy(lua_State* L, int index) {
   if (!PushReal(L, index)) return;
-  RaiseReadOnly(L);
+  PushValue(L, kReadOnly);
+  lua_error(L);
 }
 
 int NewIndex(lua_State* L) { return luaL_error(L, kReadOnly); }
@@ -134,14 +125,17 @@ int ForEach(lua_State* L) {
   return CallDeeper(L);
 }
 
-int LoadString(lua_State* L) {
-  size_t length = 0;
-  const char* source = luaL_checklstring(L, 1, &length);
-  const char* name = luaL_optstring(L, 2, source);
-  if (CompileText(L, source, length, name) == 0) return 1;
+// Returns the function, or nil and the message.
+int LoadText(lua_State* L, std::string_view source, const char* name) {
+  if (CompileText(L, source, name) == 0) return 1;
   lua_pushnil(L);
   lua_insert(L, -2);
   return 2;
+}
+
+int LoadString(lua_State* L) {
+  const std::string_view source = CheckText(L, 1);
+  return LoadText(L, source, luaL_optstring(L, 2, source.data()));
 }
 
 // load(function [, name]): the strings that the function returns, until nil or an empty one.
@@ -172,44 +166,36 @@ int Load(lua_State* L) {
     luaL_addvalue(&whole);
   }
   luaL_pushresult(&whole);
-  size_t length = 0;
-  const char* source = lua_tolstring(L, -1, &length);
-  if (CompileText(L, source, length, name) == 0) return 1;
-  lua_pushnil(L);
-  lua_insert(L, -2);
-  return 2;
+  return LoadText(L, TextAt(L, -1), name);
 }
 
 // Pushes the function that getfenv or setfenv is about: the first argument, or the one at that level of the stack.
-void PushFunctionAt(lua_State* L) {
-  if (lua_isfunction(L, 1)) return lua_pushvalue(L, 1);
-  const int level = lua_isnoneornil(L, 1) ? 1 : CheckInt(L, 1);
-  luaL_argcheck(L, level >= 0, 1, "level must be non-negative");
-  lua_Debug where;
-  if (level == 0 || lua_getstack(L, level, &where) == 0) {
-    luaL_argerror(L, 1, "invalid level");
-    return;
+// False if that is no Lua function, or if the level is 0, which stands for the thread.
+bool PushFunctionAt(lua_State* L) {
+  if (lua_type(L, 1) == LUA_TNUMBER && lua_tonumber(L, 1) == 0) return false;
+  if (lua_isfunction(L, 1)) {
+    lua_pushvalue(L, 1);
+  } else {
+    const int level = OptInt(L, 1, 1);
+    luaL_argcheck(L, level >= 0, 1, "level must be non-negative");
+    lua_Debug where;
+    luaL_argcheck(L, level != 0 && lua_getstack(L, level, &where) != 0, 1, "invalid level");
+    lua_getinfo(L, "f", &where);
   }
-  lua_getinfo(L, "f", &where);
+  return lua_iscfunction(L, -1) == 0;
 }
 
 // Functions in C have the interpreter's own globals, which no script may see: they say that they have ours.
 int GetEnvironment(lua_State* L) {
-  const bool thread = lua_type(L, 1) == LUA_TNUMBER && lua_tonumber(L, 1) == 0;
-  if (!thread) PushFunctionAt(L);
-  if (thread || lua_iscfunction(L, -1) != 0) lua_pushvalue(L, LUA_GLOBALSINDEX);
-  else lua_getfenv(L, -1);
+  if (PushFunctionAt(L)) lua_getfenv(L, -1);
+  else lua_pushvalue(L, LUA_GLOBALSINDEX);
   return 1;
 }
 
 int SetEnvironment(lua_State* L) {
   luaL_checktype(L, 2, LUA_TTABLE);
   // The environment of the thread would outlive the script.
-  const bool thread = lua_type(L, 1) == LUA_TNUMBER && lua_tonumber(L, 1) == 0;
-  if (!thread) PushFunctionAt(L);
-  if (thread || lua_iscfunction(L, -1) != 0) {
-    return luaL_error(L, "'setfenv' cannot change environment of given object");
-  }
+  if (!PushFunctionAt(L)) return luaL_error(L, "'setfenv' cannot change environment of given object");
   lua_pushvalue(L, 2);
   lua_setfenv(L, -2);
   return 1;
@@ -246,8 +232,9 @@ void PickLibrary(lua_State* L, int all, const char* library, const char* const (
   lua_remove(L, -2);
 }
 
-void SetFunction(lua_State* L, const char* name, lua_CFunction function) {
-  lua_pushcfunction(L, function);
+// Pops the table on the top, and makes a proxy of it that field of the table below.
+void SetProtected(lua_State* L, const char* name) {
+  Protect(L);
   lua_setfield(L, -2, name);
 }
 
@@ -285,12 +272,12 @@ void OpenLibrary(lua_State* L, const char* name, lua_CFunction open) {
   lua_call(L, 1, 0);
 }
 
-void AddStrings(lua_State* L, int all, int globals) {
+void AddStrings(lua_State* L, int all) {
   PickLibrary(L, all, LUA_STRLIBNAME, kStrings);
   PushBounded(L, all, LUA_STRLIBNAME, "gsub");
   lua_setfield(L, -2, "gsub");
-  SetFunction(L, "format", Format);
-  SetFunction(L, "sub", Substring);
+  SetField(L, "format", Format);
+  SetField(L, "sub", Substring);
   Wrap(L, "rep", Repeat);
   lua_getfield(L, -1, "gmatch");
   lua_setfield(L, -2, "gfind");
@@ -302,39 +289,34 @@ void AddStrings(lua_State* L, int all, int globals) {
   lua_setfield(L, -2, "__index");
   lua_newtable(L);
   lua_pushvalue(L, -4);
-  Protect(L);
-  lua_setfield(L, -2, "__index");
-  Protect(L);
-  lua_setfield(L, -2, "__metatable");
+  SetProtected(L, "__index");
+  SetProtected(L, "__metatable");
   lua_pop(L, 2);
-  Protect(L);
-  lua_setfield(L, globals, LUA_STRLIBNAME);
+  SetProtected(L, LUA_STRLIBNAME);
 }
 
-void AddTables(lua_State* L, int all, int globals) {
+void AddTables(lua_State* L, int all) {
   PickLibrary(L, all, LUA_TABLIBNAME, kTables);
-  SetFunction(L, "insert", TableInsert);
-  SetFunction(L, "setn", TableSetN);
+  SetField(L, "insert", TableInsert);
+  SetField(L, "setn", TableSetN);
   Wrap(L, "foreach", ForEach);
   Wrap(L, "foreachi", CallDeeper);
   PushBounded(L, all, LUA_TABLIBNAME, "sort");
   lua_setfield(L, -2, "sort");
-  Protect(L);
-  lua_setfield(L, globals, LUA_TABLIBNAME);
+  SetProtected(L, LUA_TABLIBNAME);
 }
 
-void AddMath(lua_State* L, int all, int globals) {
+void AddMath(lua_State* L, int all) {
   PickLibrary(L, all, LUA_MATHLIBNAME, kMath);
   lua_getfield(L, -1, "fmod");
   lua_setfield(L, -2, "mod");
-  SetFunction(L, "log", Logarithm);
-  SetFunction(L, "max", Maximum);
-  SetFunction(L, "min", Minimum);
-  SetFunction(L, "random", Random);
-  SetFunction(L, "randomseed", RandomSeed);
+  SetField(L, "log", Logarithm);
+  SetField(L, "max", Maximum);
+  SetField(L, "min", Minimum);
+  SetField(L, "random", Random);
+  SetField(L, "randomseed", RandomSeed);
   SeedRandom(L);
-  Protect(L);
-  lua_setfield(L, globals, LUA_MATHLIBNAME);
+  SetProtected(L, LUA_MATHLIBNAME);
 }
 
 void AddBase(lua_State* L, int all) {
@@ -342,19 +324,19 @@ void AddBase(lua_State* L, int all) {
   lua_pushcfunction(L, Next);
   lua_pushcclosure(L, Pairs, 2);
   lua_setfield(L, -2, "pairs");
-  SetFunction(L, "next", Next);
-  SetFunction(L, "tonumber", ToNumber);
-  SetFunction(L, "rawset", RawSet);
-  SetFunction(L, "rawget", RawGet);
-  SetFunction(L, "setmetatable", SetMetatable);
-  SetFunction(L, "getmetatable", GetMetatable);
-  SetFunction(L, "loadstring", LoadString);
-  SetFunction(L, "load", Load);
-  SetFunction(L, "pcall", ProtectedCallOfScript);
-  SetFunction(L, "xpcall", HandledCallOfScript);
+  SetField(L, "next", Next);
+  SetField(L, "tonumber", ToNumber);
+  SetField(L, "rawset", RawSet);
+  SetField(L, "rawget", RawGet);
+  SetField(L, "setmetatable", SetMetatable);
+  SetField(L, "getmetatable", GetMetatable);
+  SetField(L, "loadstring", LoadString);
+  SetField(L, "load", Load);
+  SetField(L, "pcall", ProtectedCallOfScript);
+  SetField(L, "xpcall", HandledCallOfScript);
   if (!HostOf(L)->deprecated) return;
-  SetFunction(L, "getfenv", GetEnvironment);
-  SetFunction(L, "setfenv", SetEnvironment);
+  SetField(L, "getfenv", GetEnvironment);
+  SetField(L, "setfenv", SetEnvironment);
   lua_getfield(L, all, "newproxy");
   lua_setfield(L, -2, "newproxy");
 }
@@ -376,8 +358,7 @@ void Protect(lua_State* L) {
   lua_createtable(L, 0, 4);
   lua_pushvalue(L, -3);
   lua_setfield(L, -2, "__index");
-  lua_pushcfunction(L, NewIndex);
-  lua_setfield(L, -2, "__newindex");
+  SetField(L, "__newindex", NewIndex);
   lua_pushboolean(L, 0);
   lua_setfield(L, -2, "__metatable");
   lua_pushlightuserdata(L, &real_table_key);
@@ -387,26 +368,34 @@ void Protect(lua_State* L) {
   lua_remove(L, -2);
 }
 
-int CompileText(lua_State* L, const char* source, size_t length, const char* chunk_name) {
-  size_t adapted_length = 0;
-  const char* adapted = AdaptSource(L, source, length, &adapted_length);
-  int status = luaL_loadbufferx(L, adapted, adapted_length, chunk_name, "t");
-  if (status == LUA_ERRSYNTAX && adapted != source) {
+void RefuseUnknown(lua_State* L) {
+  PushTableWith(L, "__index", UnknownGlobal);
+  lua_setmetatable(L, -2);
+}
+
+int CompileText(lua_State* L, std::string_view source, const char* chunk_name) {
+  const auto load = [&](std::string_view text) {
+    return luaL_loadbufferx(L, text.data(), text.size(), chunk_name, "t");
+  };
+  const std::string_view adapted = AdaptSource(L, source);
+  const bool is_adapted = adapted.data() != source.data();
+  int status = load(adapted);
+  if (status == LUA_ERRSYNTAX && is_adapted) {
     // The message must quote the text as it was written, unless only the adapted one is wrong.
-    status = luaL_loadbufferx(L, source, length, chunk_name, "t");
+    status = load(source);
     lua_remove(L, status == 0 ? -1 : -2);
     status = LUA_ERRSYNTAX;
   }
   if (status == 0) {
-    const std::string rewritten = RewriteConstructors({adapted, adapted_length});
+    const std::string rewritten = RewriteConstructors(adapted);
     if (!rewritten.empty()) {
       // If the rewrite exceeds one of the compiler's limits, the script runs without it.
-      status = luaL_loadbufferx(L, rewritten.data(), rewritten.size(), chunk_name, "t");
+      status = load(rewritten);
       lua_remove(L, status == LUA_ERRSYNTAX ? -1 : -2);
       if (status == LUA_ERRSYNTAX) status = 0;
     }
   }
-  if (adapted != source) lua_remove(L, -2);
+  if (is_adapted) lua_remove(L, -2);
   return status;
 }
 
@@ -422,46 +411,36 @@ void OpenSandbox(lua_State* L) {
   Pick(L, all, kGlobals);
   const int globals = lua_gettop(L);
   AddBase(L, all);
-  AddStrings(L, all, globals);
-  AddTables(L, all, globals);
-  AddMath(L, all, globals);
+  AddStrings(L, all);
+  AddTables(L, all);
+  AddMath(L, all);
   PickLibrary(L, all, LUA_BITLIBNAME, kBits);
   lua_getfield(L, -1, "tobit");
   lua_pushcclosure(L, ToHex, 1);
   lua_setfield(L, -2, "tohex");
-  Protect(L);
-  lua_setfield(L, globals, LUA_BITLIBNAME);
+  SetProtected(L, LUA_BITLIBNAME);
   PickLibrary(L, all, LUA_COLIBNAME, kCoroutines);
-  SetFunction(L, "create", CreateCoroutine);
-  SetFunction(L, "resume", ResumeCoroutine);
-  SetFunction(L, "wrap", WrapCoroutine);
-  Protect(L);
-  lua_setfield(L, globals, LUA_COLIBNAME);
+  SetField(L, "create", CreateCoroutine);
+  SetField(L, "resume", ResumeCoroutine);
+  SetField(L, "wrap", WrapCoroutine);
+  SetProtected(L, LUA_COLIBNAME);
   lua_newtable(L);
-  SetFunction(L, "clock", Clock);
-  Protect(L);
-  lua_setfield(L, globals, LUA_OSLIBNAME);
+  SetField(L, "clock", Clock);
+  SetProtected(L, LUA_OSLIBNAME);
   for (const ApiName& api : kApiNames) {
     PushRedisApi(L);
     if (api.is_valkey) SetValkeyVersion(L);
-    Protect(L);
-    lua_setfield(L, globals, api.global);
+    SetProtected(L, api.global);
   }
   HostOf(L)->json = PushCjson(L);
-  Protect(L);
-  lua_setfield(L, globals, "cjson");
+  SetProtected(L, "cjson");
   PushCmsgpack(L);
-  Protect(L);
-  lua_setfield(L, globals, "cmsgpack");
+  SetProtected(L, "cmsgpack");
   PushStruct(L);
-  Protect(L);
-  lua_setfield(L, globals, "struct");
+  SetProtected(L, "struct");
 
   // Names that are not there are an error, found after the proxy has looked into the real table.
-  lua_createtable(L, 0, 1);
-  lua_pushcfunction(L, UnknownGlobal);
-  lua_setfield(L, -2, "__index");
-  lua_setmetatable(L, globals);
+  RefuseUnknown(L);
   lua_pushvalue(L, globals);
   HostOf(L)->globals_ref = luaL_ref(L, LUA_REGISTRYINDEX);
   lua_pushvalue(L, globals);
@@ -469,8 +448,7 @@ void OpenSandbox(lua_State* L) {
   // getmetatable(_G) shows one, in Redis too; it cannot be changed either.
   lua_getmetatable(L, -1);
   lua_getmetatable(L, globals);
-  Protect(L);
-  lua_setfield(L, -2, "__metatable");
+  SetProtected(L, "__metatable");
   lua_pop(L, 1);
   lua_pushvalue(L, -1);
   lua_setfield(L, globals, "_G");

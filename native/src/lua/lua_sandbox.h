@@ -4,6 +4,8 @@
 // the real one and refuses writes. The functions that would get around that (rawset, next, table.insert, …) are ours.
 #pragma once
 
+#include <string_view>
+
 #include <lua.hpp>
 
 namespace millrace {
@@ -14,10 +16,13 @@ void OpenSandbox(lua_State* L);
 // Replaces the table on the top by a proxy of it.
 void Protect(lua_State* L);
 
+// Gives the table on the top a metatable that refuses unknown names.
+void RefuseUnknown(lua_State* L);
+
 // Pushes the real table behind the proxy at `index` and returns true; pushes nothing otherwise.
 bool PushReal(lua_State* L, int index);
 
 // Compiles text as Lua 5.1 would read it; the function (or the message) is on the top. Returns 0 or a Lua error code.
-int CompileText(lua_State* L, const char* source, size_t length, const char* chunk_name);
+int CompileText(lua_State* L, std::string_view source, const char* chunk_name);
 
 }  // namespace millrace

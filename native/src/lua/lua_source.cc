@@ -1,14 +1,14 @@
 #include "lua/lua_source.h"
 
+#include <algorithm>
 #include <cstring>
 #include <new>
+#include <string>
 
 namespace millrace {
 namespace {
 
 constexpr int kBlocksMax = 250;
-
-enum class Word { kOther, kOpen, kFunction, kEnd, kUntil, kElse, kElseIf, kReturn };
 
 // A return statement that has not ended.
 struct Return {
@@ -29,28 +29,30 @@ struct Return {
 struct Block {
   bool function = false;
   int brackets = 0;
-  Return statement;
+  Return statement = {};
 };
 
-bool IsNameStart(char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_' || (c & 0x80) != 0; }
 bool IsDigit(char c) { return c >= '0' && c <= '9'; }
 bool IsBlank(char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
 
+bool IsOneOf(std::string_view name, std::initializer_list<std::string_view> words) {
+  return std::ranges::find(words, name) != words.end();
+}
+
 class Adapter {
  public:
-  Adapter(const char* source, size_t length, char* out) : source_(source), length_(length), out_(out) {}
+  Adapter(std::string_view source, char* out) : source_(source), out_(out) {}
 
   bool changed() const { return changed_; }
 
   size_t Run() {
-    while (at_ < length_) Step();
+    while (at_ < source_.size()) Step();
     if (depth_ >= 0) Close(used_);
     return used_;
   }
 
  private:
-  const char* source_;
-  size_t length_;
+  std::string_view source_;
   char* out_;
   size_t at_ = 0;
   size_t used_ = 0;
@@ -61,9 +63,9 @@ class Adapter {
   // Index of the innermost block; -1 once the nesting was too deep or made no sense: returns are left alone then.
   int depth_ = 0;
 
-  char Peek(size_t ahead) const { return at_ + ahead < length_ ? source_[at_ + ahead] : '\0'; }
+  std::string_view Rest() const { return source_.substr(at_); }
   void Copy(size_t count) {
-    memcpy(out_ + used_, source_ + at_, count);
+    memcpy(out_ + used_, source_.data() + at_, count);
     used_ += count;
     at_ += count;
   }
@@ -71,72 +73,45 @@ class Adapter {
   void Step() {
     const char c = source_[at_];
     if (IsBlank(c)) return Copy(1);
-    if (c == '-' && Peek(1) == '-') return Comment();
-    if (IsNameStart(c)) return Name();
+    if (Rest().starts_with("--")) return Comment();
     if (IsDigit(c)) return Number();
+    if (IsNameByte(c)) return Name();
     if (c == '"' || c == '\'') {
       String(c);
-      return Token(0, nullptr, 0);
+      return Token();
     }
-    const size_t level = c == '[' ? LongBracket(at_) : 0;
-    if (level > 0) {
-      Copy(LongEnd(level) - at_);
-      return Token(0, nullptr, 0);
+    if (const size_t length = LongStringLength(Rest()); length > 0) {
+      Copy(length);
+      return Token();
     }
     if (c == ';' && depth_ >= 0 && blocks_[depth_].statement.open && blocks_[depth_].brackets == 0) Close(used_);
     Copy(1);
-    Token(c, nullptr, 0);
-  }
-
-  // 0 when there is no long bracket at `at`, else its level plus one.
-  size_t LongBracket(size_t at) const {
-    size_t end = at + 1;
-    while (end < length_ && source_[end] == '=') end++;
-    return end < length_ && source_[end] == '[' ? end - at : 0;
-  }
-
-  size_t LongEnd(size_t level) const {
-    for (size_t i = at_ + level + 1; i < length_; i++) {
-      if (source_[i] != ']' || i + level >= length_ || source_[i + level] != ']') continue;
-      size_t equals = 1;
-      while (equals < level && source_[i + equals] == '=') equals++;
-      if (equals == level) return i + level + 1;
-    }
-    return length_;
+    Token(c);
   }
 
   void Comment() {
-    if (Peek(2) == '[') {
-      const size_t level = LongBracket(at_ + 2);
-      if (level > 0) {
-        Copy(2);
-        return Copy(LongEnd(level) - at_);
-      }
-    }
-    size_t end = at_;
-    while (end < length_ && source_[end] != '\n') end++;
-    Copy(end - at_);
+    Copy(2);
+    const size_t length = LongStringLength(Rest());
+    Copy(length > 0 ? length : std::min(Rest().find('\n'), Rest().size()));
   }
 
   void Number() {
-    size_t end = at_;
-    while (end < length_ && (IsNameStart(source_[end]) || IsDigit(source_[end]) || source_[end] == '.')) end++;
-    const char last = source_[end - 1];
-    Copy(end - at_);
+    while (at_ < source_.size() && (IsNameByte(source_[at_]) || source_[at_] == '.')) Copy(1);
+    const char last = source_[at_ - 1];
     // LuaJIT's 64-bit and imaginary numbers would bring its foreign function library in. With a letter more they are
     // malformed, as they are in Lua 5.1.
     if (last == 'l' || last == 'L' || last == 'i' || last == 'I') {
       out_[used_++] = 'x';
       changed_ = true;
     }
-    Token(0, nullptr, 0);
+    Token();
   }
 
   void String(char quote) {
     Copy(1);
-    while (at_ < length_ && source_[at_] != '\n') {
+    while (at_ < source_.size() && source_[at_] != '\n') {
       const char c = source_[at_];
-      if (c == '\\' && at_ + 1 < length_) {
+      if (c == '\\' && at_ + 1 < source_.size()) {
         const char next = source_[at_ + 1];
         if (IsDigit(next) || strchr("abfnrtv\\\"'\n\r", next) != nullptr) {
           Copy(2);
@@ -152,50 +127,22 @@ class Adapter {
     }
   }
 
-  static Word WordOf(const char* name, size_t length) {
-    static const struct {
-      const char* name;
-      Word word;
-    } words[] = {
-        {"do", Word::kOpen},     {"then", Word::kOpen},   {"repeat", Word::kOpen},
-        {"end", Word::kEnd},     {"until", Word::kUntil}, {"function", Word::kFunction},
-        {"else", Word::kElse},   {"elseif", Word::kElseIf}, {"return", Word::kReturn},
-    };
-    for (const auto& word : words) {
-      if (strlen(word.name) == length && memcmp(word.name, name, length) == 0) return word.word;
-    }
-    return Word::kOther;
-  }
-
   void Name() {
-    size_t end = at_;
-    while (end < length_ && (IsNameStart(source_[end]) || IsDigit(source_[end]))) end++;
-    const char* name = source_ + at_;
-    const size_t length = end - at_;
-    const Word word = WordOf(name, length);
-    if (depth_ >= 0 && (word == Word::kEnd || word == Word::kUntil || word == Word::kElse || word == Word::kElseIf)) {
-      Close(used_);
-    }
-    Copy(length);
+    const std::string_view rest = Rest();
+    const std::string_view name(rest.begin(), std::ranges::find_if_not(rest, IsNameByte));
+    const bool leaves = IsOneOf(name, {"end", "until", "elseif"});
+    if (depth_ >= 0 && (leaves || name == "else")) Close(used_);
+    Copy(name.size());
     if (depth_ < 0) return;
-    switch (word) {
-      case Word::kOpen:
-        return Enter(false);
-      case Word::kFunction:
-        Token(0, nullptr, 0);
-        return Enter(true);
-      case Word::kEnd:
-      case Word::kUntil:
-      case Word::kElseIf:
-        return Leave();
-      case Word::kElse:
-        token_end_ = used_;
-        return;
-      case Word::kReturn:
-        return BeginReturn();
-      default:
-        return Token(0, name, length);
+    if (leaves) return Leave();
+    if (IsOneOf(name, {"do", "then", "repeat"})) return Enter(false);
+    if (name == "return") return BeginReturn();
+    if (name == "function") {
+      Token();
+      return Enter(true);
     }
+    if (name == "else") token_end_ = used_;
+    else Token(0, name);
   }
 
   void Enter(bool function) {
@@ -204,14 +151,13 @@ class Adapter {
       depth_ = -1;
       return;
     }
-    blocks_[depth_] = Block();
-    blocks_[depth_].function = function;
+    blocks_[depth_] = {.function = function};
   }
 
   void Leave() {
     // Zero becomes -1: more ends than beginnings, which the compiler will say better.
     depth_--;
-    if (depth_ >= 0) Token(0, nullptr, 0);
+    if (depth_ >= 0) Token();
   }
 
   void BeginReturn() {
@@ -219,14 +165,14 @@ class Adapter {
     Return& statement = blocks_[depth_].statement;
     statement = Return();
     // A blank behind the word becomes the bracket; where there is none, nothing is adapted.
-    if (at_ < length_ && (source_[at_] == ' ' || source_[at_] == '\t')) {
+    if (at_ < source_.size() && (source_[at_] == ' ' || source_[at_] == '\t')) {
       statement.open = true;
       statement.blank = used_;
     }
   }
 
   // A token of the innermost block was copied: `c` for punctuation, a name, or neither.
-  void Token(char c, const char* name, size_t length) {
+  void Token(char c = 0, std::string_view name = {}) {
     token_end_ = used_;
     if (depth_ < 0) return;
     Block& block = blocks_[depth_];
@@ -251,35 +197,26 @@ class Adapter {
     }
     if (statement.brackets > 0) return;
     if (c == ',') statement.comma = true;
-    if (c == 0 && name == nullptr) statement.last_closes = statement.tokens > 1;
-    Recognise(statement, c, name, length);
+    if (c == 0 && name.empty()) statement.last_closes = statement.tokens > 1;
+    Recognise(statement, c, name);
   }
 
-  // `words` with blanks between them.
-  static bool IsOneOf(const char* name, size_t length, const char* words) {
-    if (name == nullptr) return false;
-    for (const char* word = words; *word != '\0'; word += *word == ' ') {
-      const size_t size = strcspn(word, " ");
-      if (size == length && memcmp(name, word, length) == 0) return true;
-      word += size;
-    }
-    return false;
-  }
-
-  static void Recognise(Return& statement, char c, const char* name, size_t length) {
+  static void Recognise(Return& statement, char c, std::string_view name) {
     if (statement.known == 5) {
       statement.closed = false;
       return;
     }
     if (statement.tokens == 1) {
-      if (IsOneOf(name, length, "redis cjson math bit string struct cmsgpack table")) statement.known = 1;
-      else if (IsOneOf(name, length, "error tonumber tostring type rawget setmetatable")) statement.known = 3;
+      const bool library = IsOneOf(name, {"redis", "cjson", "math", "bit", "string", "struct", "cmsgpack", "table"});
+      if (library) statement.known = 1;
+      else if (IsOneOf(name, {"error", "tonumber", "tostring", "type", "rawget", "setmetatable"})) statement.known = 3;
     } else if (statement.tokens == 2 && statement.known == 1 && c == '.') {
       statement.known = 2;
-    } else if (statement.tokens == 3 && statement.known == 2 && name != nullptr) {
+    } else if (statement.tokens == 3 && statement.known == 2 && !name.empty()) {
       // Those that may give another number of values than one.
-      const bool several = IsOneOf(name, length, "modf frexp find match gmatch gfind gsub byte unpack unpack_one "
-                                                 "unpack_limit remove insert foreach foreachi sort log setresp");
+      const bool several =
+          IsOneOf(name, {"modf", "frexp", "find", "match", "gmatch", "gfind", "gsub", "byte", "unpack", "unpack_one",
+                         "unpack_limit", "remove", "insert", "foreach", "foreachi", "sort", "log", "setresp"});
       statement.known = several ? 0 : 3;
     } else {
       statement.known = 0;
@@ -309,15 +246,28 @@ class Adapter {
 
 }  // namespace
 
-const char* AdaptSource(lua_State* L, const char* source, size_t length, size_t* adapted_length) {
+bool IsNameByte(char c) {
+  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || IsDigit(c) || c == '_' || (c & 0x80) != 0;
+}
+
+size_t LongStringLength(std::string_view text) {
+  if (!text.starts_with('[')) return 0;
+  const size_t second = text.find_first_not_of('=', 1);
+  if (second == text.npos || text[second] != '[') return 0;
+  std::string closer(second + 1, '=');
+  closer.front() = closer.back() = ']';
+  const size_t end = text.find(closer, second);
+  return end == text.npos ? text.size() : end + closer.size();
+}
+
+std::string_view AdaptSource(lua_State* L, std::string_view source) {
   // Each `return` takes seven characters and can gain one; so can a number of two.
-  char* out = static_cast<char*>(lua_newuserdata(L, length + length / 2 + 16 + sizeof(Adapter)));
+  char* out = static_cast<char*>(lua_newuserdata(L, source.size() + source.size() / 2 + 16 + sizeof(Adapter)));
   char* text = out + sizeof(Adapter);
-  Adapter* adapter = new (out) Adapter(source, length, text);
-  *adapted_length = adapter->Run();
-  if (adapter->changed()) return text;
+  Adapter* adapter = new (out) Adapter(source, text);
+  const size_t length = adapter->Run();
+  if (adapter->changed()) return {text, length};
   lua_pop(L, 1);
-  *adapted_length = length;
   return source;
 }
 

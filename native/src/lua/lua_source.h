@@ -1,7 +1,7 @@
 // Text of a script as LuaJIT must see it to behave as Lua 5.1 does.
 #pragma once
 
-#include <cstddef>
+#include <string_view>
 
 #include <lua.hpp>
 
@@ -13,6 +13,10 @@ namespace millrace {
 //   know its line. Where one value is all that is wanted, the call is put into parentheses, which makes it ordinary.
 // - LuaJIT has literals (1LL, 2i) of types that scripts must not have; they are made malformed.
 // Returns `source` when there is nothing to adapt; else the new text, kept alive by a userdata pushed on the stack.
-const char* AdaptSource(lua_State* L, const char* source, size_t length, size_t* adapted_length);
+std::string_view AdaptSource(lua_State* L, std::string_view source);
+
+bool IsNameByte(char c);
+// Of the long string that `text` begins with, or 0. One that is not closed takes all of the text.
+size_t LongStringLength(std::string_view text);
 
 }  // namespace millrace

@@ -1,21 +1,25 @@
-#include "lua/lua_struct.h"
+// Binary records by a format: b B h H l L T i[n] I[n] c[n] s x f d, with < > = for the byte order and ![n] for the
+// alignment of what follows.
 
+#include <algorithm>
+#include <bit>
 #include <cctype>
 #include <climits>
 #include <cmath>
 #include <cstdint>
 #include <cstring>
 
-// Binary records by a format: b B h H l L T i[n] I[n] c[n] s x f d, with < > = for the byte order and ![n] for the
-// alignment of what follows.
-
 #include "lua/lua_integers.h"
+#include "lua/lua_library.h"
+#include "lua/lua_stack.h"
 
 namespace millrace {
 namespace {
 
 constexpr int kIntegerBytesMax = 32;
 constexpr int kAlignMax = 16;
+// What struct.unpack keeps on the stack beneath its results.
+constexpr int kUnpackArguments = 2;
 
 struct Layout {
   bool little = true;
@@ -23,6 +27,7 @@ struct Layout {
 };
 
 bool IsDigit(char c) { return c >= '0' && c <= '9'; }
+bool IsNumber(char option) { return strchr("bBhHlLTiIfd", option) != nullptr; }
 
 // A decimal number in the format, or `otherwise` when there is none.
 int Number(lua_State* L, const char** format, int otherwise) {
@@ -71,9 +76,7 @@ size_t SizeOf(lua_State* L, char option, const char** format) {
 // Bytes of padding in front of an option of `size` bytes at offset `total`.
 size_t Padding(size_t size, const Layout& layout, char option, size_t total) {
   if (size == 0 || option == 'c') return 0;
-  size_t align = size;
-  if (align > static_cast<size_t>(layout.align)) align = static_cast<size_t>(layout.align);
-  if (align < 2) return 0;
+  const size_t align = std::min<size_t>(size, layout.align);
   return (align - (total & (align - 1))) & (align - 1);
 }
 
@@ -94,35 +97,37 @@ void Control(lua_State* L, char option, const char** format, Layout* layout) {
       layout->align = align;
       return;
     }
-    default: {
-      const char text[2] = {option, '\0'};
-      luaL_argerror(L, 1, lua_pushfstring(L, "invalid format option '%s'", text));
-    }
+    default:
+      luaL_argerror(L, 1, lua_pushfstring(L, "invalid format option '%c'", option));
   }
 }
 
-void AddInteger(lua_State* L, luaL_Buffer* buffer, bool little, int argument, size_t size) {
-  const lua_Number number = luaL_checknumber(L, argument);
-  uint64_t value = std::isnan(number) ? 0 : ToUint64(number);
+// The bits that stand for the number under an option of integers, 'f' or 'd'.
+uint64_t BitsOf(char option, lua_Number number) {
+  if (option == 'f') return std::bit_cast<uint32_t>(static_cast<float>(number));
+  if (option == 'd') return std::bit_cast<uint64_t>(number);
+  return std::isnan(number) ? 0 : ToUint64(number);
+}
+
+// The reverse of BitsOf(), for `size` bytes.
+lua_Number NumberOf(char option, uint64_t bits, size_t size) {
+  if (option == 'f') return std::bit_cast<float>(static_cast<uint32_t>(bits));
+  if (option == 'd') return std::bit_cast<double>(bits);
+  if (option < 'a') return static_cast<lua_Number>(bits);
+  const uint64_t sign = size < 8 && size > 0 ? uint64_t{1} << (size * 8 - 1) : 0;
+  return static_cast<lua_Number>(static_cast<int64_t>((bits ^ sign) - sign));
+}
+
+void AddBits(luaL_Buffer* buffer, uint64_t bits, size_t size, bool little) {
   char bytes[kIntegerBytesMax];
-  for (size_t i = 0; i < size; i++) {
-    bytes[little ? i : size - 1 - i] = static_cast<char>(value & 0xff);
-    value >>= 8;
-  }
+  for (size_t i = 0; i < size; i++, bits >>= 8) bytes[little ? i : size - 1 - i] = static_cast<char>(bits);
   luaL_addlstring(buffer, bytes, size);
 }
 
-void AddFloat(luaL_Buffer* buffer, const void* value, size_t size, bool little) {
-  char bytes[sizeof(double)];
-  memcpy(bytes, value, size);
-  if (!little) {
-    for (size_t i = 0; i < size / 2; i++) {
-      const char swapped = bytes[i];
-      bytes[i] = bytes[size - 1 - i];
-      bytes[size - 1 - i] = swapped;
-    }
-  }
-  luaL_addlstring(buffer, bytes, size);
+uint64_t BitsAt(const char* bytes, size_t size, bool little) {
+  uint64_t bits = 0;
+  for (size_t i = 0; i < size; i++) bits = bits << 8 | static_cast<uint8_t>(bytes[little ? size - 1 - i : i]);
+  return bits;
 }
 
 int Pack(lua_State* L) {
@@ -140,46 +145,19 @@ int Pack(lua_State* L) {
     const size_t padding = Padding(size, layout, option, total);
     total += padding;
     for (size_t i = 0; i < padding; i++) luaL_addchar(&buffer, 0);
-    switch (option) {
-      case 'b':
-      case 'B':
-      case 'h':
-      case 'H':
-      case 'l':
-      case 'L':
-      case 'T':
-      case 'i':
-      case 'I':
-        AddInteger(L, &buffer, layout.little, argument++, size);
-        break;
-      case 'x':
-        luaL_addchar(&buffer, 0);
-        break;
-      case 'f': {
-        const float value = static_cast<float>(luaL_checknumber(L, argument++));
-        AddFloat(&buffer, &value, size, layout.little);
-        break;
-      }
-      case 'd': {
-        const double value = luaL_checknumber(L, argument++);
-        AddFloat(&buffer, &value, size, layout.little);
-        break;
-      }
-      case 'c':
-      case 's': {
-        size_t length = 0;
-        const char* text = luaL_checklstring(L, argument++, &length);
-        if (size == 0) size = length;
-        luaL_argcheck(L, length >= size, argument, "string too short");
-        luaL_addlstring(&buffer, text, size);
-        if (option == 's') {
-          luaL_addchar(&buffer, 0);
-          size++;
-        }
-        break;
-      }
-      default:
-        Control(L, option, &format, &layout);
+    if (IsNumber(option)) {
+      AddBits(&buffer, BitsOf(option, luaL_checknumber(L, argument++)), size, layout.little);
+    } else if (option == 'x') {
+      luaL_addchar(&buffer, 0);
+    } else if (option == 'c' || option == 's') {
+      const std::string_view text = CheckText(L, argument++);
+      if (size == 0) size = text.size();
+      luaL_argcheck(L, text.size() >= size, argument, "string too short");
+      // With the zero behind the text.
+      if (option == 's') size++;
+      luaL_addlstring(&buffer, text.data(), size);
+    } else {
+      Control(L, option, &format, &layout);
     }
     total += size;
   }
@@ -187,110 +165,48 @@ int Pack(lua_State* L) {
   return 1;
 }
 
-lua_Number IntegerAt(const uint8_t* bytes, bool little, bool is_signed, size_t size) {
-  uint64_t value = 0;
-  for (size_t i = 0; i < size; i++) value = value << 8 | bytes[little ? size - 1 - i : i];
-  if (!is_signed) return static_cast<lua_Number>(value);
-  if (size < 8 && size > 0) {
-    const uint64_t sign = uint64_t{1} << (size * 8 - 1);
-    value = (value ^ sign) - sign;
-  }
-  return static_cast<lua_Number>(static_cast<int64_t>(value));
-}
-
-void PushFloat(lua_State* L, const char* at, size_t size, bool little) {
-  char bytes[sizeof(double)];
-  for (size_t i = 0; i < size; i++) bytes[i] = at[little ? i : size - 1 - i];
-  if (size == sizeof(float)) {
-    float value = 0;
-    memcpy(&value, bytes, size);
-    lua_pushnumber(L, static_cast<lua_Number>(value));
-  } else {
-    double value = 0;
-    memcpy(&value, bytes, size);
-    lua_pushnumber(L, value);
-  }
-}
-
-// Pushes what `option` says lies at data[position]; returns how many bytes that took, and in `pushed` how many values.
-size_t UnpackOne(lua_State* L, char option, size_t size, const Layout& layout, const char* data, size_t length,
-                 size_t position, int* pushed) {
-  const uint8_t* bytes = reinterpret_cast<const uint8_t*>(data) + position;
-  switch (option) {
-    case 'b':
-    case 'B':
-    case 'h':
-    case 'H':
-    case 'l':
-    case 'L':
-    case 'T':
-    case 'i':
-    case 'I':
-      lua_pushnumber(L, IntegerAt(bytes, layout.little, option >= 'a', size));
-      *pushed = 1;
-      return size;
-    case 'f':
-    case 'd':
-      PushFloat(L, data + position, size, layout.little);
-      *pushed = 1;
-      return size;
-    case 'c':
-      if (size == 0) {
-        // Its length is the number read before it, which it replaces.
-        if (*pushed == 0 || lua_isnumber(L, -1) == 0) luaL_error(L, "format 'c0' needs a previous size");
-        const lua_Number wanted = lua_tonumber(L, -1);
-        lua_pop(L, 1);
-        if (!(wanted >= 0 && wanted <= static_cast<lua_Number>(length - position))) {
-          luaL_argerror(L, 2, "data string too short");
-        }
-        size = static_cast<size_t>(wanted);
-        *pushed = 0;
-      } else {
-        *pushed = 1;
-      }
-      lua_pushlstring(L, data + position, size);
-      return size;
-    case 's': {
-      const void* end = memchr(data + position, '\0', length - position);
-      if (end == nullptr) luaL_error(L, "unfinished string in data");
-      size = static_cast<size_t>(static_cast<const char*>(end) - (data + position)) + 1;
-      lua_pushlstring(L, data + position, size - 1);
-      *pushed = 1;
-      return size;
+// Pushes the string of an option 'c' or 's' at the start of `rest`; returns how many bytes it took.
+size_t UnpackString(lua_State* L, char option, size_t size, std::string_view rest) {
+  if (option == 's') {
+    size = rest.find('\0');
+    if (size == rest.npos) luaL_error(L, "unfinished string in data");
+  } else if (size == 0) {
+    // Its length is the number read before it, which it replaces.
+    if (lua_gettop(L) == kUnpackArguments || lua_isnumber(L, -1) == 0) {
+      luaL_error(L, "format 'c0' needs a previous size");
     }
-    default:
-      return size;
+    const lua_Number wanted = lua_tonumber(L, -1);
+    lua_pop(L, 1);
+    luaL_argcheck(L, wanted >= 0 && wanted <= static_cast<lua_Number>(rest.size()), 2, "data string too short");
+    size = static_cast<size_t>(wanted);
   }
+  lua_pushlstring(L, rest.data(), size);
+  return option == 's' ? size + 1 : size;
 }
 
 int Unpack(lua_State* L) {
   const char* format = luaL_checkstring(L, 1);
-  size_t length = 0;
-  const char* data = luaL_checklstring(L, 2, &length);
+  const std::string_view data = CheckText(L, 2);
   const int64_t start = OptInteger(L, 3, 1);
   luaL_argcheck(L, start != 0, 3, "offset must be 1 or greater");
   luaL_argcheck(L, start > 0, 2, "data string too short");
   size_t position = static_cast<size_t>(start - 1);
   Layout layout;
-  int count = 0;
-  lua_settop(L, 2);
+  lua_settop(L, kUnpackArguments);
   while (*format != '\0') {
     const char option = *format++;
-    const size_t size = SizeOf(L, option, &format);
+    size_t size = SizeOf(L, option, &format);
     position += Padding(size, layout, option, position);
-    luaL_argcheck(L, size <= length && position <= length - size, 2, "data string too short");
+    luaL_argcheck(L, size <= data.size() && position <= data.size() - size, 2, "data string too short");
     luaL_checkstack(L, 2, "too many results");
-    const bool control = strchr("bBhHlLTiIfdcsx", option) == nullptr;
-    if (control) {
-      Control(L, option, &format, &layout);
-      continue;
-    }
-    int pushed = option == 'c' && size == 0 ? count : 0;
-    position += UnpackOne(L, option, size, layout, data, length, position, &pushed);
-    count += pushed;
+    const std::string_view rest = data.substr(position);
+    if (IsNumber(option)) lua_pushnumber(L, NumberOf(option, BitsAt(rest.data(), size, layout.little), size));
+    else if (option == 'c' || option == 's') size = UnpackString(L, option, size, rest);
+    else if (option != 'x') Control(L, option, &format, &layout);
+    position += size;
   }
   lua_pushnumber(L, static_cast<lua_Number>(position + 1));
-  return count + 1;
+  return lua_gettop(L) - kUnpackArguments;
 }
 
 int Size(lua_State* L) {
@@ -314,12 +230,9 @@ int Size(lua_State* L) {
 
 void PushStruct(lua_State* L) {
   lua_newtable(L);
-  lua_pushcfunction(L, Pack);
-  lua_setfield(L, -2, "pack");
-  lua_pushcfunction(L, Unpack);
-  lua_setfield(L, -2, "unpack");
-  lua_pushcfunction(L, Size);
-  lua_setfield(L, -2, "size");
+  SetField(L, "pack", Pack);
+  SetField(L, "unpack", Unpack);
+  SetField(L, "size", Size);
 }
 
 }  // namespace millrace

@@ -98,8 +98,6 @@ void Watchdog::End() {
   running = nullptr;
 }
 
-void Watchdog::Snooze() { Disarm(); }
-
 void Watchdog::KeepArmed() {
   changing_.store(true);
   Arm();
@@ -137,7 +135,7 @@ void Watchdog::Loop() {
     const uint64_t run = run_.load();
     const int64_t threshold = threshold_ms_.load(std::memory_order_relaxed);
     const auto now = std::chrono::steady_clock::now();
-    int64_t wait_ms = threshold == 0 ? kCheckMsMax : std::min(std::max(threshold / 4, kCheckMsMin), kCheckMsMax);
+    int64_t wait_ms = threshold == 0 ? kCheckMsMax : std::clamp(threshold / 4, kCheckMsMin, kCheckMsMax);
     if (run != seen) {
       seen = run;
       since = now;

@@ -32,7 +32,7 @@ class Watchdog {
   // Takes the hook away.
   void End();
   // From the hook: do not call it again before the next check.
-  void Snooze();
+  void Disarm();
   // From the hook: call it at every instruction, until the end of the run.
   void KeepArmed();
   // The hook is due and has not been called yet: for loops that run no instruction of Lua.
@@ -41,7 +41,6 @@ class Watchdog {
  private:
   static void OnSignal(int signal, siginfo_t* info, void* context);
   void Arm();
-  void Disarm();
   void Loop();
 
   lua_State* state_ = nullptr;
