@@ -52,9 +52,9 @@ export class DescriptorBlock<K, P extends Page<K>> extends Row implements Evicta
   /** Place in the tree's list of blocks. */
   index = -1
   #evicted: WeakRef<BlockBody<K, P>> | undefined = undefined
-  #firstKey: K
+  #firstKey!: K
   /** As codec.prefix says of its first key; 0 when it says nothing. */
-  prefix: number
+  prefix!: number
 
   constructor(
     readonly tree: TreeIdentity<K, P>,
@@ -62,8 +62,7 @@ export class DescriptorBlock<K, P extends Page<K>> extends Row implements Evicta
     firstKey: K,
   ) {
     super()
-    this.#firstKey = firstKey
-    this.prefix = this.#prefixOf(firstKey)
+    this.firstKey = firstKey
   }
 
   /** The separator of its first page. */
@@ -73,11 +72,7 @@ export class DescriptorBlock<K, P extends Page<K>> extends Row implements Evicta
 
   set firstKey(key: K) {
     this.#firstKey = key
-    this.prefix = this.#prefixOf(key)
-  }
-
-  #prefixOf(key: K): number {
-    return this.tree.codec.prefix?.(key) ?? 0
+    this.prefix = this.tree.codec.prefix?.(key) ?? 0
   }
 
   get table(): Table {
@@ -132,6 +127,27 @@ export class DescriptorBlock<K, P extends Page<K>> extends Row implements Evicta
     const delta = this.memoryBytes - this.cachedBytes
     this.cachedBytes += delta
     cache.resized(this, delta)
+  }
+
+  setSums(nodeCount: number, count: number, bodyBytes: number, summaryMin: number, visibleMin = summaryMin): void {
+    this.nodeCount = nodeCount
+    this.count = count
+    this.bodyBytes = bodyBytes
+    this.summaryMin = summaryMin
+    this.visibleMin = visibleMin
+  }
+
+  /** It has gained `delta` descriptors. */
+  countNodes(delta: number, cache: ClockCache): void {
+    this.nodeCount += delta
+    this.charge(cache)
+  }
+
+  deleteRow(cache: ClockCache): void {
+    assert(this.dirtyEpoch > 0, 'a block is marked dirty before it is removed')
+    cache.forget(this)
+    this.body = undefined
+    this.removed = true
   }
 
   rowBytes(): number {

@@ -30,13 +30,6 @@ export interface Descriptor {
   deltaRuns: number
 }
 
-export interface ScannedDescriptors {
-  readonly encoded: Buffer
-  readonly count: number
-  readonly bodyBytes: number
-  readonly summaryMin: number
-}
-
 /** The offset of the next varint. Each function that decodes a descriptor sets the offset first. */
 let position = 0
 
@@ -50,7 +43,7 @@ export function scanDescriptors<K, P extends Page<K>>(
   codec: PageCodec<K, P>,
   length: number,
   allocate: (bytes: number) => Buffer = slabBytes,
-): ScannedDescriptors {
+): { encoded: Buffer; count: number; bodyBytes: number; summaryMin: number } {
   const start = reader.position
   const tableBytes = (length + 1) * OFFSET_BYTES
   const encoded = allocate(tableBytes + reader.bytes.length - start)

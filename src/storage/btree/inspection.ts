@@ -34,15 +34,13 @@ export class Inspection {
   /** Everything is read without one. */
   portion: Portion | undefined
   readonly #onFound: (what: string, recoverable: boolean) => void
-  readonly #onPage: () => void
+  /** Call after each page that was read. */
+  readonly pageRead: () => void
 
-  /**
-   * @param onFound called for each thing that is wrong, with a sentence without its full stop
-   * @param onPage called after each page that was read
-   */
+  /** @param onFound called for each thing that is wrong, with a sentence without its full stop */
   constructor(onFound: (what: string, recoverable: boolean) => void, onPage: () => void) {
     this.#onFound = onFound
-    this.#onPage = onPage
+    this.pageRead = onPage
   }
 
   found(what: string): void {
@@ -52,10 +50,6 @@ export class Inspection {
   /** An inconsistency that a server copes with, so that it needs no repair. */
   foundRecoverable(what: string): void {
     this.#onFound(what, true)
-  }
-
-  pageRead(): void {
-    this.#onPage()
   }
 
   owns(id: number): void {

@@ -19,12 +19,11 @@ import type { Rows } from '../rows.js'
 import { BlockBody, NODES_INLINE_MAX, NODES_PER_BLOCK_MAX } from './block-body.js'
 import { BLOCK_MEMORY_BYTES, DescriptorBlock, INLINE_BLOCK_NO, nodesOfLastBlock } from './descriptor-block.js'
 import { ascends, type Page, type PageCodec } from '../pages/page.js'
+import { MERGE_BELOW, MERGED_MAX } from './block-list.js'
 import { readDelta } from './delta-read.js'
-import { deleteDelta, fitsDelta, openRun } from './delta-write.js'
-import { countNodes, MERGE_BELOW, MERGED_MAX, moveNodes, rebalance, replaceBlock } from './index-blocks.js'
-import { hasLeafDelta } from './leaf-delta.js'
-import type { DeltaRun } from './page-delta.js'
+import { hasLeafDelta, RemovedLeafDelta } from './leaf-delta.js'
 import { PAGE_NO_MAX } from './encoded-descriptors.js'
+import { DELTA_BYTES_MAX, DELTA_RUNS_MAX, DeltaRun } from './page-delta.js'
 import { PageNode } from './page-node.js'
 import { PageTree } from './page-tree.js'
 import { FIRST_NO } from './tree-root.js'
@@ -41,6 +40,8 @@ export interface ChunkPage<K> {
 }
 
 const CHUNK_ID_BYTES = 8
+/** A shorter page is rewritten to grow, which costs no more than a run. */
+const GROWN_BYTES_MIN = 1024
 /** Removed nodes kept to be used again. */
 const SPARE_NODES_MAX = 16
 /** What an empty tree takes in memory, as measured. */
@@ -75,7 +76,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   #charge(): void {
     const { blocks } = this.list
     const inlineBytes = blocks.length === 1 && blocks[0].inline ? blocks[0].memoryBytes : 0
-    const chunkBytes = (this.tree.chunks?.length ?? 0) * CHUNK_ID_BYTES
+    const chunkBytes = (this.identity.chunks?.length ?? 0) * CHUNK_ID_BYTES
     const bytes = this.released ? 0 : TREE_BYTES + blocks.length * BLOCK_MEMORY_BYTES + inlineBytes + chunkBytes
     this.rows.cache.heldBytes += bytes - this.#heldBytes
     this.#heldBytes = bytes
@@ -122,7 +123,14 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
    * The page must then need neither a split nor a merge.
    */
   canAmend(node: PageNode<K, P>, bytes: number, growth: number): boolean {
-    return fitsDelta(this.rows, node, bytes, growth)
+    const { rows, codec } = this
+    if (node.dirtyEpoch === rows.epoch || rows.takesDeltas !== true || node.isChunk) return false
+    const max = codec.bodyBytesMax
+    const bytesAfter = node.bodyBytes + growth
+    const isInBounds =
+      growth > 0 ? node.bodyBytes >= GROWN_BYTES_MIN && bytesAfter <= max : bytesAfter >= max * MERGE_BELOW
+    const takesRun = node.run?.dirtyEpoch === rows.epoch || (node.deltaRuns < DELTA_RUNS_MAX && !hasLeafDelta(node))
+    return isInBounds && takesRun && node.deltaBytes + bytes <= DELTA_BYTES_MAX && codec.applyChanges !== undefined
   }
 
   /**
@@ -132,13 +140,41 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   willAmend(node: PageNode<K, P>, bytes: number): DeltaRun {
     const { rows } = this
     const body = this.blockBodyOf(node)
-    // Only where the page is unreadable, and so cannot be rewritten.
+    // Only where the page is unreadable, and so cannot be rewritten. That delta moves into the run.
     const leafDelta = hasLeafDelta(node) ? readDelta(node, node, rows) : undefined
+    this.#willKeepRow(body, node)
+    if (leafDelta !== undefined) this.#deleteDelta(node)
+    let { run } = node
+    if (run === undefined || run.dirtyEpoch !== rows.epoch) {
+      run = node.run = new DeltaRun(node, node.deltaBytes)
+      node.deltaRuns++
+    }
+    const heldBytes = run.reserve(bytes + (leafDelta?.length ?? 0))
+    rows.packed?.deltas.hold(heldBytes)
+    rows.markDirty(run)
+    if (leafDelta !== undefined) run.length = leafDelta.copy(run.bytes)
+    return run
+  }
+
+  /** The page is about to change in memory, while its stored row stays. */
+  #willKeepRow(body: BlockBody<K, P>, node: PageNode<K, P>): void {
     this.#markDirty(body)
     // A running checkpoint may still have to write the page as it is.
-    if (node.dirtyEpoch !== 0) rows.capture?.(node)
+    if (node.dirtyEpoch !== 0) this.rows.capture?.(node)
     if (node.pin !== undefined) this.#unpin(node)
-    return openRun(rows, node, bytes, leafDelta)
+  }
+
+  /** The node's block must be dirty. */
+  #deleteDelta(node: PageNode<K, P>): void {
+    const { rows } = this
+    if (hasLeafDelta(node)) rows.markDirty(new RemovedLeafDelta(node))
+    else {
+      const run = node.run !== undefined && node.run.dirtyEpoch === rows.epoch ? node.run : new DeltaRun(node, 0)
+      rows.markDirty(run)
+      run.remove()
+      node.run = undefined
+    }
+    node.deltaBytes = node.deltaRuns = 0
   }
 
   /** @param items, bytes what the page has gained */
@@ -166,11 +202,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
       return this.changed(node)
     }
     const page = this.page(node)
-    const body = this.blockBodyOf(node)
-    this.#markDirty(body)
-    // A running checkpoint may still have to write the page as it is.
-    if (node.dirtyEpoch !== 0) rows.capture?.(node)
-    if (node.pin !== undefined) this.#unpin(node)
+    this.#willKeepRow(this.blockBodyOf(node), node)
     if (node.resident === undefined) node.admit(page, rows.cache)
     page.removeRange(0, items)
     this.#account(node, page)
@@ -185,7 +217,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   adoptChunk({ id, firstKey, count, bodyBytes }: ChunkPage<K>): void {
     assert(this.#spares.length === 0, 'only a tree that has lost no page adopts chunks')
     const node = this.#append(firstKey, undefined)
-    const chunks = (this.tree.chunks ??= [])
+    const chunks = (this.identity.chunks ??= [])
     while (chunks.length < node.pageNo) chunks.push(NO_CHUNK)
     chunks.push(id)
     const body = this.blockBodyOf(node)
@@ -204,7 +236,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     if (last === undefined) this.#onRootChange()
     else this.#markDirty(this.blockBodyOf(last))
     const separator = this.codec.separator(undefined, firstKey)
-    const isFull = last !== undefined && this.blockBodyOf(last).length >= nodesOfLastBlock(this.nodeCount)
+    const isFull = last !== undefined && this.blockBodyOf(last).length >= nodesOfLastBlock(this.pageCount)
     if (!isFull) return this.#insert(last, separator, page)
     return this.#insertAt(this.#newBlock(this.list.blocks.length, separator), 0, separator, page)
   }
@@ -256,16 +288,16 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     this.#onRootChange()
     this.#releasePages()
     this.dropChunks()
-    const { tree } = this
+    const tree = this.identity
     // The tree's dirty rows move to an object of their own, which can be dropped.
     tree.owner = new StoreObject(tree.id, this.#owner)
     this.rows.drop(tree.owner, [tree.id])
-    this.tree = { id: this.rows.newId(), codec: this.codec, owner: this.#owner }
+    this.identity = { id: this.rows.newId(), codec: this.codec, owner: this.#owner }
     this.list.clear()
     this.#spares = NO_SPARES
-    this.itemCount = 0
-    this.itemBytes = 0
-    this.nodeCount = 0
+    this.count = 0
+    this.bodyBytes = 0
+    this.pageCount = 0
     this.nextPageNo = FIRST_NO
     this.nextBlockNo = FIRST_NO
     this.#charge()
@@ -306,14 +338,14 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   /** The page will be written whole, or deleted, so its delta or chunk goes. Its block is dirty. */
   #markPageDirty(node: PageNode<K, P>): void {
     this.rows.markDirty(node)
-    this.rows.windows?.forget(this.tree.id, node.pageNo)
-    if (node.deltaBytes > 0) deleteDelta(this.rows, node)
+    this.rows.windows?.forget(this.identity.id, node.pageNo)
+    if (node.deltaBytes > 0) this.#deleteDelta(node)
     if (!node.isChunk) return
-    const chunks = this.tree.chunks!
+    const chunks = this.identity.chunks!
     deleteChunk(this.rows, chunks[node.pageNo])
     chunks[node.pageNo] = NO_CHUNK
     while (chunks.at(-1) === NO_CHUNK) chunks.pop()
-    if (chunks.length === 0) this.tree.chunks = undefined
+    if (chunks.length === 0) this.identity.chunks = undefined
   }
 
   /** Replies that are being sent from the page get a copy before it changes. */
@@ -327,20 +359,20 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     const countDelta = count - node.count
     if (countDelta !== 0) {
       block.count += countDelta
-      this.itemCount += countDelta
+      this.count += countDelta
       this.list.countChanged(block.index)
     }
     const bytesDelta = bodyBytes - node.bodyBytes
     body.setSizes(node.index, count, bodyBytes)
     block.bodyBytes += bytesDelta
-    this.itemBytes += bytesDelta
+    this.bodyBytes += bytesDelta
     if (bytesDelta < 0) this.rows.noteFreed?.(-bytesDelta)
   }
 
   #account(node: PageNode<K, P>, page: P): void {
     const body = this.blockBodyOf(node)
     const { block } = body
-    const { count, bodyBytes, summary, visibleSummary } = page
+    const { count, bodyBytes, summary = 0, visibleSummary = 0 } = page
     this.#setSizes(body, node, count, bodyBytes)
     node.summary = summary
     if (summary < block.summaryMin) block.summaryMin = summary
@@ -384,8 +416,8 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     node.reuse(firstKey)
     body.insert(at, node)
     if (at === 0) body.block.firstKey = firstKey
-    this.nodeCount++
-    countNodes(this.rows, body.block, 1)
+    this.pageCount++
+    body.block.countNodes(1, this.rows.cache)
     if (page !== undefined) {
       node.admit(page, this.rows.cache)
       this.#account(node, page)
@@ -397,11 +429,11 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
 
   #newNode(firstKey: K): PageNode<K, P> {
     assert(this.nextPageNo <= PAGE_NO_MAX, 'page numbers are left')
-    return new PageNode<K, P>(this.tree, this.nextPageNo++, firstKey)
+    return new PageNode<K, P>(this.identity, this.nextPageNo++, firstKey)
   }
 
   #firstBody(firstKey: K): BlockBody<K, P> {
-    const block = new DescriptorBlock<K, P>(this.tree, INLINE_BLOCK_NO, firstKey)
+    const block = new DescriptorBlock<K, P>(this.identity, INLINE_BLOCK_NO, firstKey)
     block.body = new BlockBody(block)
     this.list.insert(0, block)
     return block.body
@@ -413,12 +445,12 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     if (body.length < NODES_PER_BLOCK_MAX) return body
     const at = this.#isLast(before) ? body.length : body.length / 2
     const right = this.#newBlock(body.block.index + 1, before.firstKey)
-    if (at < body.length) moveNodes(this.rows, this.list, body, at, right)
+    if (at < body.length) this.list.moveNodes(this.rows, body, at, right)
     return right.length === 0 || before.body === right ? right : body
   }
 
   #newBlock(at: number, firstKey: K): BlockBody<K, P> {
-    const block = new DescriptorBlock<K, P>(this.tree, this.nextBlockNo++, firstKey)
+    const block = new DescriptorBlock<K, P>(this.identity, this.nextBlockNo++, firstKey)
     this.rows.markDirty(block)
     const body = new BlockBody(block)
     this.list.insert(at, block)
@@ -428,9 +460,9 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
 
   /** The inline block has become too large for the root: it gets a row of its own. */
   #moveOutOfRoot(body: BlockBody<K, P>): void {
-    const block = new DescriptorBlock<K, P>(this.tree, this.nextBlockNo++, body.block.firstKey)
+    const block = new DescriptorBlock<K, P>(this.identity, this.nextBlockNo++, body.block.firstKey)
     this.rows.markDirty(block)
-    replaceBlock(this.list, body, block)
+    this.list.replace(body, block)
     block.admit(body, this.rows.cache)
   }
 
@@ -448,14 +480,14 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     else if (this.#spares.length < SPARE_NODES_MAX) this.#spares.push(node)
     block.count -= node.count
     block.bodyBytes -= node.bodyBytes
-    this.itemCount -= node.count
-    this.itemBytes -= node.bodyBytes
+    this.count -= node.count
+    this.bodyBytes -= node.bodyBytes
     this.rows.noteFreed?.(node.bodyBytes)
-    this.nodeCount--
+    this.pageCount--
     body.remove(node.index)
     this.list.countChanged(block.index)
-    countNodes(this.rows, block, -1)
-    rebalance(this.rows, this.list, this.tree, body)
+    block.countNodes(-1, cache)
+    this.list.rebalance(this.rows, body)
     this.#charge()
   }
 

@@ -7,12 +7,11 @@ import { chunkRow, NO_CHUNK } from '../deltas/stored-chunk.js'
 import { numberedKey, Table } from '../row.js'
 import type { PageArena } from '../cache/page-arena.js'
 import type { RowRef } from '../cache/page-misses.js'
-import type { Rows } from '../rows.js'
 import type { Page } from '../pages/page.js'
-import { deltaRow, readDelta } from './delta-read.js'
+import { deltaRow } from './delta-read.js'
 import type { Descriptor } from './encoded-descriptors.js'
 import { chunkOfPage, pageName } from './page-node.js'
-import type { PageNode, TreeIdentity } from './page-node.js'
+import type { TreeIdentity } from './page-node.js'
 import { countIn, decodePageRow, encodePageRow, PAGE_HEADER } from '../pages/page-row.js'
 
 /** The rows that must be fetched to load a page. @param unstored the part of the page's delta that is in memory */
@@ -30,29 +29,6 @@ export function rowsOfPage(
   return delta === undefined ? [row] : [row, delta]
 }
 
-/**
- * Reads the page of `node` into the cache.
- * @param arena for a page whose items will not be looked at; its codec must be able to use it
- * @throws what Rows.read() and decodePageOf() do
- */
-export function loadPage<K, P extends Page<K>>(
-  node: PageNode<K, P>,
-  rows: Rows,
-  treeBytes?: number,
-  arena?: PageArena,
-): P {
-  const changes = readDelta(node, node, rows)
-  const value =
-    rowFromChunk(node.tree, node, rows) ??
-    rows.read(Table.Pages, node.rowKey(), arena && 'borrowed', PAGE_HEADER.BODY + node.bodyBytes)
-  const page = decodePageOf(node.tree, node.pageNo, value, node.count, node.bodyBytes, changes, arena)
-  node.resident = page
-  node.filter = undefined
-  node.cachedBytes = page.memoryBytes
-  rows.cache.admitRead(node, treeBytes)
-  return page
-}
-
 /** The row that a page would have, if the page lies in a chunk. @throws what Rows.read() does */
 export function rowFromChunk<K, P extends Page<K>>(
   tree: TreeIdentity<K, P>,
@@ -62,18 +38,6 @@ export function rowFromChunk<K, P extends Page<K>>(
   const chunk = chunkOfPage(tree, pageNo)
   if (chunk === NO_CHUNK) return undefined
   return encodePageRow(tree.codec.kind, count, peekChunk(source, chunk).subarray(-bodyBytes))
-}
-
-/** Puts a copy of the page into the cache, without probation, if a window has the page. */
-export function admitFromWindow<K, P extends Page<K>>(node: PageNode<K, P>, rows: Rows): P | undefined {
-  const found = rows.windows?.find(node.tree.id, node.pageNo)
-  if (found?.isReady !== true) return undefined
-  const body = Buffer.allocUnsafeSlow(node.bodyBytes)
-  const { buffer, bodiesAt } = found.window!
-  buffer.bytes.copy(body, 0, bodiesAt + found.bodyEnd - node.bodyBytes, bodiesAt + found.bodyEnd)
-  const copy = node.tree.codec.decode(body, node.count)
-  node.admit(copy, rows.cache)
-  return copy
 }
 
 /**

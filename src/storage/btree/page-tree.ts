@@ -8,15 +8,17 @@ import type { PageArena } from '../cache/page-arena.js'
 import { PageMiss } from '../cache/page-misses.js'
 import type { RowRef } from '../cache/page-misses.js'
 import type { Requests } from '../cache/requests.js'
+import { PAGE_HEADER } from '../pages/page-row.js'
 import type { Rows } from '../rows.js'
 import { BlockBody } from './block-body.js'
 import { BlockList } from './block-list.js'
 import type { DescriptorBlock } from './descriptor-block.js'
 import { DescriptorCursor } from './descriptor-cursor.js'
 import type { Page, PageCodec } from '../pages/page.js'
+import { readDelta } from './delta-read.js'
 import type { PageNode, TreeIdentity } from './page-node.js'
 import { nodesBeside, readAhead, SCAN_PAGES_MIN } from './page-fetch.js'
-import { admitFromWindow, loadPage, rowsOfPage } from './page-read.js'
+import { decodePageOf, rowFromChunk, rowsOfPage } from './page-read.js'
 import { SnapshotSpans } from './snapshot-spans.js'
 import type { PageFilter } from './snapshot-spans.js'
 import { decodeRoot, encodeRoot, FIRST_NO } from './tree-root.js'
@@ -30,11 +32,13 @@ export interface Position<K, P extends Page<K>> {
 export abstract class PageTree<K, P extends Page<K>> {
   readonly rows: Rows
   readonly codec: PageCodec<K, P>
-  protected tree: TreeIdentity<K, P>
+  identity: TreeIdentity<K, P>
   readonly list = new BlockList<K, P>()
-  protected itemCount = 0
-  protected itemBytes = 0
-  protected nodeCount = 0
+  /** Live items in all pages. */
+  count = 0
+  /** Encoded bytes of all pages. */
+  bodyBytes = 0
+  pageCount = 0
   released = false
   /** Numbers are never given to a second node, so that a removed page's row is never mistaken for another's. */
   protected nextPageNo: number = FIRST_NO
@@ -44,42 +48,28 @@ export abstract class PageTree<K, P extends Page<K>> {
     this.rows = rows
     this.codec = codec
     if (root === undefined) {
-      this.tree = { id: rows.newId(), codec, owner }
+      this.identity = { id: rows.newId(), codec, owner }
       return
     }
     const decoded = decodeRoot(root, codec, owner)
-    this.tree = decoded.tree
+    this.identity = decoded.tree
     this.nextPageNo = decoded.nextPageNo
     this.nextBlockNo = decoded.nextBlockNo
     for (const block of decoded.blocks) {
       this.list.insert(this.list.blocks.length, block)
-      this.itemCount += block.count
-      this.itemBytes += block.bodyBytes
-      this.nodeCount += block.nodeCount
+      this.count += block.count
+      this.bodyBytes += block.bodyBytes
+      this.pageCount += block.nodeCount
     }
   }
 
   get treeId(): number {
-    return this.tree.id
-  }
-
-  get identity(): TreeIdentity<K, P> {
-    return this.tree
+    return this.identity.id
   }
 
   /** The chunks that hold some of its pages. */
   get chunkIds(): number[] {
-    return this.tree.chunks?.filter(id => id !== NO_CHUNK) ?? []
-  }
-
-  /** Live items in all pages. */
-  get count(): number {
-    return this.itemCount
-  }
-
-  /** Encoded bytes of all pages. */
-  get bodyBytes(): number {
-    return this.itemBytes
+    return this.identity.chunks?.filter(id => id !== NO_CHUNK) ?? []
   }
 
   /** The bytes of the pages that are in memory. It visits every loaded descriptor. */
@@ -95,10 +85,6 @@ export abstract class PageTree<K, P extends Page<K>> {
   get isInline(): boolean {
     const { blocks } = this.list
     return blocks.length === 0 || blocks[0].inline
-  }
-
-  get pageCount(): number {
-    return this.nodeCount
   }
 
   /** In order; for checks and repair. */
@@ -155,7 +141,7 @@ export abstract class PageTree<K, P extends Page<K>> {
   }
 
   encodeRoot(): Buffer {
-    return encodeRoot(this.tree, this.nextPageNo, this.nextBlockNo, this.list.blocks)
+    return encodeRoot(this.identity, this.nextPageNo, this.nextBlockNo, this.list.blocks)
   }
 
   /**
@@ -299,7 +285,7 @@ export abstract class PageTree<K, P extends Page<K>> {
 
   /** The item at `rank` (0-based), or undefined past the end. Loads no page. */
   at(rank: number): Position<K, P> | undefined {
-    if (rank < 0 || rank >= this.itemCount) return undefined
+    if (rank < 0 || rank >= this.count) return undefined
     const at = this.list.indexAtRank(rank)
     const body = this.bodyOf(this.list.blocks[at])
     const place = body.placeOf(rank - this.list.countBefore(at))
@@ -311,7 +297,7 @@ export abstract class PageTree<K, P extends Page<K>> {
    * last first with `backwards`. With a filter, which goes forwards, pages it does not want are passed over.
    */
   spans(from: number, to: number, backwards = false, filter?: PageFilter<K>): SnapshotSpans<K, P> {
-    assert(from >= 0 && from < to && to <= this.itemCount, 'a snapshot is of items that are there')
+    assert(from >= 0 && from < to && to <= this.count, 'a snapshot is of items that are there')
     const { list } = this
     const first = list.indexAtRank(from)
     const last = list.indexAtRank(to - 1)
@@ -331,12 +317,8 @@ export abstract class PageTree<K, P extends Page<K>> {
    */
   nextWithSummaryAtMost(node: PageNode<K, P> | undefined, bound: number): PageNode<K, P> | undefined {
     const blocks = this.list.blocks
-    let blockIndex = 0
-    let from = 0
-    if (node !== undefined) {
-      blockIndex = this.blockBodyOf(node).block.index
-      from = node.index + 1
-    }
+    let blockIndex = node === undefined ? 0 : this.blockBodyOf(node).block.index
+    let from = node === undefined ? 0 : node.index + 1
     for (; blockIndex < blocks.length; blockIndex++, from = 0) {
       const block = blocks[blockIndex]
       if (block.summaryMin > bound) continue
@@ -355,8 +337,9 @@ export abstract class PageTree<K, P extends Page<K>> {
   summaryRefreshed(node: PageNode<K, P>): void {
     const page = node.resident
     if (page === undefined) return
-    if (page.summary > node.summary && this.#mayTighten) node.summary = page.summary
-    if (page.visibleSummary > node.visibleSummary) node.visibleSummary = page.visibleSummary
+    const { summary = 0, visibleSummary = 0 } = page
+    if (summary > node.summary && this.#mayTighten) node.summary = summary
+    if (visibleSummary > node.visibleSummary) node.visibleSummary = visibleSummary
   }
 
   /** As summaryRefreshed(), of a block: its bounds become the lowest of its nodes' bounds. */
@@ -427,17 +410,35 @@ export abstract class PageTree<K, P extends Page<K>> {
     return this.nodeAt(block, block.nodeCount - 1)
   }
 
+  /** @param arena for a page whose items will not be looked at; its codec must be able to use it */
   #loadPage(node: PageNode<K, P>, items: number, until?: K, arena?: PageArena): P {
-    assert(!this.tree.owner.unloaded, 'an unloaded value is not read')
+    assert(!this.identity.owner.unloaded, 'an unloaded value is not read')
     // A resident page keeps its block resident: without this a later look-up would make a second node for the page.
     const body = this.bodyOf(this.blockBodyOf(node).block)
-    const { attempt, misses, buffers } = this.rows
-    const copy = admitFromWindow(node, this.rows)
-    if (copy !== undefined) return copy
+    const { rows } = this
+    const { attempt, misses, buffers } = rows
+    const inWindow = rows.windows?.find(node.tree.id, node.pageNo)
+    if (inWindow?.isReady === true) {
+      const bytes = Buffer.allocUnsafeSlow(node.bodyBytes)
+      const { buffer, bodiesAt } = inWindow.window!
+      buffer.bytes.copy(bytes, 0, bodiesAt + inWindow.bodyEnd - node.bodyBytes, bodiesAt + inWindow.bodyEnd)
+      const copy = this.codec.decode(bytes, node.count)
+      // A copy gets no probation.
+      node.admit(copy, rows.cache)
+      return copy
+    }
     const miss = misses.armed ? this.#missOf(node, items, until) : undefined
     if (miss !== undefined) throw miss
-    const page = loadPage(node, this.rows, this.bodyBytes, arena)
-    attempt.reads.sequential.passed(this.tree.id, node.pageNo, body.pageNoAfter(node.index))
+    const changes = readDelta(node, node, rows)
+    const value =
+      rowFromChunk(node.tree, node, rows) ??
+      rows.read(Table.Pages, node.rowKey(), arena && 'borrowed', PAGE_HEADER.BODY + node.bodyBytes)
+    const page = decodePageOf(node.tree, node.pageNo, value, node.count, node.bodyBytes, changes, arena)
+    node.resident = page
+    node.filter = undefined
+    node.cachedBytes = page.memoryBytes
+    rows.cache.admitRead(node, this.bodyBytes)
+    attempt.reads.sequential.passed(this.identity.id, node.pageNo, body.pageNoAfter(node.index))
     if (buffers.isOpen && items >= 0 && arena === undefined) readAhead(this, body, node.index, false)
     return page
   }
@@ -446,7 +447,7 @@ export abstract class PageTree<K, P extends Page<K>> {
   #missOf(node: PageNode<K, P>, items: number, until: K | undefined): PageMiss | undefined {
     const { rows } = this
     const rowsOf = (one: PageNode<K, P>): RowRef[] =>
-      rowsOfPage(this.tree, one, one.unstored, () => this.#loadAhead(one))
+      rowsOfPage(this.identity, one, one.unstored, () => this.#loadAhead(one))
     const own = rowsOf(node)
     const isAtHand = (): boolean => own.every(row => rows.request(row))
     const mayBeScan = rows.attempt.mayScan && Math.abs(items) > node.count && rows.attempt.mayMiss(own[0])

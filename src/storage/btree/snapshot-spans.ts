@@ -97,9 +97,7 @@ export class SnapshotSpans<K, P extends Page<K>> {
     const { count, body } = block
     if (!block.inline && block.dirtyEpoch === 0) {
       const twin = new DescriptorBlock<K, P>(block.tree, block.number, block.firstKey)
-      twin.nodeCount = block.nodeCount
-      twin.count = count
-      twin.bodyBytes = block.bodyBytes
+      twin.setSums(block.nodeCount, count, block.bodyBytes, block.summaryMin)
       return { live: block, count, pages: undefined, twin }
     }
     assert(body !== undefined, 'a changed block is resident')
@@ -224,9 +222,8 @@ export class SnapshotSpans<K, P extends Page<K>> {
   #passes({ twin, count }: BlockRef<K, P>): boolean {
     if (this.#filter === undefined || twin === undefined) return false
     if (this.#filter(twin.firstKey, this.#nextBlockKey())) return false
-    const taken = Math.min(count - this.#skip, this.#rest)
+    this.#rest -= Math.min(count - this.#skip, this.#rest)
     this.#skip = 0
-    this.#rest -= taken
     return true
   }
 

@@ -33,25 +33,9 @@ export function encodeRoot<K, P extends Page<K>>(
   nextBlockNo: number,
   blocks: readonly DescriptorBlock<K, P>[],
 ): Buffer {
-  if (!blocks.every(block => block.inline)) {
-    const writer = rootWriter(tree, FORM_BLOCKS, nextPageNo, nextBlockNo, blocks.length)
-    for (const block of blocks) writeBlock(writer, block)
-    return writer.done()
-  }
+  const form = blocks.every(block => block.inline) ? FORM_INLINE : FORM_BLOCKS
   const body = blocks[0]?.body
-  const writer = rootWriter(tree, FORM_INLINE, nextPageNo, nextBlockNo, body?.length ?? 0)
-  body?.writeTo(writer)
-  return writer.done()
-}
-
-/** Has written what comes before the entries, which are descriptors or blocks. */
-function rootWriter<K, P extends Page<K>>(
-  tree: TreeIdentity<K, P>,
-  form: number,
-  nextPageNo: number,
-  nextBlockNo: number,
-  entries: number,
-): ByteWriter {
+  const entries = form === FORM_BLOCKS ? blocks.length : (body?.length ?? 0)
   const writer = new ByteWriter(20 + DESCRIPTOR_BYTES_EXPECTED * entries)
   writer.u8(VERSION)
   writer.u8(tree.codec.kind)
@@ -60,10 +44,13 @@ function rootWriter<K, P extends Page<K>>(
   writer.varint(nextPageNo)
   writer.varint(nextBlockNo)
   writer.varint(entries)
-  if (tree.chunks === undefined) return writer
-  writer.varint(tree.chunks.length)
-  for (const id of tree.chunks) writer.varint(id)
-  return writer
+  if (tree.chunks !== undefined) {
+    writer.varint(tree.chunks.length)
+    for (const id of tree.chunks) writer.varint(id)
+  }
+  if (form === FORM_INLINE) body?.writeTo(writer)
+  else for (const block of blocks) writeBlock(writer, block)
+  return writer.done()
 }
 
 function readChunkIds(reader: ByteReader): number[] {
@@ -131,11 +118,7 @@ function readBlocks<K, P extends Page<K>>(
     const bodyBytes = reader.varint()
     const summaryMin = reader.varint()
     const block = new DescriptorBlock(tree, number, tree.codec.decodeKey(reader.sized()))
-    block.nodeCount = nodeCount
-    block.count = count
-    block.bodyBytes = bodyBytes
-    block.summaryMin = summaryMin
-    block.visibleMin = summaryMin
+    block.setSums(nodeCount, count, bodyBytes, summaryMin)
     if (number === INLINE_BLOCK_NO || number > PAGE_NO_MAX) {
       throw new CorruptionError(`${reader.what} names block ${number}`)
     }
@@ -159,10 +142,7 @@ function readInline<K, P extends Page<K>>(
   if (entries === 0) return []
   const { encoded, count, bodyBytes, summaryMin } = scanDescriptors(reader, tree.codec, entries, Buffer.allocUnsafe)
   const block = new DescriptorBlock(tree, INLINE_BLOCK_NO, tree.codec.decodeKey(separatorAt(encoded, 0)))
-  block.nodeCount = entries
-  block.count = count
-  block.bodyBytes = bodyBytes
-  block.summaryMin = block.visibleMin = summaryMin
+  block.setSums(entries, count, bodyBytes, summaryMin)
   block.body = new BlockBody(block, encoded)
   // The cache does not count an inline block, so its size must not change with reads.
   for (let i = 0; i < entries; i++) block.body.nodeAt(i)

@@ -3,6 +3,7 @@
 
 import { putLatin1 } from '../../base/copy-bytes.js'
 import { putU48 } from '../row.js'
+import { putLength } from './length-prefix.js'
 
 const VARINT_BYTES_MAX = 8
 
@@ -28,12 +29,7 @@ export class ByteWriter {
   /** A whole number from 0 to 2^53 - 1. */
   varint(value: number): void {
     this.#reserve(VARINT_BYTES_MAX)
-    let rest = value
-    while (rest >= 128) {
-      this.#bytes[this.#used++] = (rest & 127) | 128
-      rest = Math.floor(rest / 128)
-    }
-    this.#bytes[this.#used++] = rest
+    this.#used = putLength(this.#bytes, this.#used, value)
   }
 
   /** A double, big-endian. */

@@ -64,14 +64,6 @@ export class ElementPage implements Page<undefined> {
     return this.#bytes.length + this.#slots.length * 4 + OBJECT_BYTES
   }
 
-  get summary(): number {
-    return 0
-  }
-
-  get visibleSummary(): number {
-    return 0
-  }
-
   lowerBound(): number {
     return 0
   }

@@ -1,11 +1,12 @@
-// The search among the ascending stream IDs of one page. It begins where the ID should be, and knows the
-// page's span of time without a look at its ends: in a large tree each of those is a cache miss.
-// Extended by: record-page, wire-index.
+// The search among the ascending stream IDs of one page. Each probe is a cache miss in a large tree, so it begins where
+// the ID would be if all were evenly spread, as they mostly are, and knows the page's span of time without a look at
+// its ends. Where IDs are uneven, an exponential search from that guess costs twice the probes of a binary search.
 
 import type { StreamId } from '../../base/stream-id.js'
-import { GUESSED_MIN, placeGuess } from './interpolation-search.js'
+import { msOf, seqOf } from './stream-id-key.js'
 
-const TWO_32 = 4294967296
+/** Fewer are searched by halves. */
+const GUESSED_MIN = 8
 const SPAN_MS_MAX = 2 ** 30
 /** A search that came to so long a step began far off: the span is looked up anew. */
 const STEP_FAR = 8
@@ -72,6 +73,11 @@ export abstract class IdSearch {
   }
 }
 
-// As doubles: large ones are rounded, and never past another.
-const msOf = (id: StreamId): number => id.msHi * TWO_32 + id.msLo
-const seqOf = (id: StreamId): number => id.seqHi * TWO_32 + id.seqLo
+/** A place in [0, count), of ascending numbers from `first` (at 0) to `last` (at count - 1). */
+export function placeGuess(first: number, last: number, wanted: number, count: number): number {
+  const span = last - first
+  const ahead = wanted - first
+  if (!(span > 0)) return count >>> 1
+  if (ahead <= 0) return 0
+  return ahead >= span ? count - 1 : Math.floor((ahead / span) * (count - 1) + 0.5)
+}

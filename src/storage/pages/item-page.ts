@@ -103,14 +103,6 @@ export class ItemPage implements Page<Buffer> {
     return this.#bytes.length + this.#places.length * 4 + OBJECT_BYTES
   }
 
-  get summary(): number {
-    return 0
-  }
-
-  get visibleSummary(): number {
-    return 0
-  }
-
   lowerBound(key: Buffer): number {
     const { count } = this
     // Asked of the arrays, not of the count: in a large tree both are cache misses, which overlap this way.

@@ -15,7 +15,7 @@ export function putLength(bytes: Uint8Array, at: number, length: number): number
   let rest = length
   let to = at
   while (rest >= 128) {
-    bytes[to++] = (rest % 128) | 128
+    bytes[to++] = (rest & 127) | 128
     rest = Math.floor(rest / 128)
   }
   bytes[to++] = rest

@@ -44,10 +44,10 @@ export interface Page<K> {
   splitOff(at: number): Page<K>
   /** Appends the items of `next`, a page of the same codec whose keys are all above; `next` is not used afterwards. */
   absorb(next: Page<K>): void
-  /** A number kept in the descriptor (PEL: a lower bound of the delivery times in the page); 0 where unused. */
-  readonly summary: number
-  /** As `summary`, over the items that a search is to find (PEL: those whose entries may be there); 0 where unused. */
-  readonly visibleSummary: number
+  /** A number kept in the descriptor (PEL: a lower bound of the delivery times in the page); 0 if absent. */
+  readonly summary?: number
+  /** As `summary`, over the items that a search is to find (PEL: those whose entries may be there); 0 if absent. */
+  readonly visibleSummary?: number
   /** The body, as it goes to the disk; bytes that will not change afterwards. */
   encodeBody(): Buffer
   /** Writes the body to `to` at `at`: for pages whose encodeBody() would be a copy made for one more copy. */

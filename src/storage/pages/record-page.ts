@@ -243,32 +243,22 @@ export class RecordPage extends IdSearch implements Page<StreamId> {
   }
 
   /** The first record from `from` on whose field summed up is at most `max`; the count when there is none. */
-  firstAtMost(from: number, max: number): number {
+  firstAtMost(from: number, max: number, highMask = VALUE_MASK): number {
     const { recordBytes, count } = this
-    if (this.#othersMin > max && this.#lowestAt >= 0) return this.#lowestOr(count, from, max)
+    const isOnlyLowest = this.#othersMin > max && this.#lowestAt >= 0
+    if (isOnlyLowest) return this.summary <= max && this.#lowestAt >= from ? this.#lowestAt : count
     const view = viewOf(this.bytes)
     let at = from * recordBytes + this.summaryAt
     for (let i = from; i < count; i++, at += recordBytes) {
-      if ((view.getUint32(at) & VALUE_MASK) * TWO_32 + view.getUint32(at + 4) <= max) return i
+      if (((view.getUint32(at) & highMask) >>> 0) * TWO_32 + view.getUint32(at + 4) <= max) return i
     }
     return count
   }
 
   /** As firstAtMost(), of the records that are not hidden. @param max below 2^63 */
   firstVisible(from: number, max: number): number {
-    const { recordBytes, count } = this
-    if (this.#othersMin > max && this.#lowestAt >= 0) return this.#lowestOr(count, from, max)
-    const view = viewOf(this.bytes)
-    let at = from * recordBytes + this.summaryAt
-    for (let i = from; i < count; i++, at += recordBytes) {
-      if (view.getUint32(at) * TWO_32 + view.getUint32(at + 4) <= max) return i
-    }
-    return count
-  }
-
-  /** The lowest record, when it is known and all others are above `max`. */
-  #lowestOr(count: number, from: number, max: number): number {
-    return this.summary <= max && this.#lowestAt >= from ? this.#lowestAt : count
+    // With its mark, a hidden record is above any `max`.
+    return this.firstAtMost(from, max, ~0)
   }
 
   /** Hides a record. That is no change of the page: it need not be touched. */

@@ -6,12 +6,13 @@ import { compareIds, getId, putId, STREAM_ID_BYTES, type StreamId } from '../../
 const TWO_32 = 4294967296
 const encoded = Buffer.alloc(STREAM_ID_BYTES)
 
+// As doubles: large ones are rounded, and never past another.
+export const msOf = (id: StreamId): number => id.msHi * TWO_32 + id.msLo
+export const seqOf = (id: StreamId): number => id.seqHi * TWO_32 + id.seqLo
+
 export const streamIdKey = {
   compare: compareIds,
-  /** The milliseconds: what a double cannot tell apart it rounds to the same number, and never past another. */
-  prefix(id: StreamId): number {
-    return id.msHi * TWO_32 + id.msLo
-  },
+  prefix: msOf,
   keyBytes: STREAM_ID_BYTES,
   encodeKey(id: StreamId): Buffer {
     putId(encoded, 0, id)
@@ -28,12 +29,7 @@ export const streamIdKey = {
 
 /** Estimates the fraction of the IDs in [first, next) that lies below `id`, assuming evenly spread IDs. */
 export function shareBelow(id: StreamId, first: StreamId, next: StreamId): number {
-  const { prefix } = streamIdKey
-  const spanMs = prefix(next) - prefix(first)
-  if (spanMs > 0) return (prefix(id) - prefix(first)) / spanMs
-  return (sequenceOf(id) - sequenceOf(first)) / (sequenceOf(next) - sequenceOf(first)) || 0
-}
-
-function sequenceOf(id: StreamId): number {
-  return id.seqHi * TWO_32 + id.seqLo
+  const spanMs = msOf(next) - msOf(first)
+  if (spanMs > 0) return (msOf(id) - msOf(first)) / spanMs
+  return (seqOf(id) - seqOf(first)) / (seqOf(next) - seqOf(first)) || 0
 }

@@ -77,14 +77,6 @@ export class WirePage implements Page<StreamId> {
     return capacity + (Math.min(capacity, WIRE_BODY_BYTES_MAX) >>> 2) + OBJECT_BYTES
   }
 
-  get summary(): number {
-    return 0
-  }
-
-  get visibleSummary(): number {
-    return 0
-  }
-
   /** Whether an entry whose fields take `fieldBytes` fits without the page growing over its maximum. */
   fits(fieldBytes: number): boolean {
     return this.used - this.start + ENTRY_HEADER_BYTES_MAX + fieldBytes <= WIRE_BODY_BYTES_MAX
@@ -200,12 +192,12 @@ export class WirePage implements Page<StreamId> {
       this.#cut(from, to)
     }
     this.count -= removed
-    if (this.count === 0) this.#empty()
+    if (this.count === 0) this.#reset(NO_BYTES, undefined)
   }
 
   splitOff(at: number): WirePage {
     const offset = this.offsetOf(at)
-    const right = new WirePage(copyOf(this.#bytes, offset, this.used), this.count - at)
+    const right = new WirePage(Buffer.from(this.#bytes.subarray(offset, this.used)), this.count - at)
     right.#index = this.#index?.slice(at, this.count, -offset)
     this.removeRange(at, this.count)
     return right
@@ -265,20 +257,17 @@ export class WirePage implements Page<StreamId> {
     const bytes = Buffer.allocUnsafe(this.bodyBytes - (tail - head))
     const kept = this.#bytes.copy(bytes, 0, this.start, head)
     this.#bytes.copy(bytes, kept, tail, this.used)
-    this.#index = index.slice(0, from, -this.start)
-    this.#index.append(index.slice(to, this.count, 0), kept - tail)
-    this.#bytes = bytes
-    this.start = 0
-    this.used = bytes.length
-    this.#limit = bytes.length
+    const rest = index.slice(0, from, -this.start)
+    rest.append(index.slice(to, this.count, 0), kept - tail)
+    this.#reset(bytes, rest)
   }
 
-  #empty(): void {
-    this.#bytes = NO_BYTES
+  /** Its entries are all of `bytes` now. */
+  #reset(bytes: Buffer, index: WireIndex | undefined): void {
+    this.#bytes = bytes
     this.start = 0
-    this.used = 0
-    this.#limit = 0
-    this.#index = undefined
+    this.used = this.#limit = bytes.length
+    this.#index = index
   }
 
   /** Moves the entries to where there is room for at least `bytes` more. One that was searched will be again. */
@@ -303,12 +292,6 @@ export class WirePage implements Page<StreamId> {
     this.used = at + used - start
     this.#limit = at + capacity
   }
-}
-
-function copyOf(bytes: Buffer, from: number, to: number): Buffer {
-  const copy = Buffer.allocUnsafe(to - from)
-  bytes.copy(copy, 0, from, to)
-  return copy
 }
 
 export const wireCodec: PageCodec<StreamId, WirePage> = {

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { placeGuess } from '../../../../src/storage/pages/interpolation-search.js'
+import { placeGuess } from '../../../../src/storage/pages/id-search.js'
 
 t.test('a guess lies in the range, at its ends for what is beyond them, and hits evenly spread numbers', async t => {
   for (const count of [1, 2, 9, 225]) {
