@@ -25,9 +25,10 @@ export interface ScrubRequests {
 }
 
 export class Integrity {
+  /** A short printable description of the first finding; undefined when no corruption is known. */
+  corruption: string | undefined
   readonly #parts: IntegrityParts
   readonly #marker: string
-  #finding: string | undefined
   #reports = 0
   #scrub: ScrubRequests | undefined
   #scrubWanted = false
@@ -37,24 +38,19 @@ export class Integrity {
     this.#parts = parts
     this.#marker = join(parts.dir, MARKER)
     if (!existsSync(this.#marker)) return
-    this.#finding = recordedFinding(this.#marker)
+    this.corruption = recordedFinding(this.#marker)
     this.#scrubWanted = true
-  }
-
-  /** A short printable description of the first finding; undefined when no corruption is known. */
-  get corruption(): string | undefined {
-    return this.#finding
   }
 
   /** The server runs. Before this nothing is written, so offline tools leave no marker. */
   start(scrub: ScrubRequests): void {
     this.#scrub = scrub
-    if (this.#finding !== undefined) this.#record(this.#finding)
+    if (this.corruption !== undefined) this.#record(this.corruption)
     if (this.#scrubWanted) scrub.request()
   }
 
   infoFields(): Record<string, string | number> {
-    return { data_corrupt: Number(this.#finding !== undefined), data_corruption: this.#finding ?? '' }
+    return { data_corrupt: Number(this.corruption !== undefined), data_corruption: this.corruption ?? '' }
   }
 
   /** Starts a pass now, at a faster rate. */
@@ -67,11 +63,11 @@ export class Integrity {
   report(what: string): void {
     if (this.#replacing) return
     this.#reports++
-    if (this.#finding !== undefined) return
-    this.#finding = shortened(what)
-    this.#parts.log.warning(`The data is corrupt: ${this.#finding}`)
+    if (this.corruption !== undefined) return
+    this.corruption = shortened(what)
+    this.#parts.log.warning(`The data is corrupt: ${this.corruption}`)
     if (this.#scrub === undefined) return
-    this.#record(this.#finding)
+    this.#record(this.corruption)
     this.#scrub.schedule()
   }
 
@@ -102,8 +98,8 @@ export class Integrity {
   }
 
   #clear(reason: string): void {
-    if (this.#finding === undefined) return
-    this.#finding = undefined
+    if (this.corruption === undefined) return
+    this.corruption = undefined
     this.#parts.log.notice(`The data is no longer corrupt: ${reason}.`)
     this.#changeMarker(() => rmSync(this.#marker, { force: true }))
   }

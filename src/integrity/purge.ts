@@ -92,41 +92,24 @@ export class Purge {
     const dirtyBytesMax = (): number => Math.min(DIRTY_BYTES_MAX, store.disk.checkpointBytes * DISK_SHARE)
     let wake: (() => void) | undefined
     // A store that is closed drops the fetches in flight.
-    const timer = setInterval(() => store.closed && wake?.(), CLOSED_POLL_MS)
-    try {
-      for (;;) {
-        const isOver = await nextSlice(clock, SLICE_US)
-        this.throwIfEnded()
-        const before = store.dirtyBytes - this.#dirtyBytes
-        const step = this.#slice(steps, () => isOver() || store.dirtyBytes - before > dirtyBytesMax())
-        this.#dirtyBytes = store.dirtyBytes - before
-        if (step.done === true) return
-        const rows = step.value
-        if (rows !== undefined) await new Promise<void>(resolve => void store.fetch(rows).then((wake = resolve)))
-        if (this.#dirtyBytes > dirtyBytesMax() || store.congested) await this.checkpoint()
-      }
-    } finally {
-      clearInterval(timer)
-      steps.return(undefined)
+    using _timer = setInterval(() => store.closed && wake?.(), CLOSED_POLL_MS)
+    using _steps = steps
+    for (;;) {
+      const isOver = await nextSlice(clock, SLICE_US)
+      this.throwIfEnded()
+      const before = store.dirtyBytes - this.#dirtyBytes
+      const isFull = (): boolean => isOver() || store.dirtyBytes - before > dirtyBytesMax()
+      let slice: Promise<ReturnType<typeof steps.next>> | undefined
+      // An error that left the slice would stop the server.
+      this.#host.background(() => void (slice = Promise.try(() => advance(steps, isFull))))
+      if (slice === undefined) throw new Error('the server is stopping')
+      this.#dirtyBytes = store.dirtyBytes - before
+      const step = await slice
+      if (step.done === true) return
+      const rows = step.value
+      if (rows !== undefined) await new Promise<void>(resolve => void store.fetch(rows).then((wake = resolve)))
+      if (this.#dirtyBytes > dirtyBytesMax() || store.congested) await this.checkpoint()
     }
-  }
-
-  #slice(steps: Steps<unknown>, isOver: () => boolean): ReturnType<Steps<unknown>['next']> {
-    let outcome = (): ReturnType<Steps<unknown>['next']> => {
-      throw new Error('the server is stopping')
-    }
-    // An error that left the slice would stop the server.
-    this.#host.background(() => {
-      try {
-        const step = advance(steps, isOver)
-        outcome = () => step
-      } catch (error) {
-        outcome = () => {
-          throw error
-        }
-      }
-    })
-    return outcome()
   }
 
   /** Waits until `obstacle` names nothing any more, and rejects if that takes too long. */

@@ -35,6 +35,9 @@ export interface StoreReport {
 }
 
 export class StoreAudit {
+  /** The walk sets these two. */
+  position = EMPTY_POSITION
+  directoryKeys = 0
   readonly #onPage: () => void
   readonly #findings: Finding[] = []
   readonly #waste: string[] = []
@@ -43,8 +46,6 @@ export class StoreAudit {
   readonly #pendingDeletions: number[] = []
   #objects = new Float64Array()
   #trees: Inspection['trees'] | undefined
-  #position = EMPTY_POSITION
-  #directoryKeys = 0
   #packedKeys = 0
   #pages = 0
 
@@ -58,14 +59,6 @@ export class StoreAudit {
 
   found(finding: Finding): void {
     this.#findings.push(finding)
-  }
-
-  notePosition(position: StorePosition): void {
-    this.#position = position
-  }
-
-  noteKey(): void {
-    this.#directoryKeys++
   }
 
   notePage(): void {
@@ -95,8 +88,8 @@ export class StoreAudit {
       waste: this.#waste,
       owned: { has: id => has(this.#objects, id) || isDeleted(id) },
       trees: { has: id => this.#trees?.get(id) !== undefined || isDeleted(id) },
-      position: this.#position,
-      keys: this.#directoryKeys + this.#packedKeys,
+      position: this.position,
+      keys: this.directoryKeys + this.#packedKeys,
       pages: this.#pages,
     }
   }
@@ -144,7 +137,7 @@ export class StoreAudit {
   /** Every record of an object or a tree must belong to a value that was checked, or be pending deletion. */
   #ownership(inspection: Inspection): void {
     const objects = this.#objects
-    const { nextId } = this.#position
+    const { nextId } = this.position
     for (let i = 1; i < objects.length; i++) {
       if (objects[i] === objects[i - 1]) inspection.found(`object ${objects[i]} belongs to two keys`)
     }

@@ -130,7 +130,7 @@ export class StoreWalk {
     const progress = new ValueProgress()
     return check => {
       const position = check.position()
-      this.#audit?.notePosition(position)
+      if (this.#audit !== undefined) this.#audit.position = position
       if (this.#isLive) check.inspection.portion = progress.begin(this.#pagesPerStep)
       check.librariesAndTimers()
       return progress.isComplete
@@ -152,7 +152,7 @@ export class StoreWalk {
           check.inspection.portion = progress.begin(this.#pagesPerStep)
         }
         check.key((last = key))
-        this.#audit?.noteKey()
+        if (this.#audit !== undefined) this.#audit.directoryKeys++
         if (!progress.isComplete || this.#endsStep(1)) return false
       }
       return true

@@ -31,7 +31,7 @@ export async function walkInChild(
   signal.throwIfAborted()
   const stop = new AbortController()
   const either = AbortSignal.any([signal, stop.signal])
-  const watchdog = setTimeout(() => stop.abort(new Error('the check of the store is stuck')), SILENCE_MS_MAX).unref()
+  using watchdog = setTimeout(() => stop.abort(new Error('the check of the store is stuck')), SILENCE_MS_MAX).unref()
   let hasBegun = false
   try {
     const decoder = new StringDecoder()
@@ -47,8 +47,6 @@ export async function walkInChild(
     either.throwIfAborted()
     if (!hasBegun || !(error instanceof ChildFailure) || !isCrash(error)) throw error
     throw new WalkCrash(`the store cannot be read: its reader ended with ${error.signal}`)
-  } finally {
-    clearTimeout(watchdog)
   }
 }
 

@@ -16,9 +16,9 @@ export const LINK_BYTES = 12
 
 export class DeferredEffects {
   readonly #next = new IntList()
-  /** Offsets in the segment: of the effect's record, and of the effect. */
-  readonly #records = new IntList()
-  readonly #effects = new IntList()
+  /** By effect, within its segment: of the effect's record, and of the effect. */
+  readonly recordOffsets = new IntList()
+  readonly offsets = new IntList()
   readonly #spans: Span[] = []
 
   /** Sets the segment and the settings of the effects that are appended next. */
@@ -30,8 +30,8 @@ export class DeferredEffects {
 
   /** Returns the longer chain. */
   append(chain: number | undefined, recordAt: number, effectAt: number): number {
-    const effect = this.#records.push(recordAt)
-    this.#effects.push(effectAt)
+    const effect = this.recordOffsets.push(recordAt)
+    this.offsets.push(effectAt)
     this.#next.push(chain === undefined ? effect : this.#next.at(chain))
     if (chain !== undefined) this.#next.set(chain, effect)
     return effect
@@ -42,14 +42,6 @@ export class DeferredEffects {
     const first = this.#next.at(chain)
     this.#next.set(chain, this.#next.at(first))
     return first
-  }
-
-  recordAt(effect: number): number {
-    return this.#records.at(effect)
-  }
-
-  effectAt(effect: number): number {
-    return this.#effects.at(effect)
   }
 
   spanOf(effect: number): Span {

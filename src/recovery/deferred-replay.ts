@@ -192,7 +192,13 @@ export class DeferredReplay implements DeferredSizes {
         const effect = this.#effects.shift(chain)
         const { segment, settings } = this.#effects.spanOf(effect)
         this.#lateReplay.settings = settings
-        run(this.#lateReplay, db.index, segment, this.#effects.recordAt(effect), this.#effects.effectAt(effect))
+        run(
+          this.#lateReplay,
+          db.index,
+          segment,
+          this.#effects.recordOffsets.at(effect),
+          this.#effects.offsets.at(effect),
+        )
         if (effect === chain) return void count++
       }
       keys.give(entry, chain)

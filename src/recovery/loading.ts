@@ -7,18 +7,14 @@ import { UsageError } from '../base/errors.js'
 import type { Log } from '../base/log.js'
 import { nextSlice, sliceFromNow } from '../base/task.js'
 import type { IsOver } from '../base/task.js'
+import type { Store } from '../storage/store.js'
 
 const SLICE_US = 10_000
 /** Steps between two readings of the clock. */
 const STEPS_PER_CHECK = 8
 const REPORT_US = 1_000_000
 
-/** How much there is to read. */
-export interface LoadSizes {
-  readonly directoryRows: number
-  readonly directoryBytes: number
-  readonly journalBytes: number
-}
+type LoadSizes = Store['loadSizes']
 
 export class Loading {
   /** Unix ms. */

@@ -18,14 +18,10 @@ import { NO_TRANSPORT } from '../exec/clients/no-transport.js'
 import { ClientSession } from '../exec/clients/session.js'
 import { SinkReply } from './sink-reply.js'
 import { StagedArguments } from '../exec/staged-arguments.js'
+import type { JournalRecord } from '../storage/wal/journal-record.js'
 
-export interface ReplayRecord {
-  /** Format version; the current one when absent. */
-  readonly version?: number
-  readonly sequence: number
-  readonly nowMs: number
-  readonly effects: readonly { readonly database: number; readonly bytes: Buffer }[]
-}
+/** Without a version it is of the current one. */
+export type ReplayRecord = Omit<JournalRecord, 'version'> & { readonly version?: number }
 
 export class Replay {
   readonly #context: ExecContext

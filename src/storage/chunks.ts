@@ -5,8 +5,9 @@
 import type { RowRef } from './cache/page-misses.js'
 import { WindowPage } from './cache/window.js'
 import { NO_TREE } from './cache/windows.js'
-import { NO_CHUNK, readChunk, RemovedChunk } from './deltas/stored-chunk.js'
+import { chunkKey, NO_CHUNK, readChunk } from './deltas/stored-chunk.js'
 import type { BlockSource } from './deltas/stored-delta.js'
+import { RemovedRow, Table } from './row.js'
 import type { Rows, RowsView } from './rows.js'
 
 /** When a queue's reader needs fewer chunks, they are usually being fetched one by one already. */
@@ -47,7 +48,8 @@ export function deleteChunk(rows: Rows, id: number, bytes = 0): void {
   const isUnwritten = rows.packed?.chunks.isOpen(id) === true
   rows.packed?.chunks.forget(id)
   if (isUnwritten) return
-  rows.markDirty(new RemovedChunk(id))
+  // The checkpoint thread then lists the chunk's record as dead.
+  rows.markDirty(new RemovedRow(Table.Deltas, chunkKey, id, 0))
   rows.noteFreed?.(bytes)
 }
 

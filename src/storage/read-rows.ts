@@ -19,6 +19,11 @@ export class ReadRows implements Rows {
   readonly buffers = new CommandBuffers()
   readonly attempt = new Attempt()
   readonly misses = new ColdAccess(this.attempt)
+  readonly newId = refuse
+  readonly markDirty = refuse
+  readonly markNew = refuse
+  readonly withdraw = refuse
+  readonly drop = refuse
   readonly #source: Pick<Rows, 'read' | 'scan'>
 
   /** @param source an environment, or a store */
@@ -56,26 +61,6 @@ export class ReadRows implements Rows {
       isUnchanged: () => true,
       close: () => undefined,
     }
-  }
-
-  newId(): number {
-    return refuse()
-  }
-
-  markDirty(): void {
-    refuse()
-  }
-
-  markNew(): void {
-    refuse()
-  }
-
-  withdraw(): boolean {
-    return refuse()
-  }
-
-  drop(): void {
-    refuse()
   }
 }
 

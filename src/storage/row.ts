@@ -185,6 +185,38 @@ export abstract class Row {
   onClean(): void {}
 }
 
+/** Deletes the row with the key `keyOf(id, number)`, which has no object in memory. */
+export class RemovedRow extends Row {
+  override removed = true
+
+  /** @param holder its owner may still change */
+  constructor(
+    readonly table: Table,
+    readonly keyOf: (id: number, number: number) => Buffer,
+    readonly id: number,
+    readonly number: number,
+    readonly holder?: { readonly owner: StoreObject },
+  ) {
+    super()
+  }
+
+  get owner(): StoreObject | undefined {
+    return this.holder?.owner
+  }
+
+  rowKey(): Buffer {
+    return this.keyOf(this.id, this.number)
+  }
+
+  encodeRow(): Buffer {
+    return Buffer.alloc(0)
+  }
+
+  rowBytes(): number {
+    return 0
+  }
+}
+
 export function markDirty(row: Row, epoch: number): void {
   assert(row.dirtyEpoch !== UNLOADED, 'an unloaded row is not changed')
   if (row.dirtyEpoch === 0) row.owner?.countDirty(1)

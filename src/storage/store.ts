@@ -26,7 +26,6 @@ import { DirtyRows } from './checkpoint/dirty-rows.js'
 import { DiskSpace } from './disk/disk-space.js'
 import type { SpaceClaims } from './disk/space-claims.js'
 import type { SpaceReturn } from './disk/space-return.js'
-import { trackedWriter } from './disk/tracked-writer.js'
 import type { Environment } from './lmdb/environment.js'
 import { firstFreeId } from './lmdb/first-free-id.js'
 import { CheckpointThread } from './checkpoint/checkpoint-thread.js'
@@ -168,7 +167,6 @@ export class Store implements Rows {
     this.cache = new ClockCache(options.cacheBytesMax)
     this.arena = new PageArena(this.cache)
     const { sink, cache, arena, attempt } = this
-    const { pageBytes } = environment
     const file = openRowFile(dir, environment, options)
     this.#readsWithoutWaiting = file.readsWithoutWaiting
     this.reader = new RowReader({
@@ -198,17 +196,14 @@ export class Store implements Rows {
     const backlogFault = (): string | undefined => this.#coordinator.backlog.fault
     const disk = (this.disk = new DiskSpace({ dir, environment, sink, log: options.log, backlogFault }))
     this.claims = disk.claims
-    const writer = trackedWriter(
-      options.checkpointSink?.(environment) ?? new CheckpointThread(dir.store, options.bulkLoad, this.syncWatch),
-      disk,
-    )
+    const writer =
+      options.checkpointSink?.(environment) ?? new CheckpointThread(dir.store, options.bulkLoad, this.syncWatch)
     this.#coordinator = new CheckpointCoordinator(
       {
         ...options,
         writer,
         disk,
         environment,
-        pageBytes,
         sink,
         cache,
         arena,
@@ -567,7 +562,7 @@ export class Store implements Rows {
     const { stats } = this.reader
     return {
       journalBytes: this.sink.opened?.bytes ?? 0,
-      journalSegments: this.sink.opened?.segmentCount ?? 0,
+      journalSegments: this.sink.opened?.segments.length ?? 0,
       journalSyncs: this.sink.opened?.syncs ?? 0,
       syncAgeMs: Math.floor(this.syncWatch.ageMs),
       syncStalled: Number(this.syncWatch.isStalled),
@@ -605,7 +600,6 @@ export class Store implements Rows {
     await this.#coordinator.close()
     await this.sink.opened?.close()
     this.#views.close()
-    this.#records.close()
     this.reader.close()
     this.windows.close()
     await this.#environment.close()

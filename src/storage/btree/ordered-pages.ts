@@ -14,14 +14,13 @@ import { assert } from '../../base/assert.js'
 import { deleteChunk } from '../chunks.js'
 import { NO_CHUNK } from '../deltas/stored-chunk.js'
 import { isOverfull } from '../pages/page-row.js'
-import { StoreObject } from '../row.js'
+import { RemovedRow, StoreObject, Table } from '../row.js'
 import type { Rows } from '../rows.js'
 import { BlockBody, NODES_INLINE_MAX, NODES_PER_BLOCK_MAX } from './block-body.js'
 import { BLOCK_MEMORY_BYTES, DescriptorBlock, INLINE_BLOCK_NO, nodesOfLastBlock } from './descriptor-block.js'
 import { ascends, type Page, type PageCodec } from '../pages/page.js'
 import { MERGE_BELOW, MERGED_MAX } from './block-list.js'
-import { readDelta } from './delta-read.js'
-import { hasLeafDelta, RemovedLeafDelta } from './leaf-delta.js'
+import { hasLeafDelta, leafDeltaKey, readDelta } from './delta-read.js'
 import { PAGE_NO_MAX } from './encoded-descriptors.js'
 import { DELTA_BYTES_MAX, DELTA_RUNS_MAX, DeltaRun } from './page-delta.js'
 import { PageNode } from './page-node.js'
@@ -167,7 +166,8 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   /** The node's block must be dirty. */
   #deleteDelta(node: PageNode<K, P>): void {
     const { rows } = this
-    if (hasLeafDelta(node)) rows.markDirty(new RemovedLeafDelta(node))
+    const { tree, pageNo } = node
+    if (hasLeafDelta(node)) rows.markDirty(new RemovedRow(Table.Pages, leafDeltaKey, tree.id, pageNo, tree))
     else {
       const run = node.run !== undefined && node.run.dirtyEpoch === rows.epoch ? node.run : new DeltaRun(node, 0)
       rows.markDirty(run)

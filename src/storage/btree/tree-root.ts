@@ -20,13 +20,6 @@ const WITH_CHUNKS = 2
 /** Of pages, and of blocks. */
 export const FIRST_NO = 1
 
-export interface Root<K, P extends Page<K>> {
-  readonly tree: TreeIdentity<K, P>
-  readonly nextPageNo: number
-  readonly nextBlockNo: number
-  readonly blocks: readonly DescriptorBlock<K, P>[]
-}
-
 export function encodeRoot<K, P extends Page<K>>(
   tree: TreeIdentity<K, P>,
   nextPageNo: number,
@@ -60,11 +53,7 @@ function readChunkIds(reader: ByteReader): number[] {
 }
 
 /** @throws CorruptionError */
-export function decodeRoot<K, P extends Page<K>>(
-  bytes: Buffer,
-  codec: PageCodec<K, P>,
-  owner: StoreObject,
-): Root<K, P> {
+export function decodeRoot<K, P extends Page<K>>(bytes: Buffer, codec: PageCodec<K, P>, owner: StoreObject) {
   const reader = new ByteReader(bytes, `a tree root of object ${owner.id}`)
   const version = reader.u8()
   if (version !== VERSION) throw new CorruptionError(`${reader.what} has version ${version}, not ${VERSION}`)
@@ -79,9 +68,17 @@ export function decodeRoot<K, P extends Page<K>>(
   if ((form & WITH_CHUNKS) !== 0) tree.chunks = readChunkIds(reader)
   const blocks = (form & FORM_BLOCKS) === 0 ? readInline(reader, tree, entries) : readBlocks(reader, tree, entries)
   reader.end()
-  const root = { tree, nextPageNo, nextBlockNo, blocks }
-  checkNumbers(root, reader.what)
-  return root
+  const seen = new Set<number>()
+  for (const block of blocks) {
+    if (!block.inline && (block.number >= nextBlockNo || seen.has(block.number))) {
+      throw new CorruptionError(`${reader.what} names block ${block.number} twice or too early`)
+    }
+    seen.add(block.number)
+    for (const node of block.body?.nodes() ?? []) {
+      if (node.pageNo >= nextPageNo) throw new CorruptionError(`${reader.what} names page ${node.pageNo} too early`)
+    }
+  }
+  return { tree, nextPageNo, nextBlockNo, blocks }
 }
 
 /** The id of the tree whose root this is, the rest of which is not looked at. @throws CorruptionError */
@@ -147,17 +144,4 @@ function readInline<K, P extends Page<K>>(
   // The cache does not count an inline block, so its size must not change with reads.
   for (let i = 0; i < entries; i++) block.body.nodeAt(i)
   return [block]
-}
-
-function checkNumbers<K, P extends Page<K>>(root: Root<K, P>, what: string): void {
-  const seen = new Set<number>()
-  for (const block of root.blocks) {
-    if (!block.inline && (block.number >= root.nextBlockNo || seen.has(block.number))) {
-      throw new CorruptionError(`${what} names block ${block.number} twice or too early`)
-    }
-    seen.add(block.number)
-    for (const node of block.body?.nodes() ?? []) {
-      if (node.pageNo >= root.nextPageNo) throw new CorruptionError(`${what} names page ${node.pageNo} too early`)
-    }
-  }
 }

@@ -38,7 +38,7 @@ export class CommandBuffers {
     const { lender } = this
     if (lender !== undefined) {
       this.lender = undefined
-      lender.commandEnded(end)
+      lender.release(end)
     }
     if (this.#bytes === 0) return
     for (const buffer of this.#buffers) {

@@ -39,9 +39,10 @@ export class ClockCache {
   pinnedBytes = 0
   /** Holders add and remove themselves. */
   readonly partHolders = new Set<PartHolder>()
+  /** The part of `bytesMax` that is left for evictable items. */
+  roomBytes: number
   #bytesMax: number
   #reservedBytes = 0
-  #roomBytes: number
   // An array, because a Set whose items keep coming and going fills up with deleted slots.
   readonly #items = new LongList<Evictable>()
   #hand = 0
@@ -61,7 +62,7 @@ export class ClockCache {
   readonly #reads = { soonTick: 1, nextTick: 1, bytes: 0 }
 
   constructor(bytesMax: number) {
-    this.#bytesMax = this.#roomBytes = bytesMax
+    this.#bytesMax = this.roomBytes = bytesMax
   }
 
   get count(): number {
@@ -83,15 +84,10 @@ export class ClockCache {
     this.#evict(this.#allSteps)
   }
 
-  /** The part of `bytesMax` that is left for evictable items. */
-  get roomBytes(): number {
-    return this.#roomBytes
-  }
-
   /** Reserves part of the budget, a third at most, for copies of pages that are held elsewhere. */
   reserve(bytes: number): void {
     this.#reservedBytes = bytes
-    this.#roomBytes = this.#bytesMax - Math.min(bytes, Math.floor(this.#bytesMax * RESERVED_SHARE_MAX))
+    this.roomBytes = this.#bytesMax - Math.min(bytes, Math.floor(this.#bytesMax * RESERVED_SHARE_MAX))
   }
 
   /** Adds something that was just read or has just become resident. */
@@ -103,8 +99,8 @@ export class ClockCache {
     this.bytesUsed += item.cachedBytes
     this.#admittedItems++
     this.#admittedBytes += item.cachedBytes
-    if (this.#admittedItems >= ITEMS_PER_TICK_MIN && this.#admittedBytes * 4 >= this.#roomBytes) this.advance()
-    else if (this.bytesUsed > this.#roomBytes) this.#evict(this.#rest > 0 ? STEPS_AT_REST : STEPS_PER_ADMISSION)
+    if (this.#admittedItems >= ITEMS_PER_TICK_MIN && this.#admittedBytes * 4 >= this.roomBytes) this.advance()
+    else if (this.bytesUsed > this.roomBytes) this.#evict(this.#rest > 0 ? STEPS_AT_REST : STEPS_PER_ADMISSION)
   }
 
   /**
@@ -113,9 +109,9 @@ export class ClockCache {
    */
   admitRead(item: Evictable, treeBytes = 0): void {
     const bytes = item.cachedBytes
-    const probationMax = Math.min(PROBATION_BYTES_MAX, this.#roomBytes * PROBATION_SHARE_MAX)
+    const probationMax = Math.min(PROBATION_BYTES_MAX, this.roomBytes * PROBATION_SHARE_MAX)
     // A scan of a tree that cannot fit would fill the cache with pages that are gone before their next use.
-    const isFull = Math.max(this.bytesUsed + bytes + probationMax, treeBytes) > this.#roomBytes
+    const isFull = Math.max(this.bytesUsed + bytes + probationMax, treeBytes) > this.roomBytes
     if (isFull && item.usedTick < this.#reads.soonTick) {
       this.#probationBytes += bytes
       while (this.#probationBytes > probationMax && this.#probation.length > 0) this.#endProbation()
@@ -136,7 +132,7 @@ export class ClockCache {
     const reads = this.#reads
     reads.bytes -= bytes
     if (reads.bytes > 0) return
-    reads.bytes = this.#roomBytes / 2
+    reads.bytes = this.roomBytes / 2
     reads.soonTick = reads.nextTick
     reads.nextTick = this.tick
   }
@@ -168,9 +164,9 @@ export class ClockCache {
     this.#admittedBytes = 0
     this.#admittedItems = 0
     // After a DEL or a flush the list would keep pages of what has gone, and no read may come to push them out.
-    if (this.#probationBytes > 0 && this.bytesUsed < this.#roomBytes / 2 && this.#probation.at(-1)!.item.cacheSlot < 0)
+    if (this.#probationBytes > 0 && this.bytesUsed < this.roomBytes / 2 && this.#probation.at(-1)!.item.cacheSlot < 0)
       this.#probation.length = this.#probationBytes = 0
-    if (this.bytesUsed <= this.#roomBytes || this.#rest-- > 0) return
+    if (this.bytesUsed <= this.roomBytes || this.#rest-- > 0) return
     const before = this.bytesUsed
     this.#evict(STEPS_PER_TICK)
     if (this.bytesUsed < before) return this.cleaned()
@@ -236,7 +232,7 @@ export class ClockCache {
   /**
    * At most `stepsMax` steps of the hand: when all is dirty or in use, trying again must not cost O(items) each time.
    */
-  #evict(stepsMax: number, tooMuch = () => this.bytesUsed > this.#roomBytes): void {
+  #evict(stepsMax: number, tooMuch = () => this.bytesUsed > this.roomBytes): void {
     let stepsLeft = stepsMax
     while (tooMuch() && stepsLeft-- > 0) {
       const item = this.#items.at(this.#hand)

@@ -1,14 +1,11 @@
 // Collects the records that a command is about to read, so that the command waits once for all that are missing, and
 // no exception is thrown.
 
+import type { Rows } from '../rows.js'
 import { hashOfRow, PageMiss } from './page-misses.js'
 import type { RowRef } from './page-misses.js'
 
-/** What Requests needs of Rows. */
-interface Source {
-  request(row: RowRef, isAhead: boolean): boolean
-  readAhead?(rows: readonly RowRef[]): void
-}
+type Source = Pick<Rows, 'request' | 'readAhead'>
 
 export class Requests {
   readonly #source: Source

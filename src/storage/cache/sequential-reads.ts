@@ -11,12 +11,6 @@ const MARK = { HASH: 0, STREAK: 1, AHEAD: 2, WINDOW: 3, WORDS: 4 } as const
 export const STREAK_MIN = 6
 const WINDOW_MAX = 64
 
-/** Pages [from, to), counted from the reader's next page. */
-export interface Window {
-  readonly from: number
-  readonly to: number
-}
-
 export class SequentialReads {
   #table: Int32Array | undefined
 
@@ -48,8 +42,8 @@ export class SequentialReads {
     return this.#marks[this.#find(treeId, to) + MARK.STREAK]
   }
 
-  /** Call after passed(). Returns the pages to read ahead now; no page is returned twice. */
-  claim(treeId: number, nextPageNo: number, hasWaited: boolean): Window | undefined {
+  /** Call after passed(). Returns the pages [from, to) to read ahead now, counted from `nextPageNo`; none twice. */
+  claim(treeId: number, nextPageNo: number, hasWaited: boolean): { from: number; to: number } | undefined {
     const marks = this.#marks
     const at = this.#find(treeId, nextPageNo)
     const streak = at < 0 ? 0 : marks[at + MARK.STREAK]

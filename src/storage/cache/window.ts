@@ -68,6 +68,7 @@ export class WindowPage implements StoredPage {
 export class Window {
   state = WindowState.Queued
   readonly pages: WindowPage[] = []
+  bodyBytes = 0
   /** A reader waits for it, or is about to use it. */
   isAwaited = false
   /** The running command uses it, and says with `stays` that a later one will. */
@@ -81,9 +82,7 @@ export class Window {
   entries: unknown = undefined
   #buffer: PooledBuffer | undefined = undefined
   #count = 0
-  #bodyBytes = 0
-  #arrival: Promise<void> | undefined = undefined
-  #arrive: (() => void) | undefined = undefined
+  #arrival: PromiseWithResolvers<void> | undefined = undefined
 
   /** @param snapshot for a window of one reader, who sees the store as it was */
   constructor(
@@ -100,11 +99,7 @@ export class Window {
 
   /** The memory that it takes from the start of its read. */
   get bytes(): number {
-    return capacityFor(this.bodiesAt + this.#bodyBytes + WINDOW_MARGIN_BYTES)
-  }
-
-  get bodyBytes(): number {
-    return this.#bodyBytes
+    return capacityFor(this.bodiesAt + this.bodyBytes + WINDOW_MARGIN_BYTES)
   }
 
   get buffer(): PooledBuffer {
@@ -115,7 +110,7 @@ export class Window {
   /** Resolves when it is ready or dropped. */
   get arrival(): Promise<void> {
     if (this.state >= WindowState.Ready) return Promise.resolve()
-    return (this.#arrival ??= new Promise(resolve => (this.#arrive = resolve)))
+    return (this.#arrival ??= Promise.withResolvers()).promise
   }
 
   get bodiesAt(): number {
@@ -125,14 +120,14 @@ export class Window {
   /** False if the page belongs in another window. Pages are added in the order of their IDs. */
   add(page: WindowPage): boolean {
     const { pages } = this
-    const fits = Window.holds(pages.length + 1, this.#count + page.count, this.#bodyBytes + page.bodyBytes)
+    const fits = Window.holds(pages.length + 1, this.#count + page.count, this.bodyBytes + page.bodyBytes)
     if (pages.length > 0 && (!fits || (page.source === undefined) !== (pages[0].source === undefined))) return false
     page.window = this
     page.firstEntry = this.#count
     pages.push(page)
     this.#count += page.count
     this.untakenEnds += 2
-    page.bodyEnd = this.#bodyBytes += page.bodyBytes
+    page.bodyEnd = this.bodyBytes += page.bodyBytes
     return true
   }
 
@@ -160,7 +155,7 @@ export class Window {
     this.buffer.pass(Holder.Thread, Holder.Window)
     for (let i = intact; i < this.pages.length; i++) this.pages[i].hasFailed = true
     this.state = WindowState.Ready
-    this.#arrive?.()
+    this.#arrival?.resolve()
   }
 
   /** No thread may be writing to it. @param isAbandoned its bytes may be used at any later time */
@@ -170,6 +165,6 @@ export class Window {
     else this.#buffer?.release(holder)
     this.#buffer = this.entries = undefined
     this.state = WindowState.Dropped
-    this.#arrive?.()
+    this.#arrival?.resolve()
   }
 }

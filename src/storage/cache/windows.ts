@@ -135,15 +135,12 @@ export class Windows {
   briefly<T>(work: () => T): T {
     const { length } = this.#held
     const result = work()
-    this.#release(length, CommandEnd.Done)
+    this.release(CommandEnd.Done, length)
     return result
   }
 
-  commandEnded(end: CommandEnd): void {
-    this.#release(0, end)
-  }
-
-  #release(from: number, end: CommandEnd): void {
+  /** Lets go of the windows that the command holds, but for the first `from`. */
+  release(end: CommandEnd, from = 0): void {
     for (const window of this.#held.splice(from)) {
       const stays = end === CommandEnd.Suspended || (end === CommandEnd.Done && window.stays)
       this.#heldBytes -= window.bytes

@@ -53,8 +53,6 @@ export interface CoordinatorParts extends CheckpointEvents {
   /** See StoreOptions for `isCorrupt` and `bulkLoad`. */
   readonly isCorrupt?: () => boolean
   readonly bulkLoad?: boolean | undefined
-  /** Of the store's file. */
-  readonly pageBytes: number
   readonly sink: JournalSink
   readonly dirty: DirtyRows
   readonly ids: ObjectIds
@@ -112,9 +110,10 @@ export class CheckpointCoordinator {
   overflow = 0
   /** As Store.checkpointOverdue. */
   overdue = false
+  /** Of the last committed checkpoint. */
+  position: StorePosition
 
   readonly #parts: CoordinatorParts
-  #position: StorePosition
   #snapshotPosition: StorePosition
   /** The journal's next sequence number and size at the last snapshot point. */
   #snapshotSequence: number
@@ -134,11 +133,11 @@ export class CheckpointCoordinator {
 
   constructor(parts: CoordinatorParts, position: StorePosition) {
     this.#parts = parts
-    this.#position = this.#snapshotPosition = position
+    this.position = this.#snapshotPosition = position
     this.#snapshotSequence = this.#snapshotCommands = this.#committedCommands = position.sequence
     this.checkpoints = new Checkpoints(this.#checkpointHost(), parts.dirty, parts.writer, parts.clock, parts.log)
     this.backlog = new Backlog(this.triggers, this.checkpoints, parts.onRelieved ?? (() => undefined))
-    this.memory = new DirtyMemory(parts.dirty, parts.ids, parts.pageBytes, parts.packed)
+    this.memory = new DirtyMemory(parts.dirty, parts.ids, parts.environment.pageBytes, parts.packed)
     this.spaceReturn = new SpaceReturn(this.#spaceReturnHost())
     this.throttle = new WriteThrottle({
       clock: parts.clock,
@@ -148,11 +147,6 @@ export class CheckpointCoordinator {
       },
       release: () => parts.onRelieved?.(),
     })
-  }
-
-  /** Of the last committed checkpoint. */
-  get position(): StorePosition {
-    return this.#position
   }
 
   /** Commands in the journal that no committed checkpoint contains. A replayed record counts as one. */
@@ -170,7 +164,7 @@ export class CheckpointCoordinator {
       changesSinceCheckpoint: this.#pendingCommands,
       retiredObjects: ids.pendingDeletionCount + ids.queuedCount,
       writesThrottledMs: Math.floor(this.throttle.totalUs / 1000),
-      checkpoints: this.#position.checkpoints,
+      checkpoints: this.position.checkpoints,
       checkpointRunning: Number(checkpoints.running),
       lastCheckpointMs: checkpoints.lastMs,
       lastCheckpointSeconds: checkpoints.lastSeconds,
@@ -291,8 +285,8 @@ export class CheckpointCoordinator {
   }
 
   get #changes(): DirtySizes {
-    const { dirty, packed, pageBytes } = this.#parts
-    const count = dirty.count + Math.ceil(packed.dirtyBytes / pageBytes)
+    const { dirty, packed, environment } = this.#parts
+    const count = dirty.count + Math.ceil(packed.dirtyBytes / environment.pageBytes)
     const { removedBytes, discardedBytes } = dirty
     const bytes = dirty.bytes + packed.dirtyBytes
     const growthBytesMax = packed.dirtyBytes === 0 ? Infinity : this.#loadedRowBytes
@@ -339,8 +333,9 @@ export class CheckpointCoordinator {
   #checkpointHost(): CheckpointHost {
     const { sink, ids, arena, cache, took } = this.#parts
     return {
-      pageBytes: this.#parts.pageBytes,
+      pageBytes: this.#parts.environment.pageBytes,
       packed: this.#parts.packed,
+      disk: this.#parts.disk,
       canSnapshot: () =>
         this.#replayPoint !== undefined || (sink.opened?.betweenTicks === true && sink.staging.holders === 0),
       hasNews: () => this.#replayPoint !== undefined || this.#hasChanges(),
@@ -421,7 +416,7 @@ export class CheckpointCoordinator {
     if (nextSequence !== this.#snapshotSequence || writeFault !== undefined) return true
     // Only a commit ends a failure, or resumes the deletion of dropped objects after a start.
     if (!this.checkpoints.lastOk || (ids.pendingDeletionCount > 0 && this.checkpoints.completed === 0)) return true
-    return dirty.count > 0 || packed.hasChanges || ids.queuedCount > 0 || ids.next !== this.#position.nextId
+    return dirty.count > 0 || packed.hasChanges || ids.queuedCount > 0 || ids.next !== this.position.nextId
   }
 
   #diskCost(journalBytes: number): number {
@@ -439,9 +434,7 @@ export class CheckpointCoordinator {
     this.#diskPolledSequence = nextSequence
     const isIdle = !isWriting && disk.figures().diskAvailableBytes > ROOMY_BYTES
     this.#diskTimer = setTimeout(() => this.#pollDisk(), isIdle ? POLL_MS : DISK_POLL_MS).unref()
-    if (!disk.wantsCheckpoint() || !this.#hasChanges()) return
-    checkpoints.want()
-    checkpoints.startIfWanted()
+    if (disk.wantsCheckpoint() && this.#hasChanges()) checkpoints.wantNow()
   }
 
   /** A checkpoint shortens the replay, and while writes pause it rewrites no packed record in vain. */
@@ -465,9 +458,7 @@ export class CheckpointCoordinator {
     const freesSpace = this.#pollSpaceReturn()
     if (!checkpoints.lastOk || !this.#hasChanges()) return
     // After a long replay a checkpoint can be due without any journal commit.
-    if (!overdue && !isQuiet && !freesSpace && !this.#isDue()) return
-    checkpoints.want()
-    checkpoints.startIfWanted()
+    if (overdue || isQuiet || freesSpace || this.#isDue()) checkpoints.wantNow()
   }
 
   /** The free pages of a full disk may be too scattered for longer blocks. */
@@ -496,7 +487,7 @@ export class CheckpointCoordinator {
     this.#snapshotPosition = {
       sequence: point?.sequence ?? sink.journal.rotate(),
       nextId: ids.next,
-      checkpoints: this.#position.checkpoints + 1,
+      checkpoints: this.position.checkpoints + 1,
       history: (point ?? sink.journal).history,
     }
     const retired = ids.snapshot()
@@ -517,15 +508,15 @@ export class CheckpointCoordinator {
     this.#parts.refreshReaders()
     this.#parts.ids.committed()
     this.#parts.disk.output.committed()
-    this.#position = this.#snapshotPosition
+    this.position = this.#snapshotPosition
     this.#committedCommands = this.#snapshotCommands
-    const { bytes, rows } = this.checkpoints.sent
+    const { sentBytes, sentRows } = this.checkpoints
     const treeBytes = this.#parts.disk.treeBytes.reduce((sum, one) => sum + one, 0)
     // LMDB copies each leaf that it changes.
-    this.spaceReturn.checkpointed(bytes + Math.min(rows * this.#parts.pageBytes, treeBytes))
+    this.spaceReturn.checkpointed(sentBytes + Math.min(sentRows * this.#parts.environment.pageBytes, treeBytes))
     if (journal === undefined) return
     const before = journal.bytes
-    journal.checkpointed(this.#position.sequence)
+    journal.checkpointed(this.position.sequence)
     this.#snapshotBytes = Math.max(0, this.#snapshotBytes - (before - journal.bytes))
     this.backlog.over()
   }

@@ -27,7 +27,7 @@ export class CheckpointThread {
   #batchesSent = 0
   #run = 0
   #isClosing = false
-  #finish: ((reply: WriterReply) => void) | undefined
+  #transaction: PromiseWithResolvers<WriterReply> | undefined
   #finishReturn: ((reply: ReturnReply) => void) | undefined
 
   /** @param dir of the LMDB environment, which must be open in this process already */
@@ -44,12 +44,12 @@ export class CheckpointThread {
 
   /** Begins a transaction. Resolves when it is committed or has failed; never rejects. One at a time. */
   begin(): Promise<WriterReply> {
-    assert(this.#finish === undefined, 'a checkpoint is being written already')
+    assert(this.#transaction === undefined, 'a checkpoint is being written already')
     this.#worker ??= this.#start()
     this.#run++
     this.#worker.ref()
     this.#worker.postMessage({ kind: 'run', run: this.#run } satisfies WriterCommand)
-    return new Promise(resolve => (this.#finish = resolve))
+    return (this.#transaction = Promise.withResolvers<WriterReply>()).promise
   }
 
   /**
@@ -77,7 +77,7 @@ export class CheckpointThread {
 
   /** Sends a batch, or none to end the transaction with what was sent. Does nothing if the transaction has failed. */
   send(batch: Batch | undefined, next: BatchMessage['next'], reclaimRowsMax = 0): void {
-    if (this.#finish === undefined || this.#batches === undefined) return
+    if (this.#transaction === undefined || this.#batches === undefined) return
     const message: BatchMessage = { run: this.#run, next, batch, reclaimRowsMax }
     if (batch !== undefined) this.#batchesSent++
     this.#batches.postMessage(message, batch?.bytes instanceof ArrayBuffer ? [batch.bytes] : [])
@@ -90,15 +90,9 @@ export class CheckpointThread {
     const worker = this.#worker
     if (worker === undefined) return
     this.#isClosing = true
-    if (this.#finish !== undefined) {
-      const finish = this.#finish
-      const { promise: over, resolve } = Promise.withResolvers<void>()
-      this.#finish = reply => {
-        finish(reply)
-        resolve()
-      }
+    if (this.#transaction !== undefined) {
       this.send(undefined, 'abort')
-      await over
+      await this.#transaction.promise
     }
     worker.ref()
     const ended = new Promise<void>(resolve => worker.once('exit', () => resolve()))
@@ -114,7 +108,7 @@ export class CheckpointThread {
     this.#batchesSent = 0
     port1.unref()
     const data: WriterData = { dir: this.#dir, batches: port2, counters: this.#counters }
-    const worker = startWriter(data)
+    const worker = startWorker('./checkpoint-writer.js', import.meta.url, data, [port2])
     worker.on('message', (message: WriterReply | ReturnReply | SyncNotice) => {
       this.#syncEnded()
       if ('syncBytes' in message) this.#unwatch = this.#watch?.begin(message.syncBytes)
@@ -150,20 +144,16 @@ export class CheckpointThread {
   }
 
   #unrefIfIdle(): void {
-    if (this.#finish === undefined && this.#finishReturn === undefined && !this.#isClosing) this.#worker?.unref()
+    if (this.#transaction === undefined && this.#finishReturn === undefined && !this.#isClosing) this.#worker?.unref()
   }
 
   #over(reply: WriterReply): void {
-    const finish = this.#finish
-    if (finish === undefined || reply.run !== this.#run) return
-    this.#finish = undefined
+    const transaction = this.#transaction
+    if (transaction === undefined || reply.run !== this.#run) return
+    this.#transaction = undefined
     this.#unrefIfIdle()
     // The writer skips the batches that it has not reached, so they count as written.
     this.#batchesSent = Atomics.load(this.#counters, 1)
-    finish(reply)
+    transaction.resolve(reply)
   }
-}
-
-function startWriter(data: WriterData): Worker {
-  return startWorker('./checkpoint-writer.js', import.meta.url, data, [data.batches])
 }

@@ -14,6 +14,7 @@ import type { WriterReply } from './checkpoint-writer.js'
 import type { CheckpointSnapshot, DirtyRows } from './dirty-rows.js'
 import type { Reclaimed } from '../lmdb/pending-deletions.js'
 import { RunImage } from '../deltas/run-row.js'
+import type { DiskSpace } from '../disk/disk-space.js'
 import type { PutRow } from '../packed/block-table.js'
 import type { PackedStore } from '../packed/packed-store.js'
 import { BatchBuilder } from './write-batch.js'
@@ -52,6 +53,7 @@ export interface CheckpointHost {
   /** The page size of the store's file. */
   readonly pageBytes?: number
   readonly packed?: PackedStore
+  readonly disk?: DiskSpace
   /** True when a snapshot may be made now. */
   canSnapshot(): boolean
   /** False when a checkpoint would change nothing. */
@@ -92,11 +94,6 @@ const enum State {
   Reclaiming,
 }
 
-interface Waiter {
-  readonly resolve: () => void
-  readonly reject: (error: Error) => void
-}
-
 export class Checkpoints {
   /** Checkpoints that were committed since the start. */
   completed = 0
@@ -109,6 +106,9 @@ export class Checkpoints {
   /** Why the last one failed; undefined when it did not. */
   failure: string | undefined = undefined
   lastSeconds = 0
+  /** Keys and values that the running checkpoint has sent so far, or the last one if none is running. */
+  sentBytes = 0
+  sentRows = 0
 
   readonly #host: CheckpointHost
   readonly #dirty: DirtyRows
@@ -124,16 +124,13 @@ export class Checkpoints {
   #packedSteps: Iterator<void> | undefined
   /** The rows from onSnapshot() that are not sent yet. A FLUSHALL makes too many for one slice. */
   #extras: ExtraRow[] = []
-  /** Bytes of keys and values that the running checkpoint has sent. */
-  #sentBytes = 0
-  #sentRows = 0
-  /** The part of those bytes that is in shared blocks. */
+  /** The part of sentBytes that is in shared blocks. */
   #sharedBytes = 0
   #wanted = false
   /** Callers that wait for the running checkpoint. */
-  #waiters: Waiter[] = []
+  #waiters: PromiseWithResolvers<void> | undefined
   /** Callers that need a later snapshot than the running checkpoint has. */
-  #nextWaiters: Waiter[] = []
+  #nextWaiters: PromiseWithResolvers<void> | undefined
   #startedUs = 0
   #retryTimer: NodeJS.Timeout | undefined
   #reclaimTimer: NodeJS.Timeout | undefined
@@ -176,23 +173,15 @@ export class Checkpoints {
     return (this.#snapshot?.bytes ?? 0) + (this.#host.packed?.snapshotBytes ?? 0)
   }
 
-  /** What the running checkpoint has sent so far, or what the last checkpoint sent if none is running. */
-  get sent(): { readonly bytes: number; readonly rows: number } {
-    return { bytes: this.#sentBytes, rows: this.#sentRows }
-  }
-
   /** Resolves when everything executed until now is in a committed checkpoint. Rejects with the reason of a failure. */
   request(): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.#nextWaiters.push({ resolve, reject })
-      this.wantSoon()
-    })
+    this.wantSoon()
+    return (this.#nextWaiters ??= Promise.withResolvers()).promise
   }
 
   /** Resolves when a checkpoint is committed: the running one, or a new one. */
   join(): Promise<void> {
-    if (!this.writing) return this.request()
-    return new Promise((resolve, reject) => this.#waiters.push({ resolve, reject }))
+    return this.writing ? (this.#waiters ??= Promise.withResolvers()).promise : this.request()
   }
 
   /** Asks for a checkpoint without waiting for it. The next startIfWanted() starts it. */
@@ -206,6 +195,11 @@ export class Checkpoints {
     setImmediate(() => this.startIfWanted())
   }
 
+  wantNow(): void {
+    this.#wanted = true
+    this.startIfWanted()
+  }
+
   /** Called at the end of each tick. */
   startIfWanted(): void {
     if (!this.#wanted || this.running || this.#closed || !this.#host.canSnapshot()) return
@@ -213,7 +207,7 @@ export class Checkpoints {
     clearTimeout(this.#retryTimer)
     this.#retryTimer = undefined
     this.#waiters = this.#nextWaiters
-    this.#nextWaiters = []
+    this.#nextWaiters = undefined
     if (this.#host.hasNews()) this.#start()
     else this.#settle(undefined)
   }
@@ -234,8 +228,8 @@ export class Checkpoints {
     this.#closed = true
     clearTimeout(this.#retryTimer)
     clearTimeout(this.#reclaimTimer)
-    const error = new Error('the store is closed')
-    for (const { reject } of this.#nextWaiters.splice(0)) reject(error)
+    this.#nextWaiters?.reject(new Error('the store is closed'))
+    this.#nextWaiters = undefined
   }
 
   #transition(from: readonly State[], to: State): void {
@@ -248,11 +242,20 @@ export class Checkpoints {
     this.#startedUs = this.#clock.monotonicUs()
     this.#snapshot = this.#dirty.takeSnapshot()
     this.#packedSteps = this.#host.packed?.takeSnapshot().encoding(this.#putShared)
-    this.#sentBytes = this.#sentRows = this.#sharedBytes = 0
-    void this.#thread.begin().then(reply => this.#onWritten(reply))
+    this.sentBytes = this.sentRows = this.#sharedBytes = 0
+    void this.#begin().then(reply => this.#onWritten(reply))
     this.#extras = [...this.#host.onSnapshot()]
     this.#host.took('checkpoint-cut', this.#clock.monotonicUs() - this.#startedUs)
     this.#encoder.wake()
+  }
+
+  #begin(): Promise<WriterReply> {
+    const { disk } = this.#host
+    disk?.transactionStarted()
+    const reply = this.#thread.begin()
+    // Registered first, so the disk's state is current when the caller releases waiting writes.
+    void reply.then(({ failure }) => disk?.transactionEnded(failure))
+    return reply
   }
 
   #encodeSlice(isOver: IsOver, sliceUs: number): number | undefined {
@@ -272,7 +275,7 @@ export class Checkpoints {
     if (!snapshot.allEncoded || this.#extras.length > 0 || this.#packedSteps !== undefined) return 0
     this.#dirty.encoded()
     const rowPagesBytes = snapshot.rows.length * (this.#host.pageBytes ?? LMDB_PAGE_BYTES)
-    this.#host.onEncoded(Math.min(this.#sentBytes - this.#sharedBytes, rowPagesBytes))
+    this.#host.onEncoded(Math.min(this.sentBytes - this.#sharedBytes, rowPagesBytes))
     this.#thread.send(this.#batch.take(), 'commit', RECLAIM_ROWS_PER_RUN)
     return undefined
   }
@@ -296,9 +299,9 @@ export class Checkpoints {
 
   /** Takes one step, and returns the bytes that it sent. */
   #encodePacked(steps: Iterator<void>): number {
-    const before = this.#sentBytes
+    const before = this.sentBytes
     if (steps.next().done === true) this.#packedSteps = undefined
-    return this.#sentBytes - before
+    return this.sentBytes - before
   }
 
   readonly #putShared: PutRow = (table, key, value) => {
@@ -309,8 +312,8 @@ export class Checkpoints {
   #put(table: Table, key: Buffer, value: RowImage | undefined): void {
     if (this.#batch.isFullFor(key.length, value?.length ?? 0)) this.#thread.send(this.#batch.take(), 'more')
     this.#batch.add(table, key, value)
-    this.#sentBytes += key.length + (value?.length ?? 0)
-    this.#sentRows++
+    this.sentBytes += key.length + (value?.length ?? 0)
+    this.sentRows++
   }
 
   #onWritten(reply: WriterReply): void {
@@ -342,7 +345,10 @@ export class Checkpoints {
     if (this.#closed) return
     if (isFatal) return this.#host.onFatal?.(reason)
     this.#log.warning(`The checkpoint failed: ${reason}. The journal is kept, and another is tried later.`)
-    this.#retryTimer ??= setTimeout(() => this.#wantNow(), RETRY_MS).unref()
+    this.#retryTimer ??= setTimeout(() => {
+      this.#retryTimer = undefined
+      this.wantNow()
+    }, RETRY_MS).unref()
   }
 
   #cleanSlice(isOver: IsOver): number | undefined {
@@ -359,7 +365,7 @@ export class Checkpoints {
     if (this.#host.pendingDeletionIds() > 0) {
       this.#reclaimTimer ??= setTimeout(() => this.#reclaimLater(), this.#reclaimPauseMs).unref()
     }
-    if (this.#nextWaiters.length > 0) this.#wanted = true
+    if (this.#nextWaiters !== undefined) this.#wanted = true
     setImmediate(() => this.startIfWanted())
     return undefined
   }
@@ -378,7 +384,7 @@ export class Checkpoints {
   /** Resolves with whether the transaction was committed. */
   #reclaim(batch: Batch | undefined): Promise<boolean> {
     this.#transition([State.Idle], State.Reclaiming)
-    const committed = this.#thread.begin().then(reply => {
+    const committed = this.#begin().then(reply => {
       if (reply.failure !== undefined) this.#failed(reply.failure, reply.isFatal)
       else {
         this.#noteReclaimed(reply.reclaimed)
@@ -395,16 +401,9 @@ export class Checkpoints {
     this.#host.onReclaimed(reclaimed)
   }
 
-  #wantNow(): void {
-    this.#retryTimer = undefined
-    this.#wanted = true
-    this.startIfWanted()
-  }
-
   #settle(error: Error | undefined): void {
-    for (const { resolve, reject } of this.#waiters.splice(0)) {
-      if (error === undefined) resolve()
-      else reject(error)
-    }
+    if (error === undefined) this.#waiters?.resolve()
+    else this.#waiters?.reject(error)
+    this.#waiters = undefined
   }
 }

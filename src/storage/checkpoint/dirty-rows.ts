@@ -10,7 +10,7 @@ import { assert } from '../../base/assert.js'
 import { LongList } from '../../base/long-list.js'
 import { isDropped, BorrowedImage, markClean, markDirty, NEVER_STORED } from '../row.js'
 import type { Row, RowImage } from '../row.js'
-import { SnapshotVerifier, verifiesCheckpoints } from './snapshot-verifier.js'
+import { rowChecksum, verifiesCheckpoints } from './snapshot-verifier.js'
 
 /** How many of the newest rows withdraw() searches. */
 const WITHDRAWN_SCAN_MAX = 16
@@ -130,7 +130,8 @@ export class DirtyRows {
 export class CheckpointSnapshot {
   /** Encodings of rows that changed again before their turn; undefined for a removed row. */
   readonly #captured = new LongList<RowImage | undefined>()
-  readonly #verifier: SnapshotVerifier | undefined
+  /** By position in `rows`; only while checkpoints are verified. */
+  readonly #expected: Uint32Array | undefined
   #chunk = NO_CHUNK
   #chunkUsed = 0
   #next = 0
@@ -146,12 +147,9 @@ export class CheckpointSnapshot {
     readonly bytes: number,
   ) {
     if (!verifiesCheckpoints()) return
-    this.#verifier = new SnapshotVerifier(rows.length)
-    let index = 0
-    for (const row of rows) {
-      if (!this.isObsolete(row)) this.#verifier.record(index, row)
-      index++
-    }
+    this.#expected = Uint32Array.from(rows, row =>
+      this.isObsolete(row) ? 0 : rowChecksum(row, row.removed ? undefined : row.imageRow()),
+    )
   }
 
   get allEncoded(): boolean {
@@ -207,7 +205,10 @@ export class CheckpointSnapshot {
       image = this.#captured.at(place)
       this.#captured.set(place, undefined)
     } else if (!row.removed) image = row.imageRow()
-    this.#verifier?.verify(index, row, image)
+    if (this.#expected !== undefined && this.#expected[index] !== rowChecksum(row, image)) {
+      const name = `${row.constructor.name} ${row.rowKey().toString('hex')}`
+      assert(false, `${name} changed after the checkpoint's snapshot point without being marked dirty first`)
+    }
     put(row, image)
   }
 

@@ -7,19 +7,15 @@ import { idKey, Table } from '../row.js'
 export class ObjectIds {
   /** Dropped ids that are recorded in LMDB and whose records are not deleted yet. */
   pendingDeletionCount: number
-  #next: number
+  next: number
   #nextAtSnapshot: number
   /** Deletion markers for the next checkpoint, and those of the running one. */
   #queued: ExtraRow[] = []
   #inSnapshot: readonly ExtraRow[] = []
 
   constructor(next: number, pendingDeletionCount: number) {
-    this.#next = this.#nextAtSnapshot = next
+    this.next = this.#nextAtSnapshot = next
     this.pendingDeletionCount = pendingDeletionCount
-  }
-
-  get next(): number {
-    return this.#next
   }
 
   get queuedCount(): number {
@@ -27,7 +23,7 @@ export class ObjectIds {
   }
 
   allocate(): number {
-    return this.#next++
+    return this.next++
   }
 
   /** Whether the id was allocated after the last snapshot point. */
@@ -43,7 +39,7 @@ export class ObjectIds {
 
   /** Returns the deletion markers that the starting checkpoint must write. */
   snapshot(): readonly ExtraRow[] {
-    this.#nextAtSnapshot = this.#next
+    this.#nextAtSnapshot = this.next
     this.#inSnapshot = this.#queued
     this.#queued = []
     return this.#inSnapshot

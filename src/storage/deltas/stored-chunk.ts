@@ -3,7 +3,7 @@
 
 import { CorruptionError } from '../../base/errors.js'
 import type { RowRef } from '../cache/page-misses.js'
-import { numberedKey, Row, Table } from '../row.js'
+import { numberedKey, Table } from '../row.js'
 import { RUN, RUN_KEY_BYTES, runsOf } from './run-list.js'
 import { readRun } from './stored-delta.js'
 import type { BlockSource } from './stored-delta.js'
@@ -30,29 +30,4 @@ export function readChunk(source: BlockSource, id: number): Buffer {
   const list = source.read(Table.Deltas, chunkKey(id), 'borrowed', RUN.BYTES)
   if (list?.length !== RUN.BYTES) throw new CorruptionError(`chunk ${id} is missing`)
   return readRun(source, runsOf(list)[0])
-}
-
-/** Deletes the row of a chunk. The checkpoint thread then lists the chunk's record as dead. */
-export class RemovedChunk extends Row {
-  override removed = true
-  readonly table = Table.Deltas
-  readonly owner = undefined
-  readonly #id: number
-
-  constructor(id: number) {
-    super()
-    this.#id = id
-  }
-
-  rowKey(): Buffer {
-    return chunkKey(this.#id)
-  }
-
-  encodeRow(): Buffer {
-    return Buffer.alloc(0)
-  }
-
-  rowBytes(): number {
-    return 0
-  }
 }

@@ -15,7 +15,7 @@ const STEP_BYTES = 4 * 1024
 /** A loan moves in parts, so that another program can take one part at most at a time. */
 const TRANSFER_STEPS = 8
 
-export class DiskReserve {
+export class DiskReserve extends ReserveFile {
   /** The journal should preallocate nothing and free deleted segments at once, so that free space is exact. */
   frugal = false
   /** The most that the file has held in this process. */
@@ -23,25 +23,16 @@ export class DiskReserve {
   /** Btrfs frees no blocks while another part of their extent is used. */
   readonly freesWholeExtents: boolean
   readonly #dir: string
-  readonly #file: ReserveFile
   readonly #coversJournal: boolean
   #targetBytes = 0
   #lent = false
 
   /** @param coversJournal whether the journal is on the same file system as `directory` */
   constructor(dir: string, coversJournal: boolean) {
+    super(dir)
     this.#dir = dir
     this.freesWholeExtents = isOnBtrfs(dir)
-    this.#file = new ReserveFile(dir)
     this.#coversJournal = coversJournal
-  }
-
-  get bytes(): number {
-    return this.#file.bytes
-  }
-
-  canPunchHoles(): boolean {
-    return this.#file.canPunchHoles()
   }
 
   /** Brings the file as close to `targetBytes` as the disk allows. */
@@ -52,9 +43,9 @@ export class DiskReserve {
     // Allocating waits for the file system's own journal, so small changes of the target are not followed.
     if (Math.abs(targetBytes - bytes) >= (this.frugal ? STEP_BYTES : targetBytes / 4)) {
       const reachable = wholeSteps(Math.min(targetBytes, bytes + volumeOf(this.#dir).freeBytes))
-      this.#file.resize(reachable)
+      this.resize(reachable)
       // The file system may need some of its free blocks to describe the others.
-      if (this.#file.length < reachable) this.#file.resize(wholeSteps((this.bytes + reachable) / 2))
+      if (this.length < reachable) this.resize(wholeSteps((this.bytes + reachable) / 2))
     }
     this.peakBytes = Math.max(this.peakBytes, this.bytes)
   }
@@ -72,7 +63,7 @@ export class DiskReserve {
     if ((freeBytes > 2 * this.#targetBytes && !isTight) || wanted <= 0) return
     // Cutting off the unused part of a loan would leave it in the extent of the used part.
     const forHoles = this.freesWholeExtents ? wanted : Math.min(wanted, wholeSteps(holeBytes))
-    this.#file.resize(this.bytes - forHoles)
+    this.resize(this.bytes - forHoles)
     const { bytes } = this
     const loan = wanted - forHoles
     const path = join(this.#dir, DATA_FILE)
@@ -81,7 +72,7 @@ export class DiskReserve {
     withFile(path, 'r+', fd => {
       for (let moved = 0; moved < loan; moved += step) {
         const next = Math.min(moved + step, loan)
-        if (!this.#file.resize(bytes - next) || !allocate(fd, end + moved, end + next)) return
+        if (!this.resize(bytes - next) || !allocate(fd, end + moved, end + next)) return
       }
     })
   }
@@ -102,7 +93,7 @@ export class DiskReserve {
 
   /** Btrfs counts freed blocks as free only after its next commit, but commits at once for an allocation. */
   #regain(): void {
-    if (this.freesWholeExtents && this.frugal && !this.#lent) this.#file.resize(this.#targetBytes)
+    if (this.freesWholeExtents && this.frugal && !this.#lent) this.resize(this.#targetBytes)
   }
 
   /** The same operations, drawing on the reserve when the disk is full. */
@@ -130,11 +121,11 @@ export class DiskReserve {
   }
 
   #retrying<T>(operation: () => T): T {
-    return this.#coversJournal ? this.#file.drawFor(operation) : operation()
+    return this.#coversJournal ? this.drawFor(operation) : operation()
   }
 
   #release(bytes: number): boolean {
-    return this.#coversJournal && this.#file.resize(Math.max(this.bytes - wholeSteps(bytes) - STEP_BYTES, 0))
+    return this.#coversJournal && this.resize(Math.max(this.bytes - wholeSteps(bytes) - STEP_BYTES, 0))
   }
 }
 

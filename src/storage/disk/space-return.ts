@@ -63,11 +63,6 @@ export class SpaceReturn {
     this.#host.disk.returnsSpace = isEnabled && !this.#hasFailed
   }
 
-  /** Resolves when no pass is running. */
-  async idle(): Promise<void> {
-    await this.#pass
-  }
-
   /** Runs one step of a PageWiper. Never rejects. */
   wipeSome(wipe: WipeRequest['wipe']): Promise<ReturnReply> {
     const { disk } = this.#host

@@ -57,42 +57,29 @@ export class BorrowedRows {
   /** The rows from `start` on (undefined: from the first) to before `end`. */
   scan(start: Buffer | undefined, end: Buffer | undefined, errors: ScanErrors): Iterable<BorrowedRow> {
     const range = this.#table.getRange({ start, end })
-    return { [Symbol.iterator]: () => new RowIterator(this.#number, range[Symbol.iterator](), this.#row, errors) }
+    return { [Symbol.iterator]: () => rowsAt(range[Symbol.iterator](), this.#number, this.#row, errors) }
   }
 }
 
 /** Not a generator: resuming one for each row is a noticeable part of startup. */
-class RowIterator implements Iterator<BorrowedRow, undefined> {
-  readonly #table: Table
-  readonly #cursor: Iterator<unknown>
-  readonly #result: { readonly done: false; readonly value: Writable }
-  readonly #errors: ScanErrors
-
-  constructor(table: Table, cursor: Iterator<unknown>, row: Writable, errors: ScanErrors) {
-    this.#table = table
-    this.#cursor = cursor
-    this.#result = { done: false, value: row }
-    this.#errors = errors
-  }
-
-  next(): IteratorResult<BorrowedRow, undefined> {
-    try {
-      if (this.#cursor.next().done === true) return { done: true, value: undefined }
-    } catch (error) {
-      this.return()
-      throw this.#errors.unreadable(error)
-    }
-    const row = this.#result.value
-    const length = (row.valueTo -= VALUE_CRC_BYTES)
-    if (length >= 0 && isShortRowIntact(this.#table, row.key, row.keyFrom, row.keyTo, row.value, length))
-      return this.#result
-    const key = Buffer.from(row.key.subarray(row.keyFrom, row.keyTo))
-    this.return()
-    throw this.#errors.unsound(key)
-  }
-
-  return(): IteratorResult<BorrowedRow, undefined> {
-    this.#cursor.return?.()
+function rowsAt(cursor: Iterator<unknown>, table: Table, row: Writable, errors: ScanErrors): Iterator<BorrowedRow> {
+  const result = { done: false, value: row } as const
+  const close = (): IteratorResult<BorrowedRow> => {
+    cursor.return?.()
     return { done: true, value: undefined }
   }
+  const next = (): IteratorResult<BorrowedRow> => {
+    try {
+      if (cursor.next().done === true) return { done: true, value: undefined }
+    } catch (error) {
+      close()
+      throw errors.unreadable(error)
+    }
+    const length = (row.valueTo -= VALUE_CRC_BYTES)
+    if (length >= 0 && isShortRowIntact(table, row.key, row.keyFrom, row.keyTo, row.value, length)) return result
+    const key = Buffer.from(row.key.subarray(row.keyFrom, row.keyTo))
+    close()
+    throw errors.unsound(key)
+  }
+  return { next, return: close }
 }

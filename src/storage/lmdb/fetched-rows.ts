@@ -6,6 +6,7 @@ import { assert } from '../../base/assert.js'
 import { capacityFor, Holder } from '../../base/buffer-pool.js'
 import type { PooledBuffer } from '../../base/buffer-pool.js'
 import type { Tree } from '../../native/row-file.js'
+import type { ClockCache } from '../cache/page-cache.js'
 import { hashOfRow } from '../cache/page-misses.js'
 import type { RowRef } from '../cache/page-misses.js'
 
@@ -33,10 +34,7 @@ const FETCH_BYTES = 400
 /** What nobody has taken after one or two of these is dropped: its client has gone, or needed it no more. */
 const SWEEP_MS = 1000
 
-export interface FetchBudget {
-  readonly bytesMax: number
-  heldBytes: number
-}
+export type FetchBudget = Pick<ClockCache, 'bytesMax' | 'heldBytes'>
 
 export class FetchedRows {
   bytes = 0

@@ -31,29 +31,24 @@ export async function* readStoreFile(
 ): AsyncGenerator<Buffer, void> {
   const metaPages = Buffer.from(file.metaPages, 'base64')
   assert(metaPages.length <= chunkBytes, 'the meta pages are within the first chunk')
-  let fd: number | undefined
+  using descriptors = new DisposableStack()
   const open = (isDirect: boolean): CopyFilter | undefined => {
-    if (fd !== undefined) closeSync(fd)
-    fd = undefined
-    const opened = (fd = openSync(file.path, constants.O_RDONLY | (isDirect ? constants.O_DIRECT : 0)))
-    return unlessCorrupt(() => file.meta && new CopyFilter(opened, file.meta, isDirect, onStep), undefined)
+    const flags = constants.O_RDONLY | (isDirect ? constants.O_DIRECT : 0)
+    const fd = descriptors.adopt(openSync(file.path, flags), closeSync)
+    return unlessCorrupt(() => file.meta && new CopyFilter(fd, file.meta, isDirect, onStep), undefined)
   }
+  let filter: CopyFilter | undefined
   try {
-    let filter: CopyFilter | undefined
-    try {
-      filter = open(true)
-    } catch (error) {
-      if (!hasCode(error, 'EINVAL')) throw error
-      filter = open(false)
-    }
-    let position = 0
-    for await (const chunk of readUncached(file.path, file.bytes, chunkBytes)) {
-      if (position === 0) metaPages.copy(chunk)
-      filter?.apply(chunk, position)
-      position += chunk.length
-      yield chunk
-    }
-  } finally {
-    if (fd !== undefined) closeSync(fd)
+    filter = open(true)
+  } catch (error) {
+    if (!hasCode(error, 'EINVAL')) throw error
+    filter = open(false)
+  }
+  let position = 0
+  for await (const chunk of readUncached(file.path, file.bytes, chunkBytes)) {
+    if (position === 0) metaPages.copy(chunk)
+    filter?.apply(chunk, position)
+    position += chunk.length
+    yield chunk
   }
 }

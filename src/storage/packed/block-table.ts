@@ -6,6 +6,7 @@ import { assert } from '../../base/assert.js'
 import { CorruptionError } from '../../base/errors.js'
 import { getU48, putU48, Table } from '../row.js'
 import type { RowImage } from '../row.js'
+import type { Rows } from '../rows.js'
 import { blockKey } from './block-format.js'
 import { BlockGroup, GROUP_BITS, GROUP_BLOCKS } from './block-group.js'
 
@@ -16,10 +17,7 @@ export const SUMMARY = { VERSION: 0, CONVERTED: 1, GROUPS: 2, SERIAL: 6, KEYS: 1
 export const GROUP_COPIES = 2
 const UTILIZATION_STEPS = 64
 
-export interface RowSource {
-  read(table: Table, key: Buffer): Buffer | undefined
-  scan(table: Table, prefix: Buffer, behind?: Buffer): Iterable<{ key: Buffer; value: Buffer }>
-}
+export type RowSource = Pick<Rows, 'read' | 'scan'>
 
 /** Takes a row for a checkpoint, at once. Undefined deletes it. */
 export type PutRow = (table: Table, key: Buffer, value: RowImage | undefined) => void

@@ -21,7 +21,6 @@ export class RecordReader {
   /** Blocks of keys and blocks of chunks are written in turns, each kind with a code of its own. */
   readonly #keyCodes = new KnownCodes()
   readonly #chunkCodes = new KnownCodes()
-  #closed = false
 
   constructor(reader: RowReader) {
     this.#reader = reader
@@ -84,16 +83,16 @@ export class RecordReader {
       reader.fetch(
         rows,
         () => {
-          reader.fetch(this.#closed ? [] : lists.flatMap(list => this.#runsIn(list, snapshot)), resolve, snapshot)
+          reader.fetch(
+            lists.flatMap(list => this.#runsIn(list, snapshot)),
+            resolve,
+            snapshot,
+          )
           snapshot?.release()
         },
         snapshot,
       ),
     )
-  }
-
-  close(): void {
-    this.#closed = true
   }
 
   #runsIn(row: RowRef, snapshot?: ReadSnapshot): RowRef[] {

@@ -36,8 +36,7 @@ export interface SegmentHeader {
 /** The zeros that are preallocated at a time. */
 export const ZEROS_BYTES = 256 << 10
 const ZEROS = Buffer.alloc(ZEROS_BYTES)
-const TWO_32 = 4294967296
-const NAME = /^(\d{20})\.seg$/
+const NAME = /^\d{20}\.seg$/
 
 /** @param first sequence number of the segment's first record */
 export function segmentName(first: number): string {
@@ -49,8 +48,7 @@ export function encodeSegmentHeader(first: number, epoch: Epoch = newEpoch()): B
   const header = Buffer.alloc(SEGMENT.BODY)
   header.write(SEGMENT_MAGIC, SEGMENT.MAGIC, 'latin1')
   header.writeUInt32LE(SEGMENT_VERSION, SEGMENT.VERSION)
-  header.writeUInt32LE(first % TWO_32, SEGMENT.FIRST)
-  header.writeUInt32LE(Math.floor(first / TWO_32), SEGMENT.FIRST + 4)
+  header.writeBigUInt64LE(BigInt(first), SEGMENT.FIRST)
   header.writeUInt32LE(crc32c(header, 0, SEGMENT.CRC), SEGMENT.CRC)
   header.write(epoch.historyId, SEGMENT.HISTORY, 'hex')
   header.writeUInt32LE(epoch.number, SEGMENT.EPOCH)
@@ -64,7 +62,7 @@ export function decodeSegmentHeader(bytes: Buffer): SegmentHeader | undefined {
   if (bytes.length < SEGMENT.HISTORY) return undefined
   if (bytes.toString('latin1', SEGMENT.MAGIC, SEGMENT.VERSION) !== SEGMENT_MAGIC) return undefined
   if (bytes.readUInt32LE(SEGMENT.CRC) !== crc32c(bytes, 0, SEGMENT.CRC)) return undefined
-  const first = bytes.readUInt32LE(SEGMENT.FIRST) + bytes.readUInt32LE(SEGMENT.FIRST + 4) * TWO_32
+  const first = Number(bytes.readBigUInt64LE(SEGMENT.FIRST))
   const version = bytes.readUInt32LE(SEGMENT.VERSION)
   if (version !== SEGMENT_VERSION) return { version, first, bytes: SEGMENT.HISTORY }
   if (bytes.length < SEGMENT.BODY) return undefined
@@ -89,12 +87,8 @@ export function segmentEnd(bytes: Buffer): number {
 
 /** The segments in a directory, oldest first. Other files are ignored. */
 export function listSegments(dir: string): { first: number; path: string }[] {
-  const found: { first: number; path: string }[] = []
-  for (const name of readdirSync(dir)) {
-    const match = NAME.exec(name)
-    if (match) found.push({ first: Number(match[1]), path: join(dir, name) })
-  }
-  return found.sort((a, b) => a.first - b.first)
+  const names = readdirSync(dir).filter(name => NAME.test(name))
+  return names.sort().map(name => ({ first: Number.parseInt(name, 10), path: join(dir, name) }))
 }
 
 /** File operations; all but the syncs are synchronous and report failure by throwing a system error. */

@@ -66,6 +66,8 @@ export class Journal {
   policy: FsyncPolicy
   /** Sequence number of the next record. */
   nextSequence: number
+  /** The records below it were written, and can be read from the segments. */
+  writtenSequence: number
   /** Syncs that succeeded. */
   syncs = 0
   /** As nextSequence, but goes up for each command, also when it shares a record. */
@@ -84,8 +86,6 @@ export class Journal {
   /** Under `always`, the records of the running sync, or of one that failed. */
   #syncing = new RecordBuffer()
   #sequenceAtCommit: number
-  /** The records below it were written. */
-  #writtenBelow: number
   /** The records below it are no longer in memory, whether they were synced or not. */
   #discardedBelow = 0
   /** The records below it need no further sync: they are durable, or only a checkpoint can make them so. */
@@ -109,7 +109,7 @@ export class Journal {
     this.#group = new SyncGroup(options.clock, () => this.#syncForWaiting())
     this.policy = options.policy
     this.nextSequence = this.commands = options.nextSequence
-    this.#sequenceAtCommit = this.#writtenBelow = this.#settledBelow = options.nextSequence
+    this.#sequenceAtCommit = this.writtenSequence = this.#settledBelow = options.nextSequence
     if (options.syncFailure === undefined) return
     this.#health.syncFailed(options.syncFailure, options.nextSequence)
     this.#health.scheduleRetry()
@@ -135,11 +135,6 @@ export class Journal {
   /** Lowest first. */
   get segments(): FoundSegment[] {
     return this.#segments.all
-  }
-
-  /** The records below it can be read from the segments. */
-  get writtenSequence(): number {
-    return this.#writtenBelow
   }
 
   // --- recording
@@ -236,7 +231,7 @@ export class Journal {
   #writeRecords(): boolean {
     const { records } = this
     const first = records.used === this.#written ? this.nextSequence : records.sequenceAt(this.#written)
-    assert(first === this.#writtenBelow, 'records are written without a gap')
+    assert(first === this.writtenSequence, 'records are written without a gap')
     try {
       if (this.#health.state === 'sync-failed') this.#rewriteRecords()
       else this.#segments.write(records, this.#written)
@@ -246,7 +241,7 @@ export class Journal {
       return false
     }
     this.#written = records.used
-    this.#writtenBelow = this.nextSequence
+    this.writtenSequence = this.nextSequence
     return true
   }
 
@@ -283,7 +278,7 @@ export class Journal {
     const neededFrom = Math.max(this.#settledBelow, this.#discardedBelow)
     assert(this.#firstRetained <= neededFrom, 'a record that awaits its sync stays in memory')
     this.#sync = 'running'
-    const covered = this.#writtenBelow
+    const covered = this.writtenSequence
     const blocks = mayEnd && this.policy === 'always' && this.#group.light && this.#watch.longestMs < SLOW_SYNC_MS
     this.#waiting.syncStarted()
     this.#group.syncStarted()
@@ -410,7 +405,7 @@ export class Journal {
     this.records.clear()
     this.#syncing.clear()
     this.#written = 0
-    this.#writtenBelow = this.#settledBelow = this.nextSequence
+    this.writtenSequence = this.#settledBelow = this.nextSequence
     this.#health.rewritten()
     this.#waiting.releaseAll()
     this.#endFault()
@@ -432,10 +427,6 @@ export class Journal {
     return this.records.openBytes
   }
 
-  get segmentCount(): number {
-    return this.#segments.count
-  }
-
   /** Syncs the committed records if it can, and closes the files. Held ticks get the write fault. */
   async close(): Promise<void> {
     if (this.#closing) return
@@ -447,7 +438,7 @@ export class Journal {
     const fault = this.writeFault
     if (fault !== undefined && !this.#syncRunning) this.#waiting.releaseAll(fault)
     else {
-      const mark = () => this.#health.needsCheckpoint || this.#segments.mark(this.#writtenBelow)
+      const mark = () => this.#health.needsCheckpoint || this.#segments.mark(this.writtenSequence)
       await this.synced().then(mark, () => undefined) // A failure is already reported and logged.
     }
     this.#segments.close()

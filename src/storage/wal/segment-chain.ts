@@ -28,9 +28,7 @@ export interface FoundSegment {
   readonly bytes: number
 }
 
-interface Segment {
-  readonly first: number
-  readonly path: string
+interface Segment extends FoundSegment {
   /** -1 once closed. */
   fd: number
   bytes: number
@@ -79,10 +77,6 @@ export class SegmentChain {
   /** The segments on disk, lowest first. */
   get all(): FoundSegment[] {
     return this.#current === undefined ? [...this.#old] : [...this.#old, this.#current]
-  }
-
-  get count(): number {
-    return this.#old.length + (this.#current === undefined ? 0 : 1)
   }
 
   get dirty(): boolean {
@@ -233,11 +227,8 @@ export class SegmentChain {
 
   /** Notes that all records below `sequence` are durable. The mark is optional, so a failure is only logged. */
   mark(sequence: number): void {
-    try {
-      this.#files.writeMark(join(this.#dir, SYNC_MARK_NAME), encodeSyncMark(sequence))
-    } catch (error) {
-      this.#log.verbose(`Writing ${SYNC_MARK_NAME} failed: ${String(error)}`)
-    }
+    const path = join(this.#dir, SYNC_MARK_NAME)
+    this.#attempt('verbose', `Writing ${SYNC_MARK_NAME}`, () => this.#files.writeMark(path, encodeSyncMark(sequence)))
   }
 
   /**
@@ -271,13 +262,12 @@ export class SegmentChain {
     for (const segment of passed) {
       segment.dirty = false
       this.#close(segment)
-      if (this.retain?.(segment.path) !== true) this.#remove(segment)
+      if (this.retain?.(segment.path) === true) continue
+      // The next start deletes what lies before the checkpoint's position.
+      this.#attempt('warning', `Deleting ${segment.path}`, () => this.#files.remove(segment.path))
     }
-    try {
-      if (passed.length > 0) writeTrimMark(this.#dir, position)
-    } catch (error) {
-      this.#log.verbose(`Writing ${TRIM_MARK_NAME} failed: ${String(error)}`)
-    }
+    if (passed.length === 0) return
+    this.#attempt('verbose', `Writing ${TRIM_MARK_NAME}`, () => writeTrimMark(this.#dir, position))
   }
 
   /** No sync may be running. */
@@ -292,20 +282,16 @@ export class SegmentChain {
       return
     }
     if (segment.fd < 0) return
-    try {
-      this.#files.close(segment.fd)
-    } catch (error) {
-      this.#log.warning(`Closing ${segment.path} failed: ${String(error)}`)
-    }
+    this.#attempt('warning', `Closing ${segment.path}`, () => this.#files.close(segment.fd))
     segment.fd = -1
   }
 
-  #remove(segment: Segment): void {
+  /** For work whose failure is only logged. */
+  #attempt(level: 'verbose' | 'warning', what: string, work: () => void): void {
     try {
-      this.#files.remove(segment.path)
+      work()
     } catch (error) {
-      // The next start deletes what lies before the checkpoint's position.
-      this.#log.warning(`Deleting ${segment.path} failed: ${String(error)}`)
+      this.#log[level](`${what} failed: ${String(error)}`)
     }
   }
 }

@@ -11,15 +11,13 @@ export const SYNC_MARK_NAME = 'SYNCED'
 export const SYNC_MARK = { MAGIC: 0, VERSION: 4, SEQUENCE: 8, CRC: 16, BYTES: 20 } as const
 export const SYNC_MARK_MAGIC = 'MJSY'
 export const SYNC_MARK_VERSION = 1
-const TWO_32 = 4294967296
 
 /** @param sequence number of the first record that is not known to be durable */
 export function encodeSyncMark(sequence: number): Buffer {
   const bytes = Buffer.alloc(SYNC_MARK.BYTES)
   bytes.latin1Write(SYNC_MARK_MAGIC)
   bytes.writeUInt32LE(SYNC_MARK_VERSION, SYNC_MARK.VERSION)
-  bytes.writeUInt32LE(sequence % TWO_32, SYNC_MARK.SEQUENCE)
-  bytes.writeUInt32LE(Math.floor(sequence / TWO_32), SYNC_MARK.SEQUENCE + 4)
+  bytes.writeBigUInt64LE(BigInt(sequence), SYNC_MARK.SEQUENCE)
   bytes.writeUInt32LE(crc32c(bytes, 0, SYNC_MARK.CRC), SYNC_MARK.CRC)
   return bytes
 }
@@ -37,5 +35,5 @@ export function readSyncMark(dir: string, name = SYNC_MARK_NAME): number | undef
   }
   const known = bytes.readUInt32LE(SYNC_MARK.VERSION) === SYNC_MARK_VERSION
   if (!known || bytes.readUInt32LE(SYNC_MARK.CRC) !== crc32c(bytes, 0, SYNC_MARK.CRC)) return undefined
-  return bytes.readUInt32LE(SYNC_MARK.SEQUENCE) + bytes.readUInt32LE(SYNC_MARK.SEQUENCE + 4) * TWO_32
+  return Number(bytes.readBigUInt64LE(SYNC_MARK.SEQUENCE))
 }

@@ -15,9 +15,11 @@ import { NumberRow, numberIn, openStore } from './store-fixture.js'
 const MIB = 1 << 20
 const ROWS = 140
 
+const passEnded = (store: Store) => until(() => store.figures().spaceReturnRunning === 0)
+
 async function tenPolls(store: Store): Promise<void> {
   for (let i = 0; i < 10; i++) store.spaceReturn.poll({ ageMs: 0, journalBytes: 0, pendingBytes: 0, freedBytes: 0 })
-  await store.spaceReturn.idle()
+  await passEnded(store)
 }
 
 t.test(
@@ -45,7 +47,7 @@ t.test(
     t.equal(numberIn(snapshot.read(Table.Parts, keyOf(100))), 100)
 
     store.spaceReturn.configure(false)
-    await store.spaceReturn.idle()
+    await passEnded(store)
     snapshot.close()
     await tenPolls(store)
     t.match(store.figures(), { spaceReturnEnabled: 0, storeReturnedBytes: 0 })

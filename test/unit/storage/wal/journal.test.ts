@@ -392,7 +392,7 @@ t.test('a checkpoint deletes the segments it contains and no other', async t => 
     positions.push(journal.rotate())
   }
   t.same(positions, [2, 3, 4])
-  t.equal(journal.segmentCount, 3)
+  t.equal(journal.segments.length, 3)
   journal.checkpointed(3)
   t.same(segmentsIn(folder), ['00000000000000000003.seg'])
   t.equal(journal.rotate(), 4, 'a cut without records between makes no segment')
