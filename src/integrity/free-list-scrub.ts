@@ -2,11 +2,9 @@
 // device where it can, so that the kernel's cache keeps the server's working set.
 
 import { constants } from 'node:fs'
-import { join } from 'node:path'
 import { hasCode, withFile } from '../base/durable-file.js'
 import { FreeListCheck } from '../storage/lmdb/free-list-check.js'
 import { intactMetas } from '../storage/lmdb/meta-pages.js'
-import { DATA_FILE } from '../storage/lmdb/store-files.js'
 import type { WalkHost } from './store-walk.js'
 
 const LEAVES_PER_STEP = 256
@@ -24,7 +22,7 @@ export function* scrubFreeList(host: Host, leavesPerStep = LEAVES_PER_STEP): Gen
 }
 
 function* steps(host: Host, leavesPerStep: number, isDirect: boolean): Generator<void, void, undefined> {
-  const path = join(host.environment.dir, DATA_FILE)
+  const { path } = host.environment
   let check: FreeListCheck | undefined
   const advance = (fd: number): boolean => {
     const [meta] = withFile(path, 'r', cached => intactMetas(path, cached))

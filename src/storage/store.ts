@@ -3,7 +3,6 @@
 //
 // Life: Store.open() -> rows may be read (the directory is loaded) -> replaying() -> commands -> close().
 
-import { join } from 'node:path'
 import type { Clock } from 'millrace-client/shared/clock'
 import { assert } from '../base/assert.js'
 import { sweepPool } from '../base/buffer-pool.js'
@@ -16,7 +15,6 @@ import type { StoredRun } from './deltas/run-list.js'
 import { compressionDictionary } from './lmdb/binding.js'
 import { NOT_CACHED, RowReader, Source } from './lmdb/row-reader.js'
 import type { Ownership } from './lmdb/row-reader.js'
-import { DATA_FILE } from './lmdb/store-files.js'
 import { RecordReader } from './packed/record-reader.js'
 import type { Done } from './wal/acknowledgements.js'
 import type { CheckpointTriggers } from './checkpoint/checkpoint-triggers.js'
@@ -26,7 +24,7 @@ import { DirtyRows } from './checkpoint/dirty-rows.js'
 import { DiskSpace } from './disk/disk-space.js'
 import type { SpaceClaims } from './disk/space-claims.js'
 import type { SpaceReturn } from './disk/space-return.js'
-import type { Environment } from './lmdb/environment.js'
+import { Environment } from './lmdb/environment.js'
 import { firstFreeId } from './lmdb/first-free-id.js'
 import { CheckpointThread } from './checkpoint/checkpoint-thread.js'
 import { Journal } from './wal/journal.js'
@@ -62,7 +60,6 @@ import { readSummary } from './packed/block-table.js'
 import { PackedStore } from './packed/packed-store.js'
 import { SyncWatch } from './sync-watch.js'
 import { rewriteMetaPages } from './lmdb/meta-pages.js'
-import { WatchedEnvironment } from './watched-environment.js'
 import { Windows } from './cache/windows.js'
 
 export interface StoreOptions extends CheckpointEvents {
@@ -98,8 +95,7 @@ const NO_NOWAIT =
   "The data directory's file system refuses RWF_NOWAIT, so even records in the kernel's cache are read by threads. " +
   'Cold reads are faster on ext4 or XFS.'
 
-function openRowFile(dir: DataDirectory, { pageBytes }: Environment, options: StoreOptions): NativeRowFile {
-  const path = join(dir.store, DATA_FILE)
+function openRowFile({ path, pageBytes }: Environment, options: StoreOptions): NativeRowFile {
   const threadsMax = options.readThreads ?? READ_THREADS
   const file = new NativeRowFile({ path, pageBytes, dictionary: compressionDictionary(), threadsMax })
   if (!file.readsWithoutWaiting) options.log.notice(NO_NOWAIT)
@@ -141,10 +137,10 @@ export class Store implements Rows {
   /** @throws UsageError, CorruptionError: one sentence why this directory cannot be opened */
   static open(options: StoreOptions): Store {
     const dir = new DataDirectory(options.dir, options.isCompanion, options.swap)
-    let environment: WatchedEnvironment | undefined
+    let environment: Environment | undefined
     try {
       const tuning = { noSync: options.bulkLoad, noReadAhead: true }
-      environment = new WatchedEnvironment(dir.store, 'both', undefined, tuning)
+      environment = new Environment(dir.store, 'both', undefined, tuning)
       environment.onCorruption = options.onCorruption
       const row = environment.read(Table.Server, POSITION_KEY)
       return new Store(options, dir, environment, row === undefined ? EMPTY_POSITION : decodePosition(row))
@@ -167,7 +163,7 @@ export class Store implements Rows {
     this.cache = new ClockCache(options.cacheBytesMax)
     this.arena = new PageArena(this.cache)
     const { sink, cache, arena, attempt } = this
-    const file = openRowFile(dir, environment, options)
+    const file = openRowFile(environment, options)
     this.#readsWithoutWaiting = file.readsWithoutWaiting
     this.reader = new RowReader({
       environment,
@@ -245,7 +241,7 @@ export class Store implements Rows {
     assert(this.sink.opened === undefined, 'the journal was replayed already')
     const { log, clock, journalFiles } = this.#options
     const retain = (path: string): boolean => this.backlog.take(path)
-    const secureCheckpoint = (): void => rewriteMetaPages(join(this.#dir.store, DATA_FILE), this.#environment.pageBytes)
+    const secureCheckpoint = (): void => rewriteMetaPages(this.#environment.path, this.#environment.pageBytes)
     const options = { keepFrom, retain, applyInPlace, secureCheckpoint }
     const recovered = yield* recoveryOf(this.#dir.journal, this.#coordinator.position, log, apply, options)
     // This comes last, so that the previous release can still open a directory whose replay has failed.
@@ -366,7 +362,7 @@ export class Store implements Rows {
   }
 
   noteOutput(bytes: number): void {
-    this.disk.output.add(bytes)
+    this.disk.output.bytes += bytes
   }
 
   noteFreed(bytes: number): void {
@@ -512,7 +508,7 @@ export class Store implements Rows {
     if (this.#coordinator.position.history === undefined) this.newId()
     await this.checkpoints.request()
     if (this.closed) throw new Error('the store is closed')
-    return new StoreSnapshot(this.#environment, this.#dir.store, this.disk.figures().storeReturnedBytes)
+    return new StoreSnapshot(this.#environment, this.disk.figures().storeReturnedBytes)
   }
 
   /**

@@ -45,7 +45,6 @@ const BOUNDED: Record<string, readonly string[]> = {
   'storage/disk/space-return': ['now'],
   'storage/lmdb/free-list': ['largeValuePlace'],
   'storage/lmdb/page-file': ['largeValuePlace'],
-  'storage/watched-environment': ['range'],
   'types/queue/policy/small-tree': ['inserted'],
   'types/queue/policy/text-list': ['inserted'],
   'types/queue/prefix/profile-content': ['chain'],

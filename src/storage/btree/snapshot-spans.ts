@@ -101,7 +101,7 @@ export class SnapshotSpans<K, P extends Page<K>> {
       return { live: block, count, pages: undefined, twin }
     }
     assert(body !== undefined, 'a changed block is resident')
-    const pages = this.#ordered(nodesOf(body).map(node => this.#hold(node, rows)))
+    const pages = this.ordered(nodesOf(body).map(node => this.#hold(node, rows)))
     return { live: block, count, pages, twin: undefined }
   }
 
@@ -120,8 +120,9 @@ export class SnapshotSpans<K, P extends Page<K>> {
     return ref
   }
 
-  #ordered(pages: PageRef<K, P>[]): PageRef<K, P>[] {
-    return this.isBackwards ? pages.reverse() : pages
+  /** Turns ascending order into reading order, or the reverse, in place. */
+  ordered<T>(items: T[]): T[] {
+    return this.isBackwards ? items.reverse() : items
   }
 
   get cost(): ReadCost {
@@ -232,7 +233,7 @@ export class SnapshotSpans<K, P extends Page<K>> {
     const isLive = live.isLoaded && this.view.isUnchanged(live)
     const encoded = isLive ? live.encoded : twin.decodeRow(this.view.read(Table.Blocks, twin.rowKey()))
     const body = encoded === undefined ? live.body! : new BlockBody(twin, encoded)
-    return this.#ordered(nodesOf(body).map(node => refOf(node)))
+    return this.ordered(nodesOf(body).map(node => refOf(node)))
   }
 }
 

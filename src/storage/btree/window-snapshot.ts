@@ -121,7 +121,7 @@ export class WindowSnapshot {
   #read(batch: Batch, isAwaited: boolean): void {
     const { tree, view } = this.#spans
     const pages = batch.spans.map(({ ref }) => new WindowPage(ref, chunkOfPage(tree, ref.pageNo)))
-    batch.window = this.#windows!.readAsOf(view.snapshot!, tree.id, this.#ascending(pages), isAwaited)
+    batch.window = this.#windows!.readAsOf(view.snapshot!, tree.id, this.#spans.ordered(pages), isAwaited)
   }
 
   /** A window with the first of these pages that lie in the arena, which no reply may refer to. */
@@ -134,7 +134,7 @@ export class WindowSnapshot {
     }
     if (pages.length === 0) return undefined
     const window = new Window(this.#spans.tree.id)
-    for (const page of this.#ascending(pages)) window.add(page)
+    for (const page of this.#spans.ordered(pages)) window.add(page)
     window.begin()
     window.copySources()
     return window
@@ -143,15 +143,11 @@ export class WindowSnapshot {
   #spanIn(window: Window, spans: Span[]): PageSpan<WirePage> {
     for (const { ref } of spans) this.#spans.letGo(ref)
     this.#given = window.buffer.borrow()
-    const ascending = this.#ascending(spans)
+    const ascending = this.#spans.ordered(spans)
     return {
       page: entriesIn(window),
       from: ascending[0].from,
       to: window.pages.at(-1)!.firstEntry + ascending.at(-1)!.to,
     }
-  }
-
-  #ascending<T>(items: T[]): T[] {
-    return this.#spans.isBackwards ? items.reverse() : items
   }
 }

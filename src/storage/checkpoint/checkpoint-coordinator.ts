@@ -13,7 +13,6 @@ import type { PageArena } from '../cache/page-arena.js'
 import type { ClockCache } from '../cache/page-cache.js'
 import type { DiskSpace } from '../disk/disk-space.js'
 import { SpaceReturn } from '../disk/space-return.js'
-import type { SpaceReturnHost } from '../disk/space-return.js'
 import type { Environment } from '../lmdb/environment.js'
 import type { PackedStore } from '../packed/packed-store.js'
 import { Table } from '../row.js'
@@ -138,7 +137,12 @@ export class CheckpointCoordinator {
     this.checkpoints = new Checkpoints(this.#checkpointHost(), parts.dirty, parts.writer, parts.clock, parts.log)
     this.backlog = new Backlog(this.triggers, this.checkpoints, parts.onRelieved ?? (() => undefined))
     this.memory = new DirtyMemory(parts.dirty, parts.ids, parts.environment.pageBytes, parts.packed)
-    this.spaceReturn = new SpaceReturn(this.#spaceReturnHost())
+    // A bulk load does not sync its commits, so the device may still need the pages of any earlier commit.
+    const isSound = (): boolean =>
+      parts.bulkLoad !== true &&
+      parts.isCorrupt?.() !== true &&
+      (this.checkpoints.lastOk || isSpaceFailure(this.checkpoints.failure))
+    this.spaceReturn = new SpaceReturn({ ...parts, isSound, recommit: () => this.recommit() })
     this.throttle = new WriteThrottle({
       clock: parts.clock,
       poll: () => {
@@ -362,15 +366,6 @@ export class CheckpointCoordinator {
       onFatal: reason => this.#parts.onDisabled?.(reason),
       took: (what, us) => took?.(what, us / 1000),
     }
-  }
-
-  #spaceReturnHost(): SpaceReturnHost {
-    const { log, disk, packed, writer, isCorrupt, bulkLoad } = this.#parts
-    const { checkpoints } = this
-    // A bulk load does not sync its commits, so the device may still need the pages of any earlier commit.
-    const isSound = (): boolean =>
-      bulkLoad !== true && isCorrupt?.() !== true && (checkpoints.lastOk || isSpaceFailure(checkpoints.failure))
-    return { log, disk, packed, writer, isSound, recommit: () => this.recommit() }
   }
 
   /** See Checkpoints.recommit(). */

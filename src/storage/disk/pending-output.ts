@@ -5,10 +5,6 @@ export class PendingOutput {
   bytes = 0
   #snapshotBytes = 0
 
-  add(bytes: number): void {
-    this.bytes += bytes
-  }
-
   /** A snapshot also contains whatever a failed checkpoint has left. */
   snapshot(): void {
     this.#snapshotBytes = this.bytes

@@ -87,6 +87,10 @@ export class Environment {
   /** LMDB_PAGE_BYTES, unless the store was created with the page size of its system. */
   readonly pageBytes: number
   readonly dir: string
+  /** Of data.mdb. */
+  readonly path: string
+  /** Told of each corrupt row that a read or scan() meets, because background work catches such errors and goes on. */
+  onCorruption: ((what: string) => void) | undefined
   readonly #borrowed: BorrowedRows[] = []
   /** The last commit at opening. Set only if this reader cannot write the reader table, so no server can see it. */
   #unprotectedCommit: number | undefined
@@ -102,6 +106,7 @@ export class Environment {
    */
   constructor(dir: string, use: 'read' | 'write' | 'both' = 'both', mapBytes?: number, tuning: Tuning = {}) {
     this.dir = dir
+    this.path = join(dir, DATA_FILE)
     const { open } = lmdb()
     if (use !== 'write') {
       const fitting = prepareStoreFiles(dir, use === 'both')
@@ -131,7 +136,7 @@ export class Environment {
       throw error
     }
     const { mapSize, pageSize } = this.root.getStats() as RootStats
-    this.fileBytesMax = canGrowMap(join(dir, DATA_FILE), mapSize) ? Infinity : mapSize
+    this.fileBytesMax = canGrowMap(this.path, mapSize) ? Infinity : mapSize
     this.pageBytes = pageSize
     // An open read transaction would keep the writer from reusing pages.
     this.refresh()
@@ -143,7 +148,7 @@ export class Environment {
       const compression = table === Table.Pages && (use !== 'write' || { dictionary: NOTHING })
       const options = { encoding: 'binary', keyEncoding: 'binary', compression } as const
       const corrupt = (reason: string): CorruptionError =>
-        corruptStore(join(this.dir, DATA_FILE), `table ${name} cannot be opened (${reason})`)
+        corruptStore(this.path, `table ${name} cannot be opened (${reason})`)
       let opened: TableOf | undefined
       try {
         opened = this.root.openDB<Buffer, Buffer>(name, options) as TableOf | undefined
@@ -163,7 +168,7 @@ export class Environment {
    * ends the process. Only for one environment in a process.
    */
   guard(): void {
-    this.#guarded = guardMapped(join(this.dir, DATA_FILE))
+    this.#guarded = guardMapped(this.path)
   }
 
   /** As Rows.read(), through the memory map. @throws CorruptionError, StoreError */
@@ -173,7 +178,19 @@ export class Environment {
 
   /** As read(); of an older state with a transaction. */
   readAsOf(transaction: ReadTransaction | undefined, table: Table, key: Buffer): Buffer | undefined {
-    if (!this.#guarded) return this.#readOnce(table, key, transaction)
+    try {
+      return this.#guarded ? this.#readGuarded(table, key, transaction) : this.#readOnce(table, key, transaction)
+    } catch (error) {
+      throw this.#reported(error)
+    }
+  }
+
+  #reported(error: unknown): unknown {
+    if (error instanceof CorruptionError) this.onCorruption?.(error.message)
+    return error
+  }
+
+  #readGuarded(table: Table, key: Buffer, transaction?: ReadTransaction): Buffer | undefined {
     try {
       const value = this.#readOnce(table, key, transaction)
       if (value !== undefined || restorePages() === 0) return value
@@ -248,12 +265,16 @@ export class Environment {
     transaction?: ReadTransaction,
   ): Iterable<{ key: Buffer; value: Buffer }> {
     const range = { start: behind ?? (prefix.length > 0 ? prefix : undefined), end: firstAfter(prefix) }
-    if (transaction === undefined) this.#checkTransaction()
-    const rows = this.tables[table].getRange(transaction ? { ...range, transaction } : range)
-    for (const { key, value } of this.#follow(table, rows)) {
-      if (behind !== undefined && key.equals(behind)) continue
-      // lmdb copies keys, but a value may point into its memory.
-      yield { key, value: this.#checkedNow(table, key, Buffer.from(value)) }
+    try {
+      if (transaction === undefined) this.#checkTransaction()
+      const rows = this.tables[table].getRange(transaction ? { ...range, transaction } : range)
+      for (const { key, value } of this.#follow(table, rows)) {
+        if (behind !== undefined && key.equals(behind)) continue
+        // lmdb copies keys, but a value may point into its memory.
+        yield { key, value: this.#checkedNow(table, key, Buffer.from(value)) }
+      }
+    } catch (error) {
+      throw this.#reported(error)
     }
   }
 

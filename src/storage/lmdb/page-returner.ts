@@ -6,7 +6,6 @@
 // lock; (3) the stored free list was checked against the trees, and every transaction since has allocated from it.
 
 import { fdatasyncSync, fstatSync, statSync } from 'node:fs'
-import { join } from 'node:path'
 import { assert } from '../../base/assert.js'
 import { hasCode, isOutOfSpace, withFile } from '../../base/durable-file.js'
 import { CorruptionError } from '../../base/errors.js'
@@ -20,7 +19,6 @@ import { eachFreeRun, readFreeRecords } from './free-list.js'
 import { intactMetas } from './meta-pages.js'
 import type { Meta } from './meta-pages.js'
 import { META_PAGES, PageFile, PageSet } from './page-file.js'
-import { DATA_FILE } from './store-files.js'
 
 /** Limits each hole, because disk reads of the file block while a hole is punched. */
 const HOLE_BYTES_MAX = 4 << 20
@@ -72,14 +70,12 @@ interface Run {
 
 export class PageReturner {
   readonly #environment: Environment
-  readonly #path: string
   #pass: Pass | undefined
   /** Whether invariant (3) holds. */
   #isChecked = false
 
   constructor(environment: Environment) {
     this.#environment = environment
-    this.#path = join(environment.dir, DATA_FILE)
   }
 
   /**
@@ -97,7 +93,7 @@ export class PageReturner {
   step(request: ReturnRequest, isOver: IsOver): ReturnReply {
     const pass = (this.#pass ??= { nextPage: META_PAGES })
     try {
-      return withFile(this.#path, 'r+', fd => {
+      return withFile(this.#environment.path, 'r+', fd => {
         if (pass.check === undefined) return this.#returnSome(fd, pass, request.keepBytes, isOver)
         if (pass.check.walk.advance(fd, request.isUrgent ? () => false : isOver)) {
           this.#endCheck(pass)
@@ -158,7 +154,7 @@ export class PageReturner {
 
   #runsFrom(fd: number, from: number, { pageBytes, pageCount }: Meta, pages: PageSet): Run[] {
     // Punching part of a block would rewrite the block, whose other pages may be in use.
-    const unit = Math.max(Math.ceil(addon.fragmentBytes(Buffer.from(this.#path)) / pageBytes), 1)
+    const unit = Math.max(Math.ceil(addon.fragmentBytes(Buffer.from(this.#environment.path)) / pageBytes), 1)
     const pagesMax = unit * Math.ceil(HOLE_BYTES_MAX / pageBytes / unit)
     const runs: Run[] = []
     while (runs.length < RUNS_PER_BATCH) {
@@ -189,7 +185,7 @@ export class PageReturner {
   /** Ignores errors, because the transaction that follows reports a failing disk. */
   #hasHoles(): boolean {
     try {
-      return unallocatedBytes(statSync(this.#path)) > 0
+      return unallocatedBytes(statSync(this.#environment.path)) > 0
     } catch {
       return false
     }
@@ -229,7 +225,7 @@ export function freePagesOf(
 
 /** No commit may be in progress. @throws CorruptionError */
 export function lastMeta(environment: Environment, fd: number): Meta {
-  const [meta] = intactMetas(join(environment.dir, DATA_FILE), fd)
+  const [meta] = intactMetas(environment.path, fd)
   if (meta.transaction !== environment.lastCommit) throw new CorruptionError('The newer meta page is corrupt.')
   return meta
 }

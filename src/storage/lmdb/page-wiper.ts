@@ -6,7 +6,6 @@
 // is wiped under the rules of page-returner.ts, or if neither a tree nor the free list has it.
 
 import { fdatasyncSync, fstatSync, readSync } from 'node:fs'
-import { join } from 'node:path'
 import { isOutOfSpace, withFile, writeAll } from '../../base/durable-file.js'
 import type { IsOver } from '../../base/task.js'
 import { punchHole } from '../disk/holes.js'
@@ -20,7 +19,6 @@ import { childrenOf, eachLargeValue, gapOf, hasFlag, META_PAGES, PAGE, PAGE_FLAG
 import { PageFile } from './page-file.js'
 import { freePagesOf, lastMeta, unloadFreeList } from './page-returner.js'
 import type { WipeProgress } from './page-returner.js'
-import { DATA_FILE } from './store-files.js'
 
 const RUN_BYTES_MAX = 1 << 20
 /** A shorter run is overwritten, because many small holes fragment the file. */
@@ -44,7 +42,6 @@ type Steps<T = void> = Generator<WipeProgress, T, undefined>
 
 export class PageWiper {
   readonly #environment: Environment
-  readonly #path: string
   readonly #buffer = Buffer.allocUnsafeSlow(RUN_BYTES_MAX)
   #pass: Steps | undefined
   #step!: Step
@@ -52,7 +49,6 @@ export class PageWiper {
 
   constructor(environment: Environment) {
     this.#environment = environment
-    this.#path = join(environment.dir, DATA_FILE)
   }
 
   /** While it is true, LMDB's free list must be unloaded before each transaction. */
@@ -66,7 +62,7 @@ export class PageWiper {
     if (request.wipe === 'end') return undefined
     const pass = request.wipe === 'begin' ? (this.#pass = this.#steps()) : this.#pass
     if (pass === undefined) throw new Error('the checkpoint thread has restarted')
-    return withFile(this.#path, 'r+', fd => {
+    return withFile(this.#environment.path, 'r+', fd => {
       this.#step = { fd, request, isOver }
       this.#hasWritten = false
       this.#environment.refresh()

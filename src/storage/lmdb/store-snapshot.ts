@@ -1,7 +1,6 @@
 // A committed checkpoint, held for a full sync. Its read transaction keeps LMDB from reusing the checkpoint's pages, so
 // the file can be copied byte for byte while later checkpoints are written. Only the meta pages change in place.
 
-import { join } from 'node:path'
 import { withFile } from '../../base/durable-file.js'
 import { unlessCorrupt } from '../../base/errors.js'
 import { Table } from '../row.js'
@@ -9,7 +8,6 @@ import type { Environment, ReadTransaction } from './environment.js'
 import { readMetaPages } from './meta-pages.js'
 import { lastMeta } from './page-returner.js'
 import type { StoreFile } from './read-store-file.js'
-import { DATA_FILE } from './store-files.js'
 import { decodePosition, POSITION_KEY } from './store-position.js'
 
 const SCAN_BATCH_BYTES = 4096
@@ -25,10 +23,10 @@ export class StoreSnapshot {
   #closed = false
 
   /** No checkpoint may commit during this call. @throws CorruptionError, or the system's error */
-  constructor(environment: Environment, dir: string, holeBytes: number) {
+  constructor(environment: Environment, holeBytes: number) {
     this.environment = environment
     this.holeBytes = holeBytes
-    const path = join(dir, DATA_FILE)
+    const { path } = environment
     environment.refresh()
     this.transaction = environment.beginRead()
     try {
