@@ -16,7 +16,7 @@ export const LINK_BYTES = 12
 
 export class DeferredEffects {
   readonly #next = new IntList()
-  /** By effect, within its segment: of the effect's record, and of the effect. */
+  /** By effect: where in the segment its record begins, and where it does. */
   readonly recordOffsets = new IntList()
   readonly offsets = new IntList()
   readonly #spans: Span[] = []

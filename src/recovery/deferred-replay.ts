@@ -189,16 +189,11 @@ export class DeferredReplay implements DeferredSizes {
     this.#inReplayMode(() => {
       // A quarantined key gets no further turn, and its effects must be saved before later ones.
       for (; count < max || entry.quarantined; count++) {
-        const effect = this.#effects.shift(chain)
-        const { segment, settings } = this.#effects.spanOf(effect)
+        const effects = this.#effects
+        const effect = effects.shift(chain)
+        const { segment, settings } = effects.spanOf(effect)
         this.#lateReplay.settings = settings
-        run(
-          this.#lateReplay,
-          db.index,
-          segment,
-          this.#effects.recordOffsets.at(effect),
-          this.#effects.offsets.at(effect),
-        )
+        run(this.#lateReplay, db.index, segment, effects.recordOffsets.at(effect), effects.offsets.at(effect))
         if (effect === chain) return void count++
       }
       keys.give(entry, chain)

@@ -9,7 +9,7 @@ export function verifiesCheckpoints(): boolean {
   return process.env.MILLRACE_VERIFY_CHECKPOINTS === '1'
 }
 
-/** A checksum rather than a copy, so that the mode does not double the dirty memory. @param image none for a deletion */
+/** A checksum rather than a copy, so that the mode does not double the dirty memory. A deletion has no image. */
 export function rowChecksum(row: Row, image: RowImage | undefined): number {
   const key = row.rowKey()
   const value = image instanceof BorrowedImage ? image.whole() : image

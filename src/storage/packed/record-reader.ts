@@ -79,20 +79,14 @@ export class RecordReader {
     const lists = rows.filter(({ table }) => table === Table.Deltas)
     if (lists.length === 0) return new Promise(resolve => reader.fetch(rows, resolve, snapshot))
     snapshot?.retain()
-    return new Promise(resolve =>
-      reader.fetch(
-        rows,
-        () => {
-          reader.fetch(
-            lists.flatMap(list => this.#runsIn(list, snapshot)),
-            resolve,
-            snapshot,
-          )
-          snapshot?.release()
-        },
-        snapshot,
-      ),
-    )
+    return new Promise(resolve => {
+      const fetchRuns = (): void => {
+        const runs = lists.flatMap(list => this.#runsIn(list, snapshot))
+        reader.fetch(runs, resolve, snapshot)
+        snapshot?.release()
+      }
+      reader.fetch(rows, fetchRuns, snapshot)
+    })
   }
 
   #runsIn(row: RowRef, snapshot?: ReadSnapshot): RowRef[] {
