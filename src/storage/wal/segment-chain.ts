@@ -227,8 +227,11 @@ export class SegmentChain {
 
   /** Notes that all records below `sequence` are durable. The mark is optional, so a failure is only logged. */
   mark(sequence: number): void {
-    const path = join(this.#dir, SYNC_MARK_NAME)
-    this.#attempt('verbose', `Writing ${SYNC_MARK_NAME}`, () => this.#files.writeMark(path, encodeSyncMark(sequence)))
+    try {
+      this.#files.writeMark(join(this.#dir, SYNC_MARK_NAME), encodeSyncMark(sequence))
+    } catch (error) {
+      this.#log.verbose(`Writing ${SYNC_MARK_NAME} failed: ${String(error)}`)
+    }
   }
 
   /**
