@@ -243,7 +243,17 @@ export class RecordPage extends IdSearch implements Page<StreamId> {
   }
 
   /** The first record from `from` on whose field summed up is at most `max`; the count when there is none. */
-  firstAtMost(from: number, max: number, highMask = VALUE_MASK): number {
+  firstAtMost(from: number, max: number): number {
+    return this.#firstAtMost(from, max, VALUE_MASK)
+  }
+
+  /** As firstAtMost(), of the records that are not hidden. @param max below 2^63 */
+  firstVisible(from: number, max: number): number {
+    // With its mark, a hidden record is above any `max`.
+    return this.#firstAtMost(from, max, ~0)
+  }
+
+  #firstAtMost(from: number, max: number, highMask: number): number {
     const { recordBytes, count } = this
     const isOnlyLowest = this.#othersMin > max && this.#lowestAt >= 0
     if (isOnlyLowest) return this.summary <= max && this.#lowestAt >= from ? this.#lowestAt : count
@@ -253,12 +263,6 @@ export class RecordPage extends IdSearch implements Page<StreamId> {
       if (((view.getUint32(at) & highMask) >>> 0) * TWO_32 + view.getUint32(at + 4) <= max) return i
     }
     return count
-  }
-
-  /** As firstAtMost(), of the records that are not hidden. @param max below 2^63 */
-  firstVisible(from: number, max: number): number {
-    // With its mark, a hidden record is above any `max`.
-    return this.firstAtMost(from, max, ~0)
   }
 
   /** Hides a record. That is no change of the page: it need not be touched. */
