@@ -34,7 +34,7 @@ const journalFiles: JournalFiles = {
 let pendingWakeups = (): number => 0
 const { missed } = ColdWakeups.prototype
 ColdWakeups.prototype.missed = function (...args) {
-  pendingWakeups = () => this.size
+  pendingWakeups = () => this.pending.size
   missed.apply(this, args)
 }
 
