@@ -47,7 +47,6 @@ const BOUNDED: Record<string, readonly string[]> = {
   'storage/lmdb/page-file': ['largeValuePlace'],
   'types/queue/policy/small-tree': ['inserted'],
   'types/queue/policy/text-list': ['inserted'],
-  'types/queue/prefix/profile-content': ['chain'],
 }
 
 t.test('no list of unbounded length is spread into a call', SLOW, async t => {
