@@ -132,6 +132,6 @@ t.test('the addon refuses references, places and buffers that make no sense', SL
   const bytes = state.run(reference, 'script', wire, 0, wire.length, 3, 1, 2) as number
   t.equal(state.wire.latin1Slice(0, bytes), '*2\r\n*1\r\n$1\r\nk\r\n*0\r\n')
   for (const wrong of [undefined, null, 1, 'x', {}, Buffer.alloc(4)]) {
-    t.equal(addon.luaOpen(wrong as Buffer, wire, KIB * KIB, false), undefined)
+    t.equal(addon.luaOpen(wrong as Buffer, wire, KIB * KIB, false, 0), undefined)
   }
 })
