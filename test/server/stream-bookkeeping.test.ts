@@ -99,7 +99,7 @@ t.test('entries-read is exact from the first delivery after a wrong ENTRIESREAD'
 })
 
 t.test('a key that is modified many times becomes ready once, without a search of the ready keys', async t => {
-  const blocked = new BlockedClients<null>({} as any, () => undefined)
+  const blocked = new BlockedClients<null>({ cancel() {} } as any, () => undefined)
   const keys = Array.from({ length: 200_000 }, (_, i) => `key-${i}`)
   blocked.add(new Waiter(null, { kind: 'stream', keys, timeoutMs: 0 } as any, 0, {} as any), () => undefined)
   for (let round = 0; round < 2; round++) {

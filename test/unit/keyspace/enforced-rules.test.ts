@@ -44,7 +44,7 @@ await t.test('so is a paged stream that has changed without markDirty()', async 
   await client.text('XADD', 'paged', '1-0', 'f', 'x'.repeat(70_000))
   await unloadEverything(server)
   const stream = server.keyspace.database(0).findEvenExpired('paged')!.value as Stream
-  Object.assign(stream, { addedCount: 7 })
+  Object.assign(stream, { entriesAdded: 7 })
   t.throws(() => stream.markDirty(), { name: 'InvariantError', message: /markDirty/ })
-  Object.assign(stream, { addedCount: 1 })
+  Object.assign(stream, { entriesAdded: 1 })
 })
