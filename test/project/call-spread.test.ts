@@ -14,6 +14,7 @@ const BOUNDED: Record<string, readonly string[]> = {
   'archive/views': ['views'],
   'base/cgroup-memory': ['values', 'names', 'unused'],
   'base/process-limits': ['cgroups'],
+  'cli/admin/policy-sections': ['optional'],
   'cli/admin/repair': ['lossesOf'],
   'cli/admin/stream-load': ['progress', 'released', 'ids', 'rest', 'unlimited'],
   'cli/demo/past-day': ['texts'],
