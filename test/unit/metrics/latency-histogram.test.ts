@@ -13,7 +13,7 @@ t.test('percentiles keep two significant digits', async t => {
   for (const us of values) histogram.record(us)
   values.sort((a, b) => a - b)
   for (const percent of [0, 1, 50, 99, 99.9, 100]) {
-    const exact = values[Math.max(0, Math.ceil((percent / 100) * values.length) - 1)]
+    const exact = values[Math.max(0, Math.ceil((percent * values.length) / 100) - 1)]
     const given = histogram.percentile(percent)!
     t.ok(given >= exact * 0.99 && given <= exact * 1.01, `p${percent}: ${given} for ${exact}`)
   }
