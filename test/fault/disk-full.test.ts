@@ -13,7 +13,7 @@ import { findingText } from '../../src/integrity/finding-text.js'
 import { checkDirectory } from '../../src/cli/admin/directory-check.js'
 import { RespClient } from '../support/resp-client.js'
 import { SLOW } from '../support/slow.js'
-import { smallDisk } from '../support/small-disk.js'
+import { FILE_SYSTEM, smallDisk } from '../support/small-disk.js'
 import { startServer } from '../support/start-server.js'
 import type { RunningServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
@@ -59,7 +59,7 @@ async function verifyCopy(t: Test, folder: string, keys: number): Promise<void> 
 
 t.test(
   'a full disk without a reserve refuses writes, serves reads, and loses nothing',
-  { ...SLOW, timeout: 60_000 },
+  { ...SLOW, timeout: 60_000, skip: FILE_SYSTEM === 'xfs' && 'a full XFS reports free space, so no write is held' },
   async t => {
     const disk = await smallDisk(t, 48)
     if (disk === undefined) return

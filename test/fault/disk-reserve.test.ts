@@ -18,7 +18,7 @@ import { TABLE_COUNT } from '../../src/storage/row.js'
 import { runTool } from '../server/cli/admin/tool-run.js'
 import { RespClient } from '../support/resp-client.js'
 import { SLOW } from '../support/slow.js'
-import { FILE_SYSTEM, smallDisk } from '../support/small-disk.js'
+import { FILE_SYSTEM, smallDisk, UNUSABLE_BYTES } from '../support/small-disk.js'
 import { startServer } from '../support/start-server.js'
 import type { StartOptions } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
@@ -118,7 +118,7 @@ t.test('scheduled entries larger than the reserve fill a disk, and are all deliv
 t.test('entries with scattered delays fill a disk, and are all delivered', SLOW, async t => {
   const disk = await smallDisk(t, 16)
   if (disk === undefined) return
-  const args = ['--disk-reserve-bytes', '512kb']
+  const args = ['--disk-reserve-bytes', String((512 << 10) + UNUSABLE_BYTES)]
   const { client, server } = await serve(t, { dir: disk.inside, through: disk.through, args })
   await client.text('XGROUP', 'CREATE', 's', 'g', 0, 'MKSTREAM')
   await client.text('XADD', 's', '*', 'holds', 'the others back')
@@ -233,7 +233,7 @@ t.test('the reserve works after a sparse copy', SLOW, async t => {
 
   const options = { dir: disk.inside, through: disk.through }
   const { server, client } = await serve(t, options)
-  await untilInfo(client, `disk_reserve_file_bytes:${2 * MIB}`)
+  await untilInfo(client, `disk_reserve_file_bytes:${2 * MIB + UNUSABLE_BYTES}`)
   t.ok(statSync(reserve).blocks * 512 >= 2 * MIB)
   t.equal(server.output().includes('Btrfs copies store/data.mdb'), FILE_SYSTEM === 'btrfs')
   disk.fill(0)

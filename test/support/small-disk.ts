@@ -15,6 +15,8 @@ export const FILE_SYSTEM = process.env.SMALL_DISK || 'tmpfs'
 const MIB = 1 << 20
 /** XFS and Btrfs cannot be much smaller than this, so an image has a hidden file that takes the surplus. */
 const IMAGE_EXTRA_MIB = 320
+/** XFS refuses to allocate the last half MiB that it reports as free. On a real disk, the reserve is far larger. */
+export const UNUSABLE_BYTES = FILE_SYSTEM === 'xfs' ? MIB : 0
 const MKFS_FLAGS: Readonly<Record<string, string>> = { ext4: '-m 0 -b 4096' }
 
 export interface SmallDisk {
@@ -50,8 +52,9 @@ export async function smallDisk(
   const filler = join(outside, 'filler')
   const through = [...space.through]
   if (home !== undefined) {
-    space.run('fallocate', '-l', String(freeBytes(outside) - megabytes * MIB), join(home, 'root/surplus'))
-    through.push('env', `MILLRACE_DEFAULT_DISK_RESERVE_BYTES=${defaultReserve(megabytes * MIB)}`)
+    const surplusBytes = freeBytes(outside) - megabytes * MIB - UNUSABLE_BYTES
+    space.run('fallocate', '-l', String(surplusBytes), join(home, 'root/surplus'))
+    through.push('env', `MILLRACE_DEFAULT_DISK_RESERVE_BYTES=${defaultReserve(megabytes * MIB) + UNUSABLE_BYTES}`)
   }
   return {
     inside,

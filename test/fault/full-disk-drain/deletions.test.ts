@@ -169,7 +169,8 @@ t.test('output counts against the quota until its checkpoint, and no longer', SL
   if (rig === undefined) return
   await grow(rig, 0.1, pushed)
   for (let round = 0; round < 10; round++) t.equal(await rig.run('COPY a b; SAVE; DEL b; SAVE'), 'OK')
-  await rig.run(`CONFIG SET max-disk-bytes ${DISK_BYTES / 4}`)
+  // The reserve of a disk image is set for the disk, and would take most of this quota.
+  await rig.run(`CONFIG SET max-disk-bytes ${DISK_BYTES / 4} disk-reserve-bytes 256kb`)
   await t.rejects(rig.run('COPY a b'), REFUSED)
   t.equal(await rig.run('SET small 1; COPY small b'), 1)
 })
