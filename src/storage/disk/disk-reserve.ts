@@ -70,9 +70,12 @@ export class DiskReserve extends ReserveFile {
     const end = fileBytes(path)
     const step = wholeSteps(loan / TRANSFER_STEPS) + STEP_BYTES
     withFile(path, 'r+', fd => {
-      for (let moved = 0; moved < loan; moved += step) {
+      for (let moved = 0, allocated = 0; moved < loan; moved += step) {
         const next = Math.min(moved + step, loan)
-        if (!this.resize(bytes - next) || !allocate(fd, end + moved, end + next)) return
+        if (!this.resize(bytes - next)) return
+        if (allocate(fd, end + allocated, end + next)) allocated = next
+        // XFS refuses to allocate its last free blocks. Unless another program took them, the transaction can use them.
+        else if (volumeOf(this.#dir).freeBytes < next - allocated) return
       }
     })
   }
