@@ -56,6 +56,8 @@ export interface Addon
   enableCopyOnWrite(fd: number): number
   isCopyOnWrite(fd: number): number
   hasRedundantData(fd: number): number
+  uncommittedBytes(path: Buffer): number
+  commitBtrfs(fd: number): number
   lockReaderTable(fd: number): number
   suspendedMs(): number
   sendBuffers(fd: number, buffers: readonly Uint8Array[]): number

@@ -10,26 +10,13 @@ import { checkTool } from '../../src/cli/admin/check.js'
 import { compactTool } from '../../src/cli/admin/compact.js'
 import { runTool } from '../server/cli/admin/tool-run.js'
 import { startInProcess } from '../support/in-process.js'
-import { mountNamespace } from '../support/mount-namespace.js'
 import '../support/slow-setup.js'
 import { tempDir } from '../support/temp-dir.js'
 import { until } from '../support/until.js'
+import { btrfs } from './btrfs-image.js'
 
 const WARNING = 'Btrfs keeps no checksums'
 const READER_TABLE = 'store/lock.mdb'
-
-async function btrfs(t: Test, profile: string) {
-  const home = tempDir(t)
-  mkdirSync(join(home, 'root'))
-  const script = `cd "$1" && truncate -s 2G image && mkfs.btrfs -q -m dup -d ${profile} image &&
-    mount -o loop image root && echo mounted && exec tail --pid=${process.pid} -f /dev/null`
-  const space = await mountNamespace(t, 'Btrfs image', [], script, home)
-  if (space === undefined) return undefined
-  return {
-    path: (name: string) => join(`/proc/${space.pid}/root`, home, 'root', name),
-    addRedundancy: () => space.run('btrfs', 'balance', 'start', '-dconvert=dup', join(home, 'root')),
-  }
-}
 
 /** Leaves out the reserve, which has no contents, and the journal's marks, which recovery can do without. */
 function withoutChecksums(dir: string): string[] {

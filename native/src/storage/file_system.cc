@@ -11,6 +11,8 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include <fstream>
+
 #include "binding.h"
 
 namespace millrace {
@@ -134,12 +136,44 @@ int HasRedundantData(int fd) {
   return (flags & ~(BTRFS_BLOCK_GROUP_TYPE_MASK | BTRFS_BLOCK_GROUP_RAID0)) != 0;
 }
 
+// Bytes of data that Btrfs has allocated or promised since its last commit, and that statfs still counts as free.
+// 0 where /sys does not tell.
+int64_t UncommittedBytes(std::string path) {
+  btrfs_ioctl_fs_info_args info = {};
+  const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  if (fd < 0) return 0;
+  ioctl(fd, BTRFS_IOC_FS_INFO, &info);
+  close(fd);
+  std::string folder = "/sys/fs/btrfs/";
+  for (int i = 0; i < BTRFS_FSID_SIZE; i++) {
+    if (i == 4 || i == 6 || i == 8 || i == 10) folder += '-';
+    for (const int digit : {info.fsid[i] >> 4, info.fsid[i] & 15}) folder += "0123456789abcdef"[digit];
+  }
+  int64_t sum = 0;
+  // Bytes pass through the counters in this order, so those that move meanwhile are not missed.
+  for (const char* counter : {"bytes_may_use", "bytes_reserved"}) {
+    int64_t bytes = 0;
+    std::ifstream(folder + "/allocation/data/" + counter) >> bytes;
+    sum += bytes;
+  }
+  return sum;
+}
+
+// Commits Btrfs' running transaction, which releases the blocks that it has freed. Unlike syncfs, it does not write
+// the dirty pages of other files.
+int64_t CommitBtrfs(int fd) {
+  uint64_t transaction = 0;
+  if (ioctl(fd, BTRFS_IOC_START_SYNC, &transaction) != 0) return -errno;
+  return OrErrno(ioctl(fd, BTRFS_IOC_WAIT_SYNC, &transaction));
+}
+
 const Exports kExports = {
     {"lockFile", Bind<LockFile>}, {"lockReaderTable", Bind<LockReaderTable>}, {"fragmentBytes", Bind<FragmentBytes>},
     {"probeFileMap", Bind<ProbeFileMap>}, {"mapFile", Bind<MapFile, Undefined>}, {"reserveRoom", Bind<ReserveRoom>},
     {"punchHole", Bind<PunchHole>}, {"seekData", Bind<SeekData>}, {"beginWriteBack", Bind<BeginWriteBack>},
     {"disableCopyOnWrite", Bind<DisableCopyOnWrite>}, {"enableCopyOnWrite", Bind<EnableCopyOnWrite>},
-    {"isCopyOnWrite", Bind<IsCopyOnWrite>}, {"hasRedundantData", Bind<HasRedundantData>}};
+    {"isCopyOnWrite", Bind<IsCopyOnWrite>}, {"hasRedundantData", Bind<HasRedundantData>},
+    {"uncommittedBytes", Bind<UncommittedBytes>}, {"commitBtrfs", Bind<CommitBtrfs>}};
 
 }  // namespace
 }  // namespace millrace

@@ -7,8 +7,8 @@ import { withFile } from '../../base/durable-file.js'
 import { DATA_FILE } from '../lmdb/store-files.js'
 import type { JournalFiles } from '../wal/journal-segment.js'
 import { isOnBtrfs } from './copy-on-write.js'
-import { ReserveFile } from './reserve-file.js'
-import { allocate, fileBytes, isNoSpaceResult, volumeOf } from './volume.js'
+import { EXTENT_BYTES, ReserveFile } from './reserve-file.js'
+import { allocate, fileBytes, isNoSpaceResult, showFreedBlocks, volumeOf } from './volume.js'
 
 /** The unit in which space moves. */
 const STEP_BYTES = 4 * 1024
@@ -59,11 +59,12 @@ export class DiskReserve extends ReserveFile {
   lendToStore(neededBytes: number, shareMax: number, holeBytes: number, isTight: boolean): void {
     this.#lent = true
     const { freeBytes } = volumeOf(this.#dir)
-    const wanted = wholeSteps(Math.min(neededBytes - freeBytes / 2, this.bytes * shareMax))
+    const loanMax = wholeSteps(this.bytes * shareMax, this.freesWholeExtents ? EXTENT_BYTES : STEP_BYTES)
+    const wanted = wholeSteps(Math.min(neededBytes - freeBytes / 2, loanMax))
     if ((freeBytes > 2 * this.#targetBytes && !isTight) || wanted <= 0) return
     // Cutting off the unused part of a loan would leave it in the extent of the used part.
     const forHoles = this.freesWholeExtents ? wanted : Math.min(wanted, wholeSteps(holeBytes))
-    this.resize(this.bytes - forHoles)
+    if (this.resize(this.bytes - forHoles)) showFreedBlocks(this.#dir)
     const { bytes } = this
     const loan = wanted - forHoles
     const path = join(this.#dir, DATA_FILE)
@@ -94,9 +95,9 @@ export class DiskReserve extends ReserveFile {
     this.#regain()
   }
 
-  /** Btrfs counts freed blocks as free only after its next commit, but commits at once for an allocation. */
   #regain(): void {
-    if (this.freesWholeExtents && this.frugal && !this.#lent) this.resize(this.#targetBytes)
+    if (this.frugal) showFreedBlocks(this.#dir)
+    this.hold(this.#targetBytes)
   }
 
   /** The same operations, drawing on the reserve when the disk is full. */
@@ -118,7 +119,6 @@ export class DiskReserve extends ReserveFile {
         if (!this.frugal) return files.remove(path)
         unlinkSync(path)
         this.#regain()
-        this.hold(this.#targetBytes)
       },
     }
   }
@@ -132,6 +132,6 @@ export class DiskReserve extends ReserveFile {
   }
 }
 
-function wholeSteps(bytes: number): number {
-  return Math.floor(bytes / STEP_BYTES) * STEP_BYTES
+function wholeSteps(bytes: number, step = STEP_BYTES): number {
+  return Math.floor(bytes / step) * step
 }

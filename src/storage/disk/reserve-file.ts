@@ -9,7 +9,7 @@ import { allocate, fileBytes } from './volume.js'
 
 export const RESERVE_NAME = 'reserve'
 /** Btrfs frees only whole extents, so there the file grows and shrinks by extents of this size. */
-const EXTENT_BYTES = 64 * 1024
+export const EXTENT_BYTES = 64 * 1024
 const DRAWN_BYTES_MIN = 4096
 
 export class ReserveFile {

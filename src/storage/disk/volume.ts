@@ -2,9 +2,10 @@
 
 import { fstatSync, ftruncateSync, statfsSync, statSync } from 'node:fs'
 import { constants } from 'node:os'
-import { isOutOfSpace, writeAll } from '../../base/durable-file.js'
+import { isOutOfSpace, withFile, writeAll } from '../../base/durable-file.js'
 import { addon } from '../../native/addon.js'
 import { reserveRoom } from '../../native/journal-write.js'
+import { isOnBtrfs } from './copy-on-write.js'
 
 const CHUNK_BYTES = 1 << 20
 
@@ -16,11 +17,18 @@ export interface Volume {
 
 /** A file system that reports no size (ramfs, some FUSE mounts) counts as unlimited. */
 export function volumeOf(path: string): Volume {
+  // Asked first, so that a commit in between counts these bytes twice instead of never.
+  const takenBytes = isOnBtrfs(path) ? addon.uncommittedBytes(Buffer.from(path)) : 0
   const { blocks, bavail, bsize } = statfsSync(path)
   if (blocks === 0) return { totalBytes: Number.MAX_SAFE_INTEGER, freeBytes: Number.MAX_SAFE_INTEGER }
   const fragmentBytes = addon.fragmentBytes(Buffer.from(path))
   const unit = fragmentBytes > 0 ? fragmentBytes : bsize
-  return { totalBytes: blocks * unit, freeBytes: bavail * unit }
+  return { totalBytes: blocks * unit, freeBytes: Math.max(bavail * unit - takenBytes, 0) }
+}
+
+/** Makes volumeOf() count the blocks that were just freed, which Btrfs would otherwise hide for up to 30 s. */
+export function showFreedBlocks(path: string): void {
+  if (isOnBtrfs(path)) withFile(path, 'r', fd => addon.commitBtrfs(fd))
 }
 
 /** 0 for a missing file. */
