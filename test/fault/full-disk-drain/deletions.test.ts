@@ -2,6 +2,7 @@
 
 import t from 'tap'
 import { SLOW } from '../../support/slow.js'
+import { FILE_SYSTEM } from '../../support/small-disk.js'
 import { payloadOf } from '../../unit/rdb/rdb-fixture.js'
 import { DISK_MIB, fullDiskRig, objectOf, text } from './rig.js'
 
@@ -12,10 +13,12 @@ const FILLERS: Record<string, (n: number) => string[]> = {
   'a series of new allow-oom scripts': n => ['EVAL', `${ALLOW_OOM} -- ${n}`, '1', 'list', text(1000)],
   'XTENANT SET': () => ['XTENANT', 'SET', 'q', 'g', text(200), 'MAXPENDING', '5'],
 }
+/** XFS needs about 200 KiB to create a file, so the last part of the reserve must be larger. */
+const SPENT_DISK_MIB = Math.max(DISK_MIB, FILE_SYSTEM === 'xfs' ? 24 : 0)
 
 for (const [name, filler] of Object.entries(FILLERS)) {
   t.test(`after ${name} has used up the reserve, a deletion frees space and the jobs run`, SLOW, async t => {
-    const rig = await fullDiskRig(t)
+    const rig = await fullDiskRig(t, SPENT_DISK_MIB)
     if (rig === undefined) return
     const { run } = rig
     await run('XGROUP CREATE q g 0 MKSTREAM; XCFGSET q GROUP g FAIRBY k; XJOBSET q g job')

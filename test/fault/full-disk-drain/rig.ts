@@ -17,8 +17,8 @@ let texts = 0
 export const text = (bytes: number): string =>
   createHash('shake128', { outputLength: bytes }).update(String(texts++)).digest('base64').slice(0, bytes)
 
-export async function fullDiskRig(t: Test) {
-  const disk = await smallDisk(t, DISK_MIB)
+export async function fullDiskRig(t: Test, megabytes = DISK_MIB) {
+  const disk = await smallDisk(t, megabytes)
   if (disk === undefined) return undefined
   const start = async () => {
     const server = await startServer({ dir: join(disk.inside, 'data'), through: disk.through, args: NO_SCRUB })
