@@ -15,6 +15,7 @@ import type { ClusterNode } from '../harness.js'
 const ROUNDS = process.env.LONG ? 10 : 1
 const LEASE_MS = 3000
 const NEVER = 600_000
+const LOST_REPLY = /^Connection is closed. The server may have run/
 
 interface Setup {
   readonly redis: Cluster
@@ -26,6 +27,8 @@ interface Application {
   send(name: string): Promise<unknown>
   /** The consumer, which must run until `signal` aborts. */
   readonly running: Promise<unknown>
+  /** An error that the manual allows `send`, besides those of the cluster. */
+  readonly mayFail?: RegExp
 }
 
 const APPLICATIONS: Record<string, (setup: Setup) => Promise<Application>> = {
@@ -78,7 +81,7 @@ const APPLICATIONS: Record<string, (setup: Setup) => Promise<Application>> = {
       const recipients = [{ user: 'alice', events: [{ ordinal: 0, messageId: name, payload: Buffer.from(name) }] }]
       return log.append({ partition: 0 }, { dispatchId: name, committedAtMs: Date.now(), recipients })
     }
-    return { send, running: Promise.all([owner.run(signal, 200), read()]) }
+    return { send, running: Promise.all([owner.run(signal, 200), read()]), mayFail: LOST_REPLY }
   },
 
   async gateway({ redis, signal, received }) {
@@ -99,7 +102,7 @@ const APPLICATIONS: Record<string, (setup: Setup) => Promise<Application>> = {
       gateway.follow('u', token, listener)
       signal.addEventListener('abort', () => resolve(gateway.close()))
     })
-    return { send, running: Promise.all([owner.run(signal, 200), following]) }
+    return { send, running: Promise.all([owner.run(signal, 200), following]), mayFail: LOST_REPLY }
   },
 
   async BullMQ({ redis, signal, received }) {
@@ -115,12 +118,12 @@ const APPLICATIONS: Record<string, (setup: Setup) => Promise<Application>> = {
 
 async function startLoad(name: string, redis: Cluster, signal: AbortSignal) {
   const [acknowledged, errors, seen] = [[] as string[], [] as string[], new Set<string>()]
-  const { send, running } = await APPLICATIONS[name]({ redis, signal, received: one => void seen.add(one) })
+  const { send, running, mayFail } = await APPLICATIONS[name]({ redis, signal, received: one => void seen.add(one) })
   const produce = async () => {
     for (let i = 0; !signal.aborted; i++) {
       await send(`m${i}`).then(
         () => acknowledged.push(`m${i}`),
-        (error: Error) => errors.push(error.message),
+        (error: Error) => mayFail?.test(error.message) || errors.push(error.message),
       )
       await sleep(100)
     }
