@@ -64,14 +64,19 @@ static void millrace_promote_child(MDB_cursor* cursor, pgno_t reference) {
   if (cursor->mc_dbi < CORE_DBS) cursor->mc_txn->mt_dbs[MAIN_DBI].md_pad = 0;
 }
 
+// Whether the transaction has allocated the page, and holds it in memory.
+static bool millrace_is_allocated(const MDB_txn* txn, pgno_t number) {
+  const MDB_ID2L dirty = txn->mt_u.dirty_list;
+  const unsigned at = mdb_mid2l_search(dirty, number);
+  return at <= dirty[0].mid && dirty[at].mid == number;
+}
+
 // Call before the commit writes its pages. Chooses the mark for the seal of the meta page.
 static void millrace_mark_roots(MDB_txn* txn) {
-  const MDB_ID2L dirty = txn->mt_u.dirty_list;
   uint32_t mark = kMetaMarkOwnRoots;
   for (MDB_dbi dbi = 0; dbi < CORE_DBS; dbi++) {
     const pgno_t root = txn->mt_dbs[dbi].md_root;
-    const unsigned at = mdb_mid2l_search(dirty, root);
-    if (root != P_INVALID && (at > dirty[0].mid || dirty[at].mid != root)) mark = kMetaMark;
+    if (root != P_INVALID && !millrace_is_allocated(txn, root)) mark = kMetaMark;
   }
   txn->mt_dbs[MAIN_DBI].md_pad = mark << 16;
 }

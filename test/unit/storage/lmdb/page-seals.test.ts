@@ -146,6 +146,33 @@ for (const hasSeals of [true, false]) {
   })
 }
 
+t.test('writes survive a reference without a seal that leads to any other page', SLOW, async t => {
+  const dir = tempDir(t)
+  const original = removeSeals(Buffer.from(intact))
+  const lastNodes = heads('branch').map(({ nodes }) => nodes.at(-1)!)
+  const last = lastNodes.sort((a, b) => a.key.compare(b.key)).at(-1)!
+  const rows = Array.from({ length: 40 }, (_, i) => ROWS - 1 - 5 * i)
+  let refusals = 0
+  for (let number = 2; number < intact.length / PAGE_BYTES; number++) {
+    const file = Buffer.from(original)
+    file.writeUInt32LE(number, last.at)
+    const environment = open(storeOf(t, file, dir))
+    try {
+      for (let round = 0; round < 3; round++) {
+        environment.root.transactionSync(() => {
+          for (const i of rows) putRow(environment, Table.Metadata, keyOf(i), valueOf(i + round))
+          for (const i of rows.slice(round * 15)) environment.tables[Table.Metadata].removeSync(keyOf(i))
+        })
+      }
+    } catch (error) {
+      if (!isCorruption(error)) throw error
+      refusals++
+    }
+    await environment.close()
+  }
+  t.ok(refusals > 300, `${refusals} references were refused`)
+})
+
 for (const kind of ['leaf', 'branch']) {
   t.test(`removals beside a corrupt ${kind} are given up one by one, and the transaction commits`, async t => {
     const environment = open(storeOf(t, zero(Buffer.from(intact), heads(kind)[2])))
