@@ -2,6 +2,7 @@
 // nonsense, arguments that make no sense, corrupt input to the decoders. Nothing may end the process, and the
 // interpreter must work afterwards. FUZZ_RUNS scripts (500). `npm run build:debug` runs this under AddressSanitizer.
 
+import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import { addon } from '../../../src/native/addon.js'
 import { LuaState, Service } from '../../../src/native/lua.js'
@@ -58,6 +59,8 @@ t.test('scripts without memory, and with replies of any kind, leave a working in
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
   for (let i = 0; i < RUNS; i++) {
+    // An interpreter's memory is freed only between two iterations of the event loop.
+    await setImmediate()
     const kib = rng.pick([400, 450, 500, 700, 1500, 8000])
     const state: LuaState | undefined = LuaState.open((service, _used) => {
       if (service !== Service.Command && service !== Service.Sha1) return 0
