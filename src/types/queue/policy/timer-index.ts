@@ -188,7 +188,9 @@ export class TimerIndex extends Row {
   reschedule(target: TimerTarget, fromMs: number, toMs: number): void {
     const wasSet = this.move(target, fromMs, toMs)
     // A run that fails or has to wait moves a due timer without updating the timer's owner.
-    if (IS_VERIFYING) assert(wasSet || fromMs <= this.latestMs || this.incomplete, 'the index loses no timer')
+    if (!IS_VERIFYING || wasSet || fromMs <= this.latestMs || this.incomplete) return
+    // A flush removes a stream's timers and location before the stream is freed.
+    assert(this.locationOf(target) === undefined, 'the index loses no timer')
   }
 
   /** Sets a timer that may be set already. */
