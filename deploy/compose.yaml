@@ -3,7 +3,7 @@ name: millrace
 
 services:
   millrace:
-    image: millrace:1.5.0
+    image: millrace:2.0.0
     build: ..
     # Other containers, such as Prometheus, name the service in their Host header.
     command: [--memory-budget, 1gb, --http-port, '8080', --http-bind, '*', --http-allowed-hosts, millrace]
