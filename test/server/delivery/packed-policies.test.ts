@@ -136,9 +136,10 @@ t.test('random commands give the same replies and data in both forms', SLOW, asy
   const key = (): string => rng.pick(['a', 'b', 'p:a', 'p:b'])
   const group = (): string => rng.pick(['g', 'g', 'h'])
   const id = (): string => `${Math.max(lastId - rng.below(12), 1)}-0`
+  // Timeouts fall into a later pass than retention, because either may come first within one pass.
   const groupOption = (name: string): string =>
     rng.pick([
-      'ACKWAIT 1100',
+      'ACKWAIT 1200',
       'ACKWAIT NONE',
       'MAXDELIVER 2',
       'MAXDELIVER NONE',
@@ -179,8 +180,9 @@ t.test('random commands give the same replies and data in both forms', SLOW, asy
         `XGROUP DESTROY ${key()} h`,
         `DEL ${key()}`,
         `RENAME ${key()} ${key()}`,
-        `XPREFIXSET p: ${streamOption()}`,
-        `XPREFIXSET p: GROUP g ${rng.pick(['ACKWAIT 1100', 'MAXPENDING 2', 'FAIRBY k', 'FAIRBY NONE'])}`,
+        // A new stream's index would race with DROP ANY, and may or may not move a group past a dropped entry.
+        `XPREFIXSET p: ${streamOption().replace('ANY', 'ACKED')}`,
+        `XPREFIXSET p: GROUP g ${rng.pick(['ACKWAIT 1200', 'MAXPENDING 2', 'FAIRBY k', 'FAIRBY NONE'])}`,
         'XPREFIXDEL p:',
       ]),
   ]
@@ -207,7 +209,10 @@ t.test('random commands give the same replies and data in both forms', SLOW, asy
     }
     packDrained(packed)
     if (rng.chance(0.005)) await unloadEverything(packed.server)
-    if (rng.chance(0.003)) await Promise.all([packed.replay(), paged.replay()])
+    if (!rng.chance(0.003)) continue
+    await Promise.all([packed.replay(), paged.replay()])
+    // Replay sets early timers, which depend on when the last checkpoint was. They must not meet the next command.
+    for (const f of [packed, paged]) f.pass(0)
   }
   t.ok(packedSteps > STEPS / 2, `packed streams had their own policy in ${packedSteps} steps`)
 })
