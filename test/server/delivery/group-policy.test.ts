@@ -129,6 +129,23 @@ t.test('claims and history reads respect MAXDELIVER', async t => {
   )
 })
 
+t.test('XCLAIM counts a repeated ID once only while the group has a policy', async t => {
+  for (const [policy, setup, claims] of [
+    ['ACKWAIT 500', [], 1],
+    ['', [], 2],
+    ['', ['XCFGSET s GROUP g ACKWAIT NONE'], 2],
+    ['ACKWAIT 500', ['XCFGSET s GROUP g ACKWAIT NONE'], 2],
+    ['', ['XNACK s g FAIL IDS 1 2-0 DELAY 500'], 2],
+  ] as const) {
+    const { call, read } = await groupRig(t, policy, 'ab')
+    await read()
+    for (const line of setup) t.notMatch(String(await call(line)), /^ERR/, line)
+    const title = `${policy} ${setup}`
+    t.equal((await call('XCLAIM s g bob 0 1-0 1-0')).length, claims, title)
+    t.same(await call('XPENDING s g 1-0 1-0 1'), [['1-0', 'bob', 0, 1 + claims]], title)
+  }
+})
+
 t.test('history reads and XAUTOCLAIM deliver a last attempt alone', async t => {
   const { call, read } = await groupRig(t, 'MAXDELIVER 2', 'abc')
   await read()

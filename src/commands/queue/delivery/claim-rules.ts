@@ -27,6 +27,10 @@ export class PolicyClaim implements ClaimRules {
     private readonly justId: boolean,
   ) {}
 
+  get claimsOnce(): boolean {
+    return this.delivery.hasPolicy
+  }
+
   admits(id: StreamId, row: Pending | undefined, setsCount: boolean): boolean {
     const { marks, skips } = this.delivery.scheduler
     if (row === undefined) {

@@ -136,9 +136,9 @@ function planClaim(ctx: CommandContext, target: KeyedGroup, options: ClaimOption
     // A row that FORCE makes has been delivered once already in Redis' eyes.
     let before: Count | undefined = row?.deliveries ?? 1
     if (named?.has(idKey(id)) === true) {
-      // Redis claims it as the earlier claim has left it. An extension's rules judge each entry once.
+      // Redis claims it as the earlier claim has left it.
       before = named.get(idKey(id))
-      if (before === undefined || rules !== undefined || ctx.nowMs - claimedMs < minIdleMs) continue
+      if (before === undefined || rules?.claimsOnce === true || ctx.nowMs - claimedMs < minIdleMs) continue
     } else {
       named?.set(idKey(id), undefined)
       if (row === undefined && !claim.force) continue
