@@ -30,8 +30,11 @@ import {
 import type { Peer } from './peers.js'
 
 const ROUNDS = Number(process.env.MIGRATION_ROUNDS ?? 1)
-/** Nothing may change between writing a file and comparing. */
-const TIMED = [/EXPIRE|SETEX| [PE]X|RESTORE \S+ [1-9]|XSCHEDULE|XCFG(SET|RESTORE) \S+ [^I]|FLUSHALL/, /IDMP-DURATION/i]
+/** Nothing may change between writing a file and comparing, as it does under the policy of a stream or a prefix. */
+const TIMED = [
+  /EXPIRE|SETEX| [PE]X|RESTORE \S+ [1-9]|XSCHEDULE|XCFG(SET|RESTORE) \S+ [^I]|XPREFIXSET|FLUSHALL/,
+  /IDMP-DURATION/i,
+]
 
 async function rewrite({ client }: Peer): Promise<void> {
   await client.text('BGREWRITEAOF')
