@@ -34,7 +34,9 @@ export class RecordedJourneys {
 
   /** Starts a server on `folder`, which must hold at least `floor` and no more than what was sent at `now`. */
   async verify(t: Test, folder: string, floor: Mark, now: Mark, when: string): Promise<void> {
-    const survivor = await startInProcess(t, folder)
+    // A teardown of the test would keep each of thousands of servers in memory.
+    await using scope = new AsyncDisposableStack()
+    const survivor = await startInProcess({ teardown: close => scope.defer(close) }, folder)
     const client = await survivor.connect()
     for (const [i, seed] of this.#seeds.entries()) {
       const model = new Journey(String(i), seed)
@@ -42,6 +44,5 @@ export class RecordedJourneys {
       model.sent = now[i].sent
       t.equal(await model.verify(client), undefined, `${when}, client ${i}: a moment not before what is safe`)
     }
-    await survivor.server.close({ save: false })
   }
 }
