@@ -5,7 +5,7 @@ import type { Args } from '../table/args.js'
 import { Flag, keysAt, withDefaults } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { removeKey } from '../keys/keys.js'
-import { COMPARISONS, digestOf, satisfies } from './string-condition.js'
+import { COMPARISONS, digestOf, hasWord, satisfies } from './string-condition.js'
 import { givenContent, stringOf } from './string-store.js'
 
 const defineCompareCommand = withDefaults({ group: 'string', complexity: 'O(N) in the length of the value' })
@@ -17,7 +17,7 @@ const delex = defineCompareCommand({
   keys: [
     {
       ...keysAt(['RW', 'delete', 'variable_flags'], 1)[0],
-      flagsFor: request => [request.argc > 2 && COMPARISONS.some(word => request.is(2, word)) ? 'RW' : 'RM', 'delete'],
+      flagsFor: request => [hasWord(request, 2, COMPARISONS) ? 'RW' : 'RM', 'delete'],
     },
   ],
   since: '8.4.0',

@@ -3,6 +3,7 @@
 import { xxh3 } from '../../base/xxh3.js'
 import { ReplyError } from '../../base/errors.js'
 import { LargeArgument } from '../../resp/large-argument.js'
+import type { Request } from '../../resp/request.js'
 import { ChunkedString } from '../../types/string/chunked-string.js'
 import type { AnyString, GivenContent } from './string-store.js'
 
@@ -12,6 +13,12 @@ const DIGEST_CHARS = 16
 export interface StringCondition {
   readonly comparison: (typeof COMPARISONS)[number]
   readonly operand: GivenContent
+}
+
+/** For the flags of a key, which Redis finds without parsing: an operand counts as a word too. */
+export function hasWord(request: Request, from: number, words: readonly string[]): boolean {
+  for (let i = from; i < request.argc; i++) if (words.some(word => request.is(i, word))) return true
+  return false
 }
 
 /** The 64-bit XXH3 hash in hexadecimal. */

@@ -13,7 +13,7 @@ import { parseStringOptions } from './string-options.js'
 import type { StringOptions } from './string-options.js'
 import { givenContent, replyString, storeContent, stringOf } from './string-store.js'
 import type { GivenContent } from './string-store.js'
-import { COMPARISONS, satisfies } from './string-condition.js'
+import { COMPARISONS, hasWord, satisfies } from './string-condition.js'
 import type { Request } from '../../resp/request.js'
 import type { KeyEntry } from '../../keyspace/keyspace.js'
 
@@ -86,12 +86,8 @@ function journalSet(ctx: CommandContext, key: string, content: GivenContent, atM
 
 /** SET returns the old value only with GET, and depends on it only with a comparison. */
 function setKeyFlags(request: Request): readonly string[] {
-  let compares = false
-  for (let i = 3; i < request.argc; i++) {
-    if (request.is(i, 'GET')) return ['RW', 'access', 'update']
-    compares ||= COMPARISONS.some(word => request.is(i, word))
-  }
-  return [compares ? 'RW' : 'OW', 'update']
+  if (hasWord(request, 3, ['GET'])) return ['RW', 'access', 'update']
+  return [hasWord(request, 3, COMPARISONS) ? 'RW' : 'OW', 'update']
 }
 
 const set = defineStringCommand({
