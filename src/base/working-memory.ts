@@ -48,6 +48,18 @@ export function buffersFit(bytes: number): boolean {
   return bytes <= UNCHECKED_BYTES || buffersMayGrow(2 * bytes)
 }
 
+/**
+ * Adapts a check to an amount that grows in many small steps. Each check reads several files of the kernel, so this
+ * one asks for UNCHECKED_BYTES more than it needs, and asks again only beyond that. A refusal is final.
+ */
+export function checkedAhead(fits: (bytes: number) => boolean): (bytes: number) => boolean {
+  let [checkedBytes, hasRoom] = [UNCHECKED_BYTES, true]
+  return bytes => {
+    if (hasRoom && bytes > checkedBytes) hasRoom = fits((checkedBytes = bytes + UNCHECKED_BYTES))
+    return hasRoom
+  }
+}
+
 /** Whether a table that clients fill (subscriptions, watched keys) may grow from `size` by `added` entries. */
 export function entriesFit(size: number, added: number): boolean {
   if ((size % ENTRIES_PER_CHECK) + added < ENTRIES_PER_CHECK) return size < TABLE_ENTRIES_MAX

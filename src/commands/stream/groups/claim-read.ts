@@ -2,7 +2,7 @@
 // Entries that were deleted from the stream are passed over (once: see types/stream/pel) and stay pending; XAUTOCLAIM
 // is there to clear them away, and to tell of them.
 
-import { buffersFit, UNCHECKED_BYTES } from '../../../base/working-memory.js'
+import { buffersFit, checkedAhead } from '../../../base/working-memory.js'
 import type { Reply } from '../../../resp/reply.js'
 import { countEntries, STORED_HEAD_BYTES } from '../../../types/stream/entries/entry-run.js'
 import type { Claimable, StreamGroup, WireSlice } from '../../../types/stream/stream-api.js'
@@ -40,15 +40,12 @@ export class MemoryBudget {
   /** Whether it has refused one. */
   isFull = false
   #bytes = 0
-  #checkedBytes = UNCHECKED_BYTES
+  readonly #fits = checkedAhead(buffersFit)
 
   constructor(private readonly budget: ReadBudget | undefined) {}
 
   takes(bytes: number): boolean {
-    if (this.#bytes > this.#checkedBytes) {
-      this.#checkedBytes = this.#bytes + UNCHECKED_BYTES
-      this.isFull = !buffersFit(this.#checkedBytes)
-    }
+    this.isFull = !this.#fits(this.#bytes)
     this.#bytes += bytes
     return !this.isFull && this.budget?.takes(bytes) !== false
   }

@@ -4,7 +4,7 @@
 // out, and the next read meets the error before it takes anything.
 
 import { CorruptionError, ReplyError } from '../../../base/errors.js'
-import { buffersFit } from '../../../base/working-memory.js'
+import { buffersFit, checkedAhead } from '../../../base/working-memory.js'
 import { hasChunks, mayBeCold } from '../../../types/stream/preload.js'
 import type { WireSlice } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
@@ -129,6 +129,7 @@ class GroupRead {
     const { ctx, options } = this
     const budget = budgetOf(options)
     const keys = targets.length > 1 ? new Set<string>() : undefined
+    const fits = keys && checkedAhead(buffersFit)
     let heldBytes = 0
     for (const target of targets) {
       if (budget?.spent === true) return
@@ -141,7 +142,7 @@ class GroupRead {
         continue
       }
       // When memory is short, the new entries of the remaining streams wait for the next read.
-      if (target.id === ID_NEW && !buffersFit(heldBytes)) continue
+      if (target.id === ID_NEW && fits?.(heldBytes) === false) continue
       budget?.begin(target.key, ctx.reply.protocol)
       try {
         const plan = planRead(ctx, options, target, budget)

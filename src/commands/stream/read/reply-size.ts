@@ -5,7 +5,7 @@
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { compareIds, ID_MAX, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { buffersFit, fitsInHeap, itemsThatFit, UNCHECKED_BYTES } from '../../../base/working-memory.js'
+import { buffersFit, checkedAhead, fitsInHeap, itemsThatFit, UNCHECKED_BYTES } from '../../../base/working-memory.js'
 import { ConsumerGroup, Stream } from '../../../types/stream/stream-api.js'
 import type { Consumer, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import { LONG_REPLY_BYTES } from '../../shared/long-reply.js'
@@ -102,6 +102,8 @@ function readFits(ctx: CommandContext, options: ReadOptions, sources: readonly S
   if (Math.max(Math.min(bytes, sizeMax), heapBytes) <= UNCHECKED_BYTES) return true
   bytes = heapBytes = 0
   let left = countMax
+  const heapFits = checkedAhead(fitsInHeap)
+  const idleMax = claimIdleMs === undefined ? 0 : itemsThatFit(CHANGED_ROW_BYTES) + 1
   // A group gets each new entry once, however often its stream is named. CLAIM may take it again.
   const delivered = new Map<StreamGroup, number>()
   for (const source of sources) {
@@ -109,11 +111,11 @@ function readFits(ctx: CommandContext, options: ReadOptions, sources: readonly S
     if ('group' in source && (source.covered !== undefined || source.plan !== undefined)) continue
     const group = 'group' in source && source.id === ID_NEW && claimIdleMs === undefined ? source.group : undefined
     const before = (group && delivered.get(group)) ?? 0
-    const entries = countOf(source, options, ctx.nowMs, before + Math.min(count, left)) - before
+    const entries = countOf(source, options, ctx.nowMs, before + Math.min(count, left), idleMax) - before
     if (group !== undefined) delivered.set(group, before + entries)
     if (group !== undefined) heapBytes += options.noAck ? 0 : entries * PAGED_ROW_BYTES
     else if ('group' in source) heapBytes += entries * CHANGED_ROW_BYTES
-    if (!hasSteps && !fitsInHeap(heapBytes)) return false
+    if (!hasSteps && !heapFits(heapBytes)) return false
     left -= entries
     // Only the short replies of the streams are held together.
     const heldMax = mayStream && isStreamed(source) ? LONG_REPLY_BYTES : Infinity
@@ -158,7 +160,8 @@ function isStreamed(source: Source): boolean {
   return !('group' in source) || source.id === ID_NEW || source.stream.record !== undefined || isStreamable(source)
 }
 
-function countOf(source: Source, options: ReadOptions, nowMs: number, max: number): number {
+/** @param idleMax the most idle entries that a read with CLAIM counts */
+function countOf(source: Source, options: ReadOptions, nowMs: number, max: number, idleMax: number): number {
   if ('after' in source) return Math.min(source.stream?.countAfter(source.after) ?? 0, max)
   const { stream, group, id } = source
   if (id === ID_NEW) {
@@ -166,7 +169,7 @@ function countOf(source: Source, options: ReadOptions, nowMs: number, max: numbe
     const unread = stream.countAfter(group.lastDeliveredId)
     if (claimIdleMs === undefined || stream.length === 0) return Math.min(unread, max)
     const idle = group.pendingIdleRange(stream.firstId, ID_MAX, nowMs - claimIdleMs)
-    return Math.min(countUpTo(idle, Math.min(max, itemsThatFit(CHANGED_ROW_BYTES) + 1)) + unread, max)
+    return Math.min(countUpTo(idle, Math.min(max, idleMax)) + unread, max)
   }
   const consumer = group.consumer(options.consumer)
   if (consumer === undefined || consumer.pendingCount === 0) return 0

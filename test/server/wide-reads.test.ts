@@ -1,0 +1,40 @@
+// What a read of many streams costs beside its entries.
+
+import t from 'tap'
+import { startInProcess } from '../support/in-process.js'
+import { tempDir } from '../support/temp-dir.js'
+
+const STREAMS = 600
+const keys = Array.from({ length: STREAMS }, (_, i) => `s${i}`)
+const FILL = `
+  for i = 0, ${STREAMS - 1} do
+    for _ = 1, 100 do redis.call('XADD', 's' .. i, '*', 'f', string.rep('v', 150)) end
+    redis.call('XGROUP', 'CREATE', 's' .. i, 'g', 0)
+  end`
+
+for (const [title, options, isInMulti] of [
+  ['XREADGROUP', [], false],
+  ['XREADGROUP in MULTI', [], true],
+  ['XREADGROUP with CLAIM', ['CLAIM', 0], false],
+] as const) {
+  t.test(`${title} does not ask the kernel for free memory at each stream`, async t => {
+    const client = await (await startInProcess(t, tempDir(t))).connect()
+    t.equal(await client.text('EVAL', FILL, 0), '$-1\r\n')
+    const checks = t.capture(process, 'constrainedMemory', process.constrainedMemory)
+    if (isInMulti) await client.text('MULTI')
+    const read = await client.text(
+      'XREADGROUP',
+      'GROUP',
+      'g',
+      'c',
+      ...options,
+      'STREAMS',
+      ...keys,
+      ...keys.map(() => '>'),
+    )
+    const reply = isInMulti ? await client.text('EXEC') : read
+    const { length } = checks()
+    t.equal(reply.match(/^f\r$/gm)?.length, 100 * STREAMS)
+    t.ok(length > 0 && length < STREAMS / 10, `${length} checks`)
+  })
+}
