@@ -102,7 +102,9 @@ export class Process {
     const handler = (job: Job<number>, signal: AbortSignal) => {
       if (this.hasCrashed) return 'never reported'
       if (this.world.operator.isRerun(job)) return this.world.operator.rerun(job)
-      const running = [...this.#runs.values()].filter(({ isRunning, error }) => isRunning && !error)
+      // A handler loses its slot at timeoutMs, and does not learn of that if its signal was aborted before.
+      const isInTime = ({ startedAt }: Run) => Date.now() < startedAt + (options.timeoutMs ?? Infinity)
+      const running = [...this.#runs.values()].filter(run => run.isRunning && !run.error && isInTime(run))
       check(10, running.length < (options.concurrency ?? 16), 'more handlers run than concurrency allows', running)
       check(10, this.endedAt === undefined, 'a handler starts after close', job)
       return this.#runs.set(job, new Run(this, job)).get(job)!.perform(job, signal)
