@@ -4,6 +4,7 @@
 import net from 'node:net'
 import { Cluster, Redis } from 'ioredis'
 import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { dropIfUnused } from '../../../client/src/common/open-client.js'
 import type { MillraceServer } from '../../../src/server/server.js'
 import type { Seeded } from '../../support/seeded.js'
 import { Link } from './link.js'
@@ -67,6 +68,12 @@ export class Deployment implements Front {
           })
         : new Redis({ ...this.target(meetsFaults), ...options })
     return client.on('error', () => undefined)
+  }
+
+  /** Lets an application's client recover from an outage of all nodes while one stays down, which ioredis does not. */
+  outlastOutages(cluster: Cluster): void {
+    cluster.startupNodes.push({ host: HOST, port: this.replica })
+    cluster.on('node error', (_error, address) => dropIfUnused(cluster, address))
   }
 
   /** The options that lead ioredis to a single node, or to the sentinels. */
