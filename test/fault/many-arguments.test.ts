@@ -12,7 +12,8 @@ import { tempDir } from '../support/temp-dir.js'
 
 const LONG = Boolean(process.env.LONG)
 const ARGUMENTS = LONG ? 1_000_000 : 13_000
-const OBSERVED_ARGUMENTS = LONG ? ARGUMENTS : 1000
+/** More than 1,024 pairs, which is the shortest step of a long command. */
+const OBSERVED_ARGUMENTS = LONG ? ARGUMENTS : 2200
 /** Lua's unpack() takes fewer than 8,000. */
 const SCRIPT_ARGUMENTS = LONG ? 7900 : 500
 

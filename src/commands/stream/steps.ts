@@ -32,9 +32,9 @@ export function takesSteps(ctx: CommandContext, heldBytes: number): boolean {
   return prefersSteps(ctx) || (ctx.mayContinue && !fitsInHeap(heldBytes))
 }
 
-/** The pending entries of a step that holds an object for each. */
+/** As stepEntries(), for a step that holds an object for each. */
 export function stepRows(ctx: CommandContext): number {
-  return Math.min(stepEntries(ctx), STEP_ROWS_MAX)
+  return ctx.mayContinue ? Math.min(stepEntries(ctx), STEP_ROWS_MAX) : Infinity
 }
 
 /** Before a command holds `count` items of `bytesEach`. @throws ReplyError OOM, but never in a replay */

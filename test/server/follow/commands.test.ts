@@ -85,6 +85,22 @@ t.test('a long XFOLLOW lets others run, and stops if its target goes', async t =
   await until('nothing is left of the set', () => server.followers.size === 0)
 })
 
+t.test('a long XFOLLOW ends in one run in a transaction, and without replies', async t => {
+  const keys = numbers(3000).map(n => `k${n}`)
+  const follow = `XFOLLOW STREAMS ${keys.join(' ')}${' 0'.repeat(keys.length)}`
+  const { node, other } = await start(t)
+  await other.add('k3000', 1)
+  for (const lines of [
+    ['MULTI', follow, 'EXEC'],
+    ['CLIENT REPLY SKIP', follow],
+    ['CLIENT REPLY OFF', follow, 'CLIENT REPLY ON'],
+  ]) {
+    const client = await node.connect()
+    client.send(`${lines.join('\r\n')}\r\nXREADFOLLOWED\r\nXUNFOLLOW STREAMS ${keys.join(' ')}\r\nQUIT\r\n`)
+    t.match(String(await client.closed()), /\r\nk3000\r\n[^]*\r\n:3000\r\n\+OK\r\n$/, lines[0])
+  }
+})
+
 t.test('a long XFOLLOW stops if its set has filled up between two steps', async t => {
   const { reader, id, server } = await start(t, { streamStepEntries: 10 })
   const fill = t.capture(server.followers.host, 'resized', () => {
