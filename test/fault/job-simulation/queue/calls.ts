@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { JobDetails, JobQueue } from '../../../../client/src/delivery/index.js'
 import { check } from './history.js'
 import type { History, State } from './history.js'
-import { EFFECTS, isOpen, jobsOf, matches, UNUSED, WHOLE_QUEUE } from './model.js'
+import { EFFECTS, isOpen, jobsOf, matches, UNUSED, WHOLE_QUEUE, ROUNDING_MS } from './model.js'
 import type { Filter, Life, Listed, Request, Traits } from './model.js'
 
 export interface Arguments extends Omit<Request, 'kind'> {
@@ -300,7 +300,13 @@ export class Call implements Request, Arguments {
       ([id, life]) => wouldChange(life, this) && states.every(state => isDeepStrictEqual(state.get(id), life)),
     )
     const evidence = { call: this, count, changed: this.#changed, missed }
-    check(9, count === this.#changed.length && missed.length === 0, `${this.kind} has a wrong answer`, evidence)
+    // The history shows no change if a retry was promoted in the millisecond before its time.
+    const wasAlmostDue = (id: string, { record }: Life) =>
+      !this.#changed.includes(id) && record?.due >= this.madeAt && record.due <= Date.now() + ROUNDING_MS
+    const unseen = new Set(states.flatMap(state => [...state].filter(one => wasAlmostDue(...one)).map(([id]) => id)))
+    const surplus = (count as number) - this.#changed.length
+    const isRight = surplus === 0 || (this.kind === 'promoteMany' && surplus > 0 && surplus <= unseen.size)
+    check(9, isRight && missed.length === 0, `${this.kind} has a wrong answer`, evidence)
   }
 
   /** A list has each item that was there all the time, and none that never was. */
