@@ -13,6 +13,7 @@ import { encodeAsciiRequest } from './ascii-request.js'
 import { ClusterOrder } from './cluster-order.js'
 import { withRemedy } from './denials.js'
 import { failIfForgotten } from './forgotten-commands.js'
+import { dropFailingNodes } from './known-nodes.js'
 import { closeClient, CLOSED, openClient } from './open-client.js'
 import type { OpenOptions } from './open-client.js'
 import { addressOf, isRedisClient } from './redis-client.js'
@@ -57,6 +58,7 @@ export class Connection {
     this.#answering = client.isCluster ? new AnsweringNodes(client as Cluster) : undefined
     this.#client = client
     this.#isOwned = isOwned
+    if (client.isCluster && !isOwned) dropFailingNodes(client as Cluster)
     this.#order = client.isCluster && !isOwned ? new ClusterOrder(client as Cluster) : undefined
     this.#options = client.isCluster ? ((client as Cluster).options.redisOptions ?? {}) : (client as Redis).options
     this.keyPrefix = String(prefix ?? '')

@@ -3,6 +3,7 @@
 
 import { isIP } from 'node:net'
 import type { Cluster, ClusterNode, ClusterOptions } from 'ioredis'
+import { addressOf } from './redis-client.js'
 
 const known = new WeakMap<Cluster, KnownNodes>()
 
@@ -49,4 +50,15 @@ export class KnownNodes {
     // A seed may have options of its own, and ioredis takes the last mention of an address.
     for (const node of [...distinct.values(), ...this.#seeds]) this.startupNodes.push(node)
   }
+}
+
+/**
+ * ioredis returns to its startup nodes only when it has lost all others, and it never loses a node that it has not
+ * connected to. If only such a node remained, and stayed down, it would be the only one asked for the slot map.
+ */
+export function dropFailingNodes(cluster: Cluster): void {
+  cluster.on('node error', (_error: Error, address: string) => {
+    const node = cluster.nodes('all').find(one => addressOf(one) === address)
+    if (cluster.status === 'ready' && node?.status === 'wait') node.disconnect()
+  })
 }

@@ -4,9 +4,9 @@
 import { Redis } from 'ioredis'
 import type { Cluster, RedisOptions } from 'ioredis'
 import { followFailovers, stopFollowing } from './failover-news.js'
-import { KnownNodes } from './known-nodes.js'
+import { dropFailingNodes, KnownNodes } from './known-nodes.js'
 import { learnSentinels } from './known-sentinels.js'
-import { addressOf, checkTarget, isRedisClient } from './redis-client.js'
+import { checkTarget, isRedisClient } from './redis-client.js'
 import type { ClientOptions, RedisTarget } from './redis-client.js'
 import { doubledMs } from './waiting.js'
 
@@ -134,17 +134,8 @@ function openCluster(source: Cluster, { blockMs = 0, lazyConnect = false, follow
   if (refreshMs) refreshSlotsEvery(cluster, refreshMs)
   cluster.on('error', () => undefined)
   cluster.on('close', () => rejectUnsent(cluster))
-  cluster.on('node error', (_error: Error, address: string) => dropIfUnused(cluster, address))
+  dropFailingNodes(cluster)
   return cluster
-}
-
-/**
- * ioredis returns to its startup nodes only when it has lost all others, and it never loses a node that it has not
- * connected to. If only such a node remained, and stayed down, it would be the only one asked for the slot map.
- */
-export function dropIfUnused(cluster: Cluster, address: string): void {
-  if (cluster.status !== 'ready') return
-  for (const node of cluster.nodes('all')) if (node.status === 'wait' && addressOf(node) === address) node.disconnect()
 }
 
 /** ioredis' own timer outlives a disconnect that comes during a refresh, and then keeps the process alive. */

@@ -4,7 +4,6 @@
 import net from 'node:net'
 import { Cluster, Redis } from 'ioredis'
 import { hashSlot } from 'millrace-client/shared/hash-slot'
-import { dropIfUnused } from '../../../client/src/common/open-client.js'
 import type { MillraceServer } from '../../../src/server/server.js'
 import type { Seeded } from '../../support/seeded.js'
 import { Link } from './link.js'
@@ -70,10 +69,9 @@ export class Deployment implements Front {
     return client.on('error', () => undefined)
   }
 
-  /** Lets an application's client recover from an outage of all nodes while one stays down, which ioredis does not. */
-  outlastOutages(cluster: Cluster): void {
+  /** After an outage of all nodes, an application's client has only its seeds, of which the first may stay down. */
+  addSeed(cluster: Cluster): void {
     cluster.startupNodes.push({ host: HOST, port: this.replica })
-    cluster.on('node error', (_error, address) => dropIfUnused(cluster, address))
   }
 
   /** The options that lead ioredis to a single node, or to the sentinels. */

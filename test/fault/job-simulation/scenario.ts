@@ -71,7 +71,7 @@ export class Scenario {
     for (let i = script ? 1 : random.between(1, 2); i > 0; i--) await this.#startWorker()
     // A client learns of other nodes only from its seed.
     if (this.#producer.status !== 'ready') await once(this.#producer, 'ready')
-    if (this.#producer.isCluster) this.deployment.outlastOutages(this.#producer)
+    if (this.#producer.isCluster) this.deployment.addSeed(this.#producer)
     if (script) await this.#round(false)
     else for (let i = random.pick([1, 1, 2]); i > 0; i--) await this.#round(ackWaitMs < 20_000 && random.chance(0.25))
     await Promise.all(this.#workers.map(({ worker }) => worker.stop()))
