@@ -49,8 +49,8 @@ export function buffersFit(bytes: number): boolean {
 }
 
 /**
- * Adapts a check to an amount that grows in many small steps. Each check reads several files of the kernel, so this
- * one asks for UNCHECKED_BYTES more than it needs, and asks again only beyond that. A refusal is final.
+ * Adapts a check to an amount that grows in many small steps. `fits` reads several files of the kernel, so the
+ * returned function asks for UNCHECKED_BYTES extra, and asks again only when those are used. A refusal is final.
  */
 export function checkedAhead(fits: (bytes: number) => boolean): (bytes: number) => boolean {
   let [checkedBytes, hasRoom] = [UNCHECKED_BYTES, true]

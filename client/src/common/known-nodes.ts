@@ -54,7 +54,7 @@ export class KnownNodes {
 
 /**
  * ioredis returns to its startup nodes only when it has lost all others, and it never loses a node that it has not
- * connected to. If only such a node remained, and stayed down, it would be the only one asked for the slot map.
+ * connected to. If only such a node remained and stayed down, ioredis would ask no other node for the slot map.
  */
 export function dropFailingNodes(cluster: Cluster): void {
   cluster.on('node error', (_error: Error, address: string) => {

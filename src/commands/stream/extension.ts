@@ -79,7 +79,7 @@ export interface ClaimRules {
    * @param setsCount the claim has RETRYCOUNT
    */
   admits(id: StreamId, pending: Pending | undefined, setsCount: boolean): boolean
-  /** Whether an ID that one XCLAIM repeats is claimed only once, so that it cannot pass a limit of admits(). */
+  /** Whether XCLAIM claims a repeated ID only once. admits() judges only the first claim of an ID. */
   readonly claimsOnce: boolean
   /** Whether the claim renews a pending entry although its entry is deleted. */
   renewsDeleted(pending: Pending | undefined): boolean

@@ -32,7 +32,7 @@ export function takesSteps(ctx: CommandContext, heldBytes: number): boolean {
   return prefersSteps(ctx) || (ctx.mayContinue && !fitsInHeap(heldBytes))
 }
 
-/** As stepEntries(), for a step that holds an object for each. */
+/** As stepEntries(), for a step that holds an object for each entry. */
 export function stepRows(ctx: CommandContext): number {
   return ctx.mayContinue ? Math.min(stepEntries(ctx), STEP_ROWS_MAX) : Infinity
 }

@@ -15,7 +15,7 @@ export interface StringCondition {
   readonly operand: GivenContent
 }
 
-/** For the flags of a key, which Redis finds without parsing: an operand counts as a word too. */
+/** Whether any argument from `from` on is in `words`. Operands count too, as they do for Redis' key flags. */
 export function hasWord(request: Request, from: number, words: readonly string[]): boolean {
   for (let i = from; i < request.argc; i++) if (words.some(word => request.is(i, word))) return true
   return false

@@ -30,7 +30,7 @@ import {
 import type { Peer } from './peers.js'
 
 const ROUNDS = Number(process.env.MIGRATION_ROUNDS ?? 1)
-/** Nothing may change between writing a file and comparing, as it does under the policy of a stream or a prefix. */
+/** Expiry and policies could change the data between writing a file and comparing, so their commands are left out. */
 const TIMED = [
   /EXPIRE|SETEX| [PE]X|RESTORE \S+ [1-9]|XSCHEDULE|XCFG(SET|RESTORE) \S+ [^I]|XPREFIXSET|FLUSHALL/,
   /IDMP-DURATION/i,

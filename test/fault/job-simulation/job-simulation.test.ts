@@ -18,8 +18,8 @@ for (const [title, options, args] of [
   ['JobQueue agrees with the model under random calls and faults', SLOW, ['--queue', ...RANDOM]],
   ['a failed attempt leaves no progress on its retried job', SLOW, ['--queue', '--seed', '204235', '--seeds', '1']],
   ['a silent connection is soon replaced after a long outage', SLOW, ['--queue', '--seed', '300263', '--seeds', '1']],
-  ['a worker leaves a cluster map in which only a dead node remains', SLOW, ['--seed', '3483808911', '--seeds', '1']],
-  ["so does the application's client of a queue", SLOW, ['--queue', '--seed', '3483811482', '--seeds', '1']],
+  ['a worker reconnects when its last known node stays down', SLOW, ['--seed', '3483808911', '--seeds', '1']],
+  ['a queue reconnects when its last known node stays down', SLOW, ['--queue', '--seed', '3483811482', '--seeds', '1']],
   [
     'a closing worker gives a lost read back on a new connection',
     SLOW,
