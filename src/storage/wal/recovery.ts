@@ -281,8 +281,10 @@ class SegmentReplay {
     this.next = next
     const isEndOfFile = at === this.#bytes.length && at > 0
     const isFollowed = this.#hasRecordAfter(at, next)
-    if (isFollowed && next < this.#recovery.syncedTo) {
-      if (isEndOfFile) throw missing(this.#recovery.dir, next, this.#limit - 1)
+    // A segment that the checkpoint contains may survive its deletion, while the unsynced segment after it is lost.
+    const firstNeeded = Math.max(next, this.#recovery.position)
+    if (isFollowed && firstNeeded < this.#recovery.syncedTo) {
+      if (isEndOfFile) throw missing(this.#recovery.dir, firstNeeded, this.#limit - 1)
       throw new CorruptionError(
         `The journal segment ${this.#path} is damaged at byte ${at} (record ${next}), and good records follow. ` +
           'Restore the data folder from a copy, or give up every record from there on: ' +

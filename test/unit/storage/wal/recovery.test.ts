@@ -256,6 +256,31 @@ t.test('segments that are missing and no sync had covered are dropped with those
   t.same(segmentsIn(folder), [segmentName(1)])
 })
 
+t.test('a segment that outlived its checkpoint does not turn an unsynced gap behind it into corruption', async t => {
+  const [folder, other] = [temporaryFolder(t), temporaryFolder(t)]
+  const { bytes, starts } = await write(folder, ['one', 'two'])
+  const later = await write(other, ['later'], 9)
+  // The checkpoint is at record 5, and the power cut has lost the segment that begins there.
+  const leave = (obsolete: Buffer, syncedTo: number) => {
+    writeFileSync(join(folder, segmentName(1)), obsolete)
+    writeFileSync(join(folder, segmentName(9)), later.bytes)
+    writeFileSync(join(folder, SYNC_MARK_NAME), encodeSyncMark(syncedTo))
+  }
+  for (const obsolete of [
+    bytes,
+    Buffer.alloc(0),
+    ...[0, starts[0]].map(at => Buffer.from(bytes).fill(0, at, starts[1])),
+  ]) {
+    leave(obsolete, 6)
+    t.throws(() => recover(folder, 5), CorruptionError, 'a synced record is missing')
+    leave(obsolete, 5)
+    const { texts, next } = recover(folder, 5)
+    t.same([texts, next], [[], 5])
+    t.notOk(segmentsIn(folder).includes(segmentName(9)))
+    t.same(recover(folder, 5).warnings, [], 'mended')
+  }
+})
+
 function flipped(bytes: Buffer): Buffer {
   bytes[9] ^= 1
   return bytes
