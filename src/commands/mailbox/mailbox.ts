@@ -11,7 +11,7 @@ import { ReplyError } from '../../base/errors.js'
 import { compareIds, ID_MIN } from '../../base/stream-id.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import type { HashValue } from '../../types/hash/hash-value.js'
-import { policyOf } from '../../types/queue/accessors.js'
+import { hasPolicyInEffect } from '../../types/queue/accessors.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import { createHash, hashAt, hashToWrite, listpackLimits } from '../hash/hash-store.js'
 import { queuesOf } from '../queue/queues-of.js'
@@ -79,8 +79,9 @@ export class Mailbox {
     const state = new MailboxState(hash, epoch)
     const stream = streamToWrite(ctx, streamKey)
     // Retention would delete events, and the other policies cannot follow a replaced group.
-    if (!ctx.replaying && (policyOf(stream) !== undefined || queuesOf(ctx.db).prefixes?.covers(streamKey) === true)) {
-      throw new ReplyError(HAS_POLICY)
+    if (!ctx.replaying) {
+      const isCovered = queuesOf(ctx.db).prefixes?.covers(streamKey) === true
+      if (isCovered || (stream !== undefined && hasPolicyInEffect(stream))) throw new ReplyError(HAS_POLICY)
     }
     const mailbox = new Mailbox(ctx, place, aheadS, state, stream)
     mailbox.#hash = hash

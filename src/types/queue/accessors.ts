@@ -58,6 +58,19 @@ export function hasOwnPolicy(stream: StreamValue): boolean {
   return stream.record !== undefined && policiesOf(stream as PackedStream)?.hasOwn === true
 }
 
+/** False if only counters remain of its policies. Whether their records remain depends on the stream's form. */
+export function hasPolicyInEffect(stream: StreamValue): boolean {
+  const policy = policyOf(stream)
+  if (policy === undefined) return false
+  if (Object.keys(policy.settings).length > 0 || policy.schedule.count > 0 || jobsOf(stream) !== undefined) return true
+  return stream
+    .groups()
+    .map(deliveryOf)
+    .some(
+      one => one !== undefined && (one.hasPolicy || one.isIndexed || one.hasPayloads || one.scheduler.heldCount > 0),
+    )
+}
+
 /** Undefined for a group that never had a policy. */
 export function deliveryOf(group: StreamGroup | undefined): GroupDelivery | undefined {
   return group?.extension as GroupDelivery | undefined

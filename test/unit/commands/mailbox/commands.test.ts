@@ -232,6 +232,30 @@ t.test('a stream with a policy, or under a prefix, takes no event', SLOW, async 
   t.equal(await say('MBRANGE state box 1 -1 9', 'EXISTS s2 jobs:box'), `9 ${event(1)} 0`)
 })
 
+t.test('a mailbox takes events again once its policy is removed, in either form', SLOW, async t => {
+  const cases = [
+    ['XCFGSET box MAXLEN 100', 'XCFGSET box MAXLEN NONE'],
+    ['XCFGSET box GROUP g ACKWAIT 5000', 'XCFGSET box GROUP g ACKWAIT NONE'],
+    ['XCFGSET box GROUP g FAIRBY tenant', 'XGROUP DESTROY box g'],
+    ['XSCHEDULE box NAME n IN 100000 f v', 'XUNSCHEDULE box NAME n'],
+    [`XNACK box g FAIL IDS 1 ${idOf(1)} DELAY 100000`, `XACK box g ${idOf(1)}`],
+    ['XPREFIXSET bo MAXLEN 100', 'XPREFIXDEL bo'],
+    ['XPREFIXSET bo GROUP g ACKWAIT 5000', 'XPREFIXDEL bo GROUP g'],
+  ]
+  const { say } = await startNode(t)
+  for (const bound of [8192, 0]) {
+    for (const [set, remove] of cases) {
+      await say('FLUSHALL', `CONFIG SET packed-max-bytes ${bound}`, append(1), append(2))
+      await say('XGROUP CREATE box g 0', 'XREADGROUP GROUP g c STREAMS box >')
+      t.notMatch(await say(set), /^-/, set)
+      t.match(await say(append(3)), /^-MBXMALFORMED .* policy/, set)
+      await say(remove)
+      t.equal(await say(append(3), append(2, 'new')), 'appended replaced', remove)
+      t.equal(await say('MBRANGE state box 1 -1 9'), `9 ${event(1)} ${event(2, 'new')} ${event(3)}`)
+    }
+  }
+})
+
 t.test('a mailbox grows out of its packed form, and a long page is whole', SLOW, async t => {
   const { say, client } = await startNode(t)
   const body = 'x'.repeat(3000)
