@@ -156,8 +156,8 @@ export class DeliveryModel implements Model {
     do {
       for (const one of inFlight()) {
         group.remove(one)
-        this.#trimFinished()
         await this.#client.expect(`XACK jobs ${group.name} ${one.entry.id}`, 1)
+        this.#trimFinished()
       }
       await this.#read(group)
     } while (inFlight().length > 0)
@@ -297,8 +297,8 @@ export class DeliveryModel implements Model {
     const { id } = one.entry
     if (rng.chance(0.5)) {
       group.remove(one)
-      this.#trimFinished()
-      return this.#client.expect(`XACK jobs ${group.name} ${id}`, 1)
+      await this.#client.expect(`XACK jobs ${group.name} ${id}`, 1)
+      return this.#trimFinished()
     }
     if (one.state === 'flight' && group.exists(one) && rng.chance(0.3)) {
       Object.assign(one, { atMs: nowMs, steppedMs: 0 })
@@ -309,11 +309,11 @@ export class DeliveryModel implements Model {
     if (mode === 'SILENT') one.deliveries = Math.max(one.deliveries - 1, 0)
     group.count('nacked')
     group.fail(one, mode === 'FATAL' ? 'fatal' : 'nack', nowMs, delayMs ?? group.backoff)
-    if (!group.pending.includes(one)) this.#trimFinished()
     await this.#client.expect(
       `XNACK jobs ${group.name} ${mode} IDS 1 ${id}${delayMs === undefined ? '' : ` DELAY ${delayMs}`}`,
       1,
     )
+    if (!group.pending.includes(one)) this.#trimFinished()
   }
 
   async #passSecond(): Promise<void> {
@@ -342,11 +342,11 @@ export class DeliveryModel implements Model {
     )
   }
 
-  /** An acknowledgement removes the entries before the first ID that any group needs. */
+  /** An acknowledgement outside a transaction or script removes the entries before the first ID that any group needs. */
   #trimFinished(): void {
     const isFinished = ({ rank }: Entry): boolean =>
       this.#groups.every(({ readUpTo, pending }) => rank <= readUpTo && pending.every(one => one.entry.rank > rank))
-    if (this.#entries.length - 1 > TRIMMED_AT_ONCE_MAX) return
+    if (!this.#client.wasDirect || this.#entries.length - 1 > TRIMMED_AT_ONCE_MAX) return
     while (this.#entries.length > 0 && isFinished(this.#entries[0]) && !this.#isWithinLimits(this.#entries)) {
       this.#entries = this.#entries.slice(1)
       this.#count('trimmed')

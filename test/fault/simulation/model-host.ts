@@ -31,6 +31,9 @@ export interface Model {
 }
 
 export class ModelClient {
+  /** Whether the last command was sent outside a transaction or script. */
+  wasDirect = true
+
   constructor(
     private readonly rng: Seeded,
     private readonly host: ModelHost,
@@ -43,6 +46,7 @@ export class ModelClient {
       isDirect || this.rng.chance(0.8)
         ? [command]
         : this.rng.pick([[['MULTI'], command, ['EXEC']], [['EVAL', SCRIPTS.call, '0', ...command]]])
+    this.wasDirect = commands[0] === command
     const raw = await this.host.send(commands)
     let reply: unknown
     const parser = new RedisParser({
