@@ -86,6 +86,20 @@ for (const change of ['XDEL archive 7000-1', 'XTRIM archive MAXLEN 10', 'FLUSHAL
   })
 }
 
+t.test('a slow reader gets a string that is larger than the bound, also just after it was written', SLOW, async t => {
+  const { client, stat, reader } = await started(t)
+  const value = Buffer.concat(Array(48).fill(NOISE))
+  await client.text('SET', 'large', value)
+  const slow = await reader('GET large')
+  await client.text('SAVE')
+  // Long enough for the reader to count as slow.
+  await sleep(2500)
+  t.ok((await stat('reply_kept_bytes')) < BUDGET / 4)
+  const reply = `$${value.length}\r\n${value.latin1Slice()}\r\n`
+  t.ok((await slow.read(reply.length)) === reply)
+  t.equal(await stat('slow_reader_disconnections'), 0)
+})
+
 t.test('a pipeline waits while its replies are unread, and then finishes', SLOW, async t => {
   const { client, stat, reader } = await started(t)
   await run(client, adding('s', 1, 300))

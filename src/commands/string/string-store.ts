@@ -174,7 +174,7 @@ export function replyString(ctx: CommandContext, value: AnyString): void {
   replyWhole(ctx.reply, value)
 }
 
-/** As replyString(), the last thing that a command does: what is not in memory is read while the client takes it. */
+/** As replyString(), the last thing that a command does: a large or cold string is read while the client takes it. */
 export function streamString(ctx: CommandContext, value: AnyString): void {
   if (value instanceof ChunkedString) return startChunks(ctx, value, 0, value.length)()
   replyWhole(ctx.reply, value)

@@ -141,11 +141,7 @@ export class ReplyBudget {
 
   #poll(): void {
     const nowMs = this.#host.clock.monotonicUs() / 1000
-    for (const keeper of this.#keepers) {
-      measure(keeper, nowMs)
-      this.#renewIfCostly(keeper, nowMs)
-      this.note(keeper.session)
-    }
+    for (const keeper of this.#keepers) measure(keeper, nowMs)
     this.#check()
     const isNeeded = this.#keepers.size > 0 || this.#waiting.length > 0
     this.#timer = isNeeded ? setTimeout(() => this.#poll(), POLL_MS).unref() : undefined
@@ -154,16 +150,21 @@ export class ReplyBudget {
   #renewIfCostly(keeper: Keeper, nowMs: number): void {
     const reply = keeper.session.longReply?.reply
     if (reply?.renew === undefined) return
-    const { pinnedBytes, diskBytes } = reply.cost
+    const { ownBytes, pinnedBytes, diskBytes } = reply.cost
     // A reply pins changed pages again at once, so that is tried less often.
     const pinsMuch = pinnedBytes > 0 && this.#host.pinnedBytes() > this.bytesMax * RENEW_SHARE
-    if (this.#asMemory(diskBytes) <= this.bytesMax * RENEW_SHARE && !(pinsMuch && nowMs - keeper.renewedMs >= RATE_MS))
-      return
+    const keepsMuch = Math.max(ownBytes, this.#asMemory(diskBytes)) > this.bytesMax * RENEW_SHARE
+    if (!keepsMuch && !(pinsMuch && nowMs - keeper.renewedMs >= RATE_MS)) return
     keeper.renewedMs = nowMs
     reply.renew()
   }
 
   #check(): void {
+    const nowMs = this.#host.clock.monotonicUs() / 1000
+    for (const keeper of this.#keepers) {
+      this.#renewIfCostly(keeper, nowMs)
+      this.note(keeper.session)
+    }
     clearImmediate(this.#immediate)
     this.#immediate = undefined
     if (this.#recount() > this.bytesMax) {

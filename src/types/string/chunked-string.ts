@@ -15,6 +15,7 @@ import { idKey, numberedKey, Row, StoreObject, Table } from '../../storage/row.j
 import type { Rows } from '../../storage/rows.js'
 import type { KeyValue, TypeName, TypeSpec } from '../key-value.js'
 import { ChunksRead } from './chunks-read.js'
+import type { LiveChunks } from './chunks-read.js'
 import { checkedChunk, decodeStringMetadata, encodeStringMetadata } from './string-metadata.js'
 import { inParts, CHUNKS_PER_PART } from './string-parts.js'
 import { CHUNK_OBJECT_BYTES, ownBytes, StringChunk } from './string-chunk.js'
@@ -28,6 +29,8 @@ const VALUE_BYTES = 400
 const CHUNKS_AHEAD = 32
 /** A read that lacks more chunks is a scan. */
 const SHORT_CHUNKS_MAX = 4
+/** A reply that borrows its chunks all at once counts in full against the bound on unread replies. */
+const LENT_BYTES_MAX = 16 << 20
 
 interface Contents {
   length: number
@@ -39,7 +42,7 @@ interface Contents {
 
 let instances = 0
 
-export class ChunkedString extends Row implements KeyValue, ChunkOwner {
+export class ChunkedString extends Row implements KeyValue, ChunkOwner, LiveChunks {
   readonly object: StoreObject
   readonly rows: Rows
   #contents: Contents | undefined
@@ -158,19 +161,17 @@ export class ChunkedString extends Row implements KeyValue, ChunkOwner {
     }
   }
 
-  /** Bytes [from, to) as they are now, when some of them would have to be read; undefined when lend() reads nothing. */
+  /** Bytes [from, to) as they are now. Undefined if they are few enough for lend(), and it would read nothing. */
   longRead(from: number, to: number): ChunksRead | undefined {
     const { chunkBytes, chunks, treeId, length } = this.#loaded
-    const first = Math.floor(from / chunkBytes)
-    const end = Math.ceil(to / chunkBytes)
-    let isResident = true
-    for (let number = first; number < end && isResident; number++) isResident = chunks[number] !== undefined
-    if (isResident) return undefined
-    const held: (Buffer | undefined)[] = []
-    for (let number = first; number < end; number++) held.push(chunks[number]?.lend())
-    const isShared = (number: number, { buffer }: Buffer): boolean =>
-      this.#contents?.chunks[number]?.content.buffer === buffer
-    return new ChunksRead(this.rows.view(), { treeId, chunkBytes, length }, from, to, held, isShared)
+    const isLendable =
+      to - from <= LENT_BYTES_MAX &&
+      !chunks.slice(Math.floor(from / chunkBytes), Math.ceil(to / chunkBytes)).includes(undefined)
+    return isLendable ? undefined : new ChunksRead(this, { treeId, chunkBytes, length }, from, to)
+  }
+
+  residentChunk(number: number): StringChunk | undefined {
+    return this.#contents?.chunks[number]
   }
 
   /** Adds `tail` (copied) at the end; returns the new length. @throws ReplyError when there is no memory */

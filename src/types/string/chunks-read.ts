@@ -5,58 +5,62 @@
 
 import type { ReadCost } from '../../base/read-cost.js'
 import { numberedKey, Table } from '../../storage/row.js'
-import type { RowsView } from '../../storage/rows.js'
+import type { StoreObject } from '../../storage/row.js'
+import type { Rows, RowsView } from '../../storage/rows.js'
 import type { LongRead } from '../long-read.js'
+import type { StringChunk } from './string-chunk.js'
 import { checkedChunk } from './string-metadata.js'
 import type { StringShape } from './string-metadata.js'
 
 /** Chunks that are fetched at a time. */
 const WINDOW_CHUNKS = 8
 
-/** Whether the string itself still has these bytes of a chunk in memory. */
-type IsShared = (number: number, bytes: Buffer) => boolean
+/** The string as it is now. */
+export interface LiveChunks {
+  readonly rows: Rows
+  /** It stays loaded, because only the loaded string counts its changes. */
+  readonly object: StoreObject
+  stateOf(from: number, to: number): string
+  /** Undefined if the chunk is not in memory. */
+  residentChunk(number: number): StringChunk | undefined
+}
 
 export class ChunksRead implements LongRead<(bytes: Buffer) => void> {
-  readonly #view: RowsView
+  readonly #live: LiveChunks
+  readonly #state: string
+  #view: RowsView
   readonly #shape: StringShape
   readonly #from: number
   readonly #to: number
   /** Of each chunk from the first one read on, those lent. */
   readonly #held: (Buffer | undefined)[]
   readonly #first: number
-  readonly #isShared: IsShared
   /** Of #held: what comes next, and up to where it was fetched. */
   #next = 0
   #fetched = 0
   #ready: Promise<void> | undefined
   #closed = false
 
-  /**
-   * Reads bytes [from, to) of a string.
-   * @param view closed with the read
-   * @param held the chunks of these bytes, undefined those that are to be read
-   */
-  constructor(
-    view: RowsView,
-    shape: StringShape,
-    from: number,
-    to: number,
-    held: (Buffer | undefined)[],
-    isShared: IsShared = () => false,
-  ) {
-    this.#view = view
+  /** Reads bytes [from, to) of a string. */
+  constructor(live: LiveChunks, shape: StringShape, from: number, to: number) {
+    this.#live = live
+    this.#state = live.stateOf(from, to)
+    this.#view = live.rows.view()
     this.#shape = shape
     this.#from = from
     this.#to = to
     this.#first = Math.floor(from / shape.chunkBytes)
-    this.#held = held
-    this.#isShared = isShared
+    const length = Math.ceil(to / shape.chunkBytes) - this.#first
+    this.#held = Array.from({ length }, (_, i) => live.residentChunk(this.#first + i)?.lend())
+    live.object.pin(false)
   }
 
   get cost(): ReadCost {
     let ownBytes = 0
-    for (const [i, bytes] of this.#held.entries()) {
-      if (bytes !== undefined && !this.#isShared(this.#first + i, bytes)) ownBytes += bytes.length
+    for (let i = this.#next; i < this.#held.length; i++) {
+      const bytes = this.#held[i]
+      if (bytes === undefined || bytes.buffer === this.#live.residentChunk(this.#first + i)?.content.buffer) continue
+      ownBytes += bytes.length
     }
     return { ownBytes, pinnedBytes: 0, diskBytes: this.#view.keptBytes }
   }
@@ -87,11 +91,23 @@ export class ChunksRead implements LongRead<(bytes: Buffer) => void> {
     return this.#next < this.#held.length
   }
 
+  /** Gives up the chunks that the cache has evicted since they were borrowed. */
+  renew(): void {
+    const live = this.#live
+    if (this.#closed || live.object.droppedEpoch !== 0 || live.stateOf(this.#from, this.#to) !== this.#state) return
+    const old = this.#view
+    this.#view = live.rows.view()
+    old.close()
+    for (let i = this.#next; i < this.#held.length; i++) this.#held[i] = live.residentChunk(this.#first + i)?.lend()
+    this.#fetched = this.#next
+  }
+
   close(): void {
     if (this.#closed) return
     this.#closed = true
     this.#held.length = 0
     this.#view.close()
+    this.#live.object.unpin(false)
   }
 
   #keyOf(index: number): Buffer {

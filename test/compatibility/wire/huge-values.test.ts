@@ -20,8 +20,6 @@ const BYTES = HUGE_MIB * MIB
 const CHUNK_BYTES = 64 * 1024
 /** While so many bytes travel the other client gets at least one answer. */
 const BYTES_PER_ANSWER = 24 * MIB
-/** The reply fits the bound on unread replies, so that a pause of this process does not cost it the connection. */
-const ROOMY = ['--memory-budget', `${Math.max(5 * HUGE_MIB, 1024)}mb`]
 
 t.setTimeout(600_000 + HUGE_MIB * 2_000)
 
@@ -57,7 +55,7 @@ const digestOf = (bytes: Buffer) => createHash('sha1').update(bytes).digest('hex
 
 t.test(`a value of ${HUGE_MIB} MiB holds nobody up`, SLOW, async t => {
   const dir = tempDir(t)
-  let server = await startServer({ dir, args: ROOMY })
+  let server = await startServer({ dir })
   t.teardown(() => server.stop())
   const [one, other] = [await RespClient.connect(server.port), await RespClient.connect(server.port)]
   const piece = Buffer.from(Array.from({ length: CHUNK_BYTES }, (_, i) => (i * 31) % 251))
@@ -102,7 +100,7 @@ t.test(`a value of ${HUGE_MIB} MiB holds nobody up`, SLOW, async t => {
   await server.stop()
 
   // A page cache that holds a few pieces: nearly all of it is read from the store while it is sent.
-  server = await startServer({ dir, args: [...ROOMY, '--page-cache-bytes', '1mb'] })
+  server = await startServer({ dir, args: ['--page-cache-bytes', '1mb'] })
   const [cold, beside] = [await RespClient.connect(server.port), await RespClient.connect(server.port)]
   t.equal(await cold.text('SAVE'), '+OK\r\n')
   const sending = cold.command('GET', 'huge')

@@ -2,7 +2,7 @@ import t from 'tap'
 import { CorruptionError } from '../../../../src/base/errors.js'
 import { MemoryRows } from '../../../support/memory-rows.js'
 import { ChunkedString } from '../../../../src/types/string/chunked-string.js'
-import { ChunksRead } from '../../../../src/types/string/chunks-read.js'
+import type { ChunksRead } from '../../../../src/types/string/chunks-read.js'
 import { seeded } from '../../../support/seeded.js'
 
 const CHUNK_BYTES = 64
@@ -39,15 +39,16 @@ t.test('a read gives the string as it was when it began, whatever becomes of it 
     const to = random.between(from + 1, model.length)
     const read = value.longRead(from, to)
     if (read === undefined) continue
-    for (let i = 0; i < 5; i++) value.overwrite(random.below(model.length), random.bytes(100))
+    for (let i = random.pick([0, 1, 5]); i > 0; i--) value.overwrite(random.below(model.length), random.bytes(100))
     if (random.chance(0.3)) value.drop()
-    if (random.chance(0.3)) rows.flushAndEvict()
+    if (random.chance(0.5)) rows.flushAndEvict()
+    if (random.chance(0.5)) read.renew()
     t.ok((await readOf(read)).equals(model.subarray(from, to)), `bytes ${from} to ${to} of ${model.length}`)
     t.equal(read.cost.ownBytes, 0)
   }
 })
 
-t.test('a string that is all in memory needs no such read', async t => {
+t.test('a short range that is in memory needs no such read', async t => {
   const rows = new MemoryRows()
   const value = ChunkedString.of(rows, Buffer.alloc(1000), CHUNK_BYTES)
   t.equal(value.longRead(0, 1000), undefined)
@@ -58,13 +59,19 @@ t.test('a string that is all in memory needs no such read', async t => {
   t.equal(read?.cost.ownBytes, 0, 'the string has the same chunk')
   rows.flushAndEvict()
   t.equal(read?.cost.ownBytes, CHUNK_BYTES)
+  read?.renew()
+  t.equal(read?.cost.ownBytes, 0, 'a later view has the chunk')
+  t.notOk(value.unload(), 'the read keeps the string loaded')
   read?.close()
-  t.equal(read?.cost.ownBytes, 0)
+  t.ok(value.unload())
 })
 
 t.test('a piece that is missing ends the read', async t => {
   const rows = new MemoryRows()
-  const view = { ...rows.view(), read: () => undefined }
-  const read = new ChunksRead(view, { treeId: 3, chunkBytes: CHUNK_BYTES, length: 100 }, 0, 100, [undefined, undefined])
+  const value = ChunkedString.of(rows, Buffer.alloc(100), CHUNK_BYTES)
+  rows.flushAndEvict()
+  const view = rows.view()
+  rows.view = () => ({ ...view, read: () => undefined })
+  const read = value.longRead(0, 100)
   t.throws(() => read.next(() => undefined), CorruptionError)
 })
