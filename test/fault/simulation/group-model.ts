@@ -104,7 +104,9 @@ export class GroupModel {
   expire(nowMs: number, uptimeMs: number): void {
     if (uptimeMs < this.ackWait) return
     const deadlineOf = ({ atMs, steppedMs = 0 }: Pending): number => atMs + steppedMs + this.ackWait
-    for (const one of this.pending.filter(one => one.state === 'flight' && deadlineOf(one) <= nowMs)) {
+    const overdue = this.pending.filter(one => one.state === 'flight' && deadlineOf(one) <= nowMs)
+    // After the grace period of a restart, deliveries with different deadlines end together.
+    for (const one of overdue.sort((a, b) => deadlineOf(a) - deadlineOf(b))) {
       this.count('timed-out')
       this.fail(one, 'timeout', deadlineOf(one), this.backoff)
     }
