@@ -234,16 +234,22 @@ await t.test('CLIENT PAUSE drops the commands of a client that hangs up during i
   await gone()
 })
 
-await t.test('protected mode lets in a local client that has reset its connection before it was accepted', async t => {
-  const { admin } = await start(t)
-  await admin.command('CONFIG', 'SET', 'protected-mode', 'yes')
-  // The server shares this thread, so it accepts nothing until the client has exited.
-  const client = `const socket = require('node:net').connect(${admin.socket.remotePort}, '127.0.0.1', () =>
+const NEEDS_PEERNAME = { skip: process.env.EMULATED === '1' && 'qemu-user refuses the socket option SO_PEERNAME' }
+
+await t.test(
+  'protected mode lets in a local client that has reset its connection before it was accepted',
+  NEEDS_PEERNAME,
+  async t => {
+    const { admin } = await start(t)
+    await admin.command('CONFIG', 'SET', 'protected-mode', 'yes')
+    // The server shares this thread, so it accepts nothing until the client has exited.
+    const client = `const socket = require('node:net').connect(${admin.socket.remotePort}, '127.0.0.1', () =>
     socket.write('INCR n\\r\\n', () => socket.resetAndDestroy()))`
-  execFileSync('node', ['-e', client], { env: { PATH: process.env.PATH } })
-  await until(async () => (await admin.text('EXISTS', 'n')) === ':1\r\n')
-  t.match(await admin.text('INFO', 'stats'), /^rejected_connections:0\r$/m)
-})
+    execFileSync('node', ['-e', client], { env: { PATH: process.env.PATH } })
+    await until(async () => (await admin.text('EXISTS', 'n')) === ':1\r\n')
+    t.match(await admin.text('INFO', 'stats'), /^rejected_connections:0\r$/m)
+  },
+)
 
 await t.test('a Unix socket loses no command', async t => {
   const path = join(tempDir(t), 'test.sock')
