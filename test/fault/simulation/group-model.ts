@@ -106,7 +106,7 @@ export class GroupModel {
     const deadlineOf = ({ atMs, steppedMs = 0 }: Pending): number => atMs + steppedMs + this.ackWait
     const overdue = this.pending.filter(one => one.state === 'flight' && deadlineOf(one) <= nowMs)
     // After the grace period of a restart, deliveries with different deadlines end together.
-    for (const one of overdue.sort((a, b) => deadlineOf(a) - deadlineOf(b))) {
+    for (const one of overdue.sort((a, b) => deadlineOf(a) - deadlineOf(b) || a.atMs - b.atMs)) {
       this.count('timed-out')
       this.fail(one, 'timeout', deadlineOf(one), this.backoff)
     }
