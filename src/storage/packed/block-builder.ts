@@ -107,7 +107,7 @@ export class BlockBuilder {
   /** Fills the block with zeros, to one page or else to `bytesMax`. Returns their number. */
   pad(bytesMax: number): number {
     const end = this.#recordsEnd
-    const bytes = end <= bytesFilling(1) ? bytesFilling(1) : bytesMax
+    const bytes = end <= bytesFilling(1) ? Math.min(bytesFilling(1), bytesMax) : bytesMax
     if (end >= bytes) return 0
     this.#records.fill(0, end, bytes)
     this.#recordsEnd = bytes
