@@ -316,15 +316,23 @@ t.test('a blocked reader is served after a step back', async t => {
   t.equal(await reply, 'h:1=a')
 })
 
-t.test('ACKWAIT that is set after a step back counts from then', async t => {
-  const f = await PrefixFixture.start(t, { packedMaxBytes: 0 })
-  await f.run(`XGROUP CREATE s g 0 MKSTREAM; XADD s 1 t a; ${read('s')}`)
-  step(f, -HOUR)
-  await f.run('XCFGSET s GROUP g ACKWAIT 1000')
-  f.pass(0)
-  f.pass(1000)
-  t.ok(await delivers(f, 's'))
-})
+for (const packedMaxBytes of FORMS) {
+  for (const set of ['XCFGSET', 'XPREFIXSET']) {
+    t.test(`limits that ${set} sets after a step back count from then, packing up to ${packedMaxBytes}`, async t => {
+      const f = await PrefixFixture.start(t, { packedMaxBytes })
+      for (const key of ['a', 'b', 'c'])
+        await f.run(`XGROUP CREATE ${key} g 0 MKSTREAM; XADD ${key} 1 t a; ${read(key)}`)
+      await f.run('XACK b g 1; XACK c g 1; XTRIM c MAXLEN 0')
+      step(f, -HOUR)
+      await f.run(`${set} a GROUP g ACKWAIT 1000; ${set} b GROUP g CONSUMERTTL 1000; ${set} c IDLETTL 1000`)
+      for (const ms of [0, 500, 500, 500, 500]) f.pass(ms)
+      t.ok(await delivers(f, 'a'))
+      t.ok(await WAITS.consumerttl.hasEnded(f, 'b'))
+      t.ok(await WAITS.idlettl.hasEnded(f, 'c'))
+      await f.replay()
+    })
+  }
+}
 
 t.test('setting a rule again replaces a time that no right clock can have given it', async t => {
   const f = await PrefixFixture.start(t)

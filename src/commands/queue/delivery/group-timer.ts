@@ -7,7 +7,7 @@ import { deliveryOf } from '../../../types/queue/accessors.js'
 import { Queue } from '../../../types/queue/scheduler/hold.js'
 import { REINDEX_FROM } from '../../../types/queue/delivery/group-delivery.js'
 import { backoffMs } from '../../../types/queue/delivery/group-policy.js'
-import { SKEW_MS } from '../../../types/queue/policy/clock-steps.js'
+import { isAheadOfClock } from '../../../types/queue/policy/clock-steps.js'
 import { DEAD_LETTER_RETRY_MS } from '../../../types/queue/policy/due-time.js'
 import type { Pending } from '../../../types/stream/stream-api.js'
 import type { KeyedGroup } from '../../stream/target.js'
@@ -118,7 +118,7 @@ function expireDeliveries(ctx: CommandContext, target: KeyedGroup): number {
   })
   const [next] = group.oldestUnheld(ackWait === Infinity ? -1 : Infinity)
   if (next === undefined) return (delivery.timeoutsDueMs = Infinity)
-  if (next.deliveredMs > nowMs + SKEW_MS) {
+  if (isAheadOfClock(next.deliveredMs, nowMs)) {
     // The clock was set back before the group had a policy.
     const ahead = batchOf(target, group.oldestUnheld(Infinity))
     PolicyOutcome.record(ctx, target, outcome => restartDeliveries(outcome, ahead))

@@ -8,6 +8,11 @@ import type { StreamLocation } from './timer-index.js'
 
 /** The tolerated skew between readings of one clock, or between the clocks of a healthy cluster. */
 export const SKEW_MS = 100
+
+/** Whether a timeout began before the clock was set back, and must begin again. Infinity stands for no timeout. */
+export function isAheadOfClock(sinceMs: number, nowMs: number): boolean {
+  return sinceMs > nowMs + SKEW_MS && sinceMs !== Infinity
+}
 /** A smaller difference between the wall clock and the monotonic one is not taken for a step. */
 export const STEP_MS = 1000
 /** A timeout is restarted after a step forward of this size, because a restart of the server forgets the timeline. */
@@ -146,7 +151,7 @@ export class ClockSteps {
 
   /** The new start time of a timeout that began at `sinceMs`; undefined if the timeline accounts for the steps. */
   restarted(sinceMs: number, nowMs: number): number | undefined {
-    if (sinceMs > nowMs + SKEW_MS) return nowMs
+    if (isAheadOfClock(sinceMs, nowMs)) return nowMs
     return this.#pending.find(skip => sinceMs > skip.restartsAfterMs && sinceMs <= skip.fromMs + SKEW_MS)?.toMs
   }
 

@@ -13,6 +13,7 @@ import type { Profile } from '../prefix/membership.js'
 import { Queue } from '../scheduler/hold.js'
 import type { StreamGroup, StreamValue } from '../../stream/stream-value.js'
 import { needsMark } from './arrival.js'
+import { isAheadOfClock } from './clock-steps.js'
 import { idleDueMs } from './idle.js'
 import { exceedsLimitsAtMs, hasRetention } from './retention.js'
 import { dueMsOf } from './schedule.js'
@@ -93,7 +94,8 @@ export function groupDueMs(
   const isBusy = !isQuiet(stream)
   if (isBusy && deliveryOf(group) === undefined) return Infinity
   const { ackWait, consumerTtl } = settings
-  let dueMs = ackWait === undefined ? Infinity : oldestDeliveryMs(stream, group) + ackWait
+  const sinceMs = ackWait === undefined ? Infinity : oldestDeliveryMs(stream, group)
+  let dueMs = isAheadOfClock(sinceMs, nowMs) ? nowMs : sinceMs + (ackWait ?? 0)
   if (consumerTtl !== undefined && group.consumerCount > 0) dueMs = Math.min(dueMs, nowMs + consumerTtl / 2)
   if (!isBusy && group.releasedCount === 0 && !needsIndex(settings)) return dueMs
   const delivery = deliveryOf(group)!

@@ -7,6 +7,7 @@ import { needsIndex } from '../delivery/group-policy.js'
 import type { GroupPolicy } from '../delivery/group-policy.js'
 import type { PackedGroup } from '../../stream/packed/packed-group.js'
 import type { PackedStream } from '../../stream/packed/packed-stream.js'
+import { isAheadOfClock } from '../policy/clock-steps.js'
 import type { Timeline } from '../policy/timeline.js'
 import { Queue } from '../scheduler/hold.js'
 import type { StreamGroup, StreamValue } from '../../stream/stream-value.js'
@@ -26,7 +27,8 @@ export function idlePolicyOf(
 ): GroupPolicy | undefined {
   const policy = stream.record && policiesOf(stream as PackedStream)?.profile?.groups.get(group.name)
   if (policy === undefined || !isPlain(stream, group, policy)) return undefined
-  return firstTimeoutMs(group as PackedGroup, policy, timeline) > nowMs ? policy : undefined
+  const timeoutMs = firstTimeoutMs(group as PackedGroup, policy, timeline)
+  return timeoutMs > nowMs && !isAheadOfClock(timeoutMs - (policy.ackWait ?? 0), nowMs) ? policy : undefined
 }
 
 /** When the ACKWAIT of the oldest delivery ends. */
