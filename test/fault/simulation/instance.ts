@@ -39,10 +39,7 @@ ColdWakeups.prototype.missed = function (...args) {
 }
 
 // An acknowledgement trims only what is in memory. Here it reads the rest, so that both servers trim at the same time.
-const { ifResident } = ColdAccess.prototype
-ColdAccess.prototype.ifResident = function <T>(read: () => T): T {
-  return (ifResident.call(this, read) as T | undefined) ?? read()
-}
+ColdAccess.prototype.ifResident = read => read()
 
 /** Whether a woken client still waits for cold data. The clock must not advance before it is served. */
 export function isWakeupPending(): boolean {

@@ -3,6 +3,7 @@
 //
 // Invariant: a cached entry is in the stream, or precedes the stream's first entry.
 
+import { assert } from '../../../base/assert.js'
 import { idKey } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { WirePage } from '../../../storage/pages/wire-page.js'
@@ -86,6 +87,7 @@ export class EntryCache {
     for (const index of indexes) {
       const key = idKey(page.keyAt(index))
       if (this.#byId.has(key)) continue
+      assert(index > (added.at(-1) ?? -1), 'the entries of a batch ascend, because it is searched by halves')
       added.push(index)
       keys.push(key)
       ends.push((length += page.endOf(index) - page.offsetOf(index)))
