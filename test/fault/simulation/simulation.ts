@@ -514,10 +514,12 @@ export class Simulation {
 function dependsOnTimerOrder(stream: StreamValue): boolean {
   if (limitsOf(stream)?.drop === 'any') return true
   if (policyOf(stream)?.hasIndexedGroups !== true) return false
-  return (
-    policyOf(stream)!.schedule.count > 0 ||
-    stream.groups().some(group => deliveryOf(group)?.record.settings.filter !== undefined)
-  )
+  if (policyOf(stream)!.schedule.count > 0) return true
+  return stream.groups().some(group => {
+    const delivery = deliveryOf(group)
+    // Dropping trimmed entries raises the last delivered ID, unless retention has removed the entry to raise it to.
+    return delivery?.record.settings.filter !== undefined || (delivery?.scheduler.backlog.staleCount ?? 0) > 0
+  })
 }
 
 function randomConfig(rng: Seeded): Partial<ConfigValues> {
