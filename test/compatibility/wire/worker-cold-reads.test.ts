@@ -36,20 +36,27 @@ const SCATTERED = times(50, i => `${1 + i * 59}-0`).join(' ')
 const INBOXES = times(50, i => `inbox${i}`)
 const READ = 'XREADGROUP GROUP g'
 
-// A script that has taken long reads for itself, so time stands still until the replies, however slow the machine is.
-let heldMs: number | undefined
-
 async function run(client: RespClient, commands: readonly string[]): Promise<string> {
-  heldMs ??= Date.now()
   client.send(Buffer.concat(commands.map(command => encodeCommand(splitInline(command)!))))
   let replies = ''
   for (let i = 0; i < commands.length; i++) replies += (await client.reply()).toString('latin1')
-  heldMs = undefined
   return replies
 }
 
-const clock = Object.assign(Object.create(systemClock), { nowMs: () => heldMs ?? Date.now() })
-const values = { streamNodeMaxEntries: 10, appendfsync: 'no', enableDebugCommand: 'yes' } as const
+// A script that has taken long reads for itself, so time stands still during a command, however slow the machine is.
+let heldMs: number | undefined
+function nowMs(): number {
+  if (heldMs === undefined) queueMicrotask(() => (heldMs = undefined))
+  return (heldMs ??= Date.now())
+}
+const clock = Object.assign(Object.create(systemClock), { nowMs })
+// So does a script whose command has entered the slow log.
+const values = {
+  streamNodeMaxEntries: 10,
+  appendfsync: 'no',
+  enableDebugCommand: 'yes',
+  slowlogLogSlowerThan: -1,
+} as const
 const { server, connect } = await startInProcess(t, tempDir(t), values, undefined, { clock })
 const [client, reader, other] = [await connect(), await connect(), await connect()]
 await run(client, [
