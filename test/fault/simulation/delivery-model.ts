@@ -342,7 +342,7 @@ export class DeliveryModel implements Model {
     )
   }
 
-  /** An acknowledgement outside a transaction or script removes the entries before the first ID that any group needs. */
+  /** Outside a transaction or script, an acknowledgement removes the entries before the first ID that a group needs. */
   #trimFinished(): void {
     const isFinished = ({ rank }: Entry): boolean =>
       this.#groups.every(({ readUpTo, pending }) => rank <= readUpTo && pending.every(one => one.entry.rank > rank))
