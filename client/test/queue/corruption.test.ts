@@ -4,14 +4,17 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
+import { systemClock } from 'millrace-client/shared/clock'
 import { MessageStorage, RedisBackend } from '../../src/queue/index.js'
 import { startInProcess } from '../../../test/support/in-process.js'
 import { tempDir } from '../../../test/support/temp-dir.js'
 
 const BODIES = Array.from({ length: 1000 }, (_, n) => Buffer.from(String(n)))
+/** The pages to destroy are found by the bytes of a time, so that time is the same in every run. */
+const clock = Object.assign(Object.create(systemClock), { nowUs: () => 1_800_000_000_123_456 })
 
 async function open(t: Test, dir: string, rules = '+@all') {
-  const { server, port, connect } = await startInProcess(t, dir)
+  const { server, port, connect } = await startInProcess(t, dir, {}, undefined, { clock })
   await (await connect()).command('ACL', 'SETUSER', 'default', ...rules.split(' '))
   const backend = new RedisBackend({ host: '127.0.0.1', port })
   t.teardown(() => backend.dispose())
