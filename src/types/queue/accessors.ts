@@ -58,7 +58,7 @@ export function hasOwnPolicy(stream: StreamValue): boolean {
   return stream.record !== undefined && policiesOf(stream as PackedStream)?.hasOwn === true
 }
 
-/** False if only counters remain of its policies. Whether their records remain depends on the stream's form. */
+/** False if only counters remain of the stream's policies. policyOf() may still return a record then. */
 export function hasPolicyInEffect(stream: StreamValue): boolean {
   const policy = policyOf(stream)
   if (policy === undefined) return false

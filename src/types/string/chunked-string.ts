@@ -161,7 +161,7 @@ export class ChunkedString extends Row implements KeyValue, ChunkOwner, LiveChun
     }
   }
 
-  /** Bytes [from, to) as they are now. Undefined if they are few enough for lend(), and it would read nothing. */
+  /** Bytes [from, to) as they are now. Undefined for a short range that is all in memory: use lend() then. */
   longRead(from: number, to: number): ChunksRead | undefined {
     const { chunkBytes, chunks, treeId, length } = this.#loaded
     const isLendable =

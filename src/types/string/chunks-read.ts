@@ -18,7 +18,7 @@ const WINDOW_CHUNKS = 8
 /** The string as it is now. */
 export interface LiveChunks {
   readonly rows: Rows
-  /** It stays loaded, because only the loaded string counts its changes. */
+  /** The read keeps the string loaded, because only the loaded string counts its changes. */
   readonly object: StoreObject
   stateOf(from: number, to: number): string
   /** Undefined if the chunk is not in memory. */
