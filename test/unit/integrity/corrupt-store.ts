@@ -1,6 +1,5 @@
 // Ways to corrupt data.mdb behind LMDB's back, and to watch a server find it.
 
-import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { withFile, writeAll } from '../../../src/base/durable-file.js'
@@ -41,7 +40,8 @@ export function breakLeaf(dir: string, text: string, isSealed = true): void {
 
 /** Saves a stream with a page in its middle that holds the returned text, which does not compress. */
 export async function markedStream(node: Node, key: string): Promise<string> {
-  const text = randomBytes(40).toString('hex')
+  // A random text can repeat four characters, which the page would store as a reference.
+  const text = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ'
   const filler = Array.from({ length: 600 }, () => `XADD ${key} * v ${'x'.repeat(200)}`)
   await node.say(...filler, `XADD ${key} * v ${text}`, ...filler, 'SAVE')
   return text.slice(20, 36)
