@@ -108,7 +108,8 @@ export class MemoryControl {
       bytesMax,
       diskBytesMax: () => {
         const { spareBytes, usage } = host.dataset.store.disk
-        return Math.min(spareBytes * REPLY_SHARE, usage.usedBytes + bytesMax())
+        // GETDEL can free a string that is larger than all other data, and its reply is then the only copy.
+        return Math.min(spareBytes * REPLY_SHARE, usage.usedBytes + bytesMax() + host.config.values.protoMaxBulkLen)
       },
       pinnedBytes: () => host.dataset.store.cache.pinnedBytes,
       closing: ({ id, address }, memoryBytes, diskBytes) => {

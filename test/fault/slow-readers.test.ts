@@ -100,6 +100,37 @@ t.test('a slow reader gets a string that is larger than the bound, also just aft
   t.equal(await stat('slow_reader_disconnections'), 0)
 })
 
+t.test('every command that returns a string sends a large one in parts', SLOW, async t => {
+  const { client, stat, reader } = await started(t)
+  const value = Buffer.concat(Array(40).fill(NOISE))
+  const bulk = `$${value.length}\r\n${value.latin1Slice()}\r\n`
+  const replies = {
+    'MGET small a none small b small': `*6\r\n$1\r\ns\r\n${bulk}$-1\r\n$1\r\ns\r\n${bulk}$1\r\ns\r\n`,
+    'GETEX a EX 1000': bulk,
+    'GETSET b new': bulk,
+    'SET c new GET': bulk,
+    'GETDEL d': bulk,
+  }
+  for (const key of ['a', 'b', 'c', 'd']) await client.text('SET', key, value)
+  await run(client, ['SET small s', 'SAVE'])
+  const readers = []
+  for (const line of Object.keys(replies)) {
+    readers.push(await reader(line))
+    await until(async () => (await stat('long_replies_running')) === readers.length)
+  }
+  await run(client, ['SET small t', 'SAVE'])
+  // Long enough for the readers to count as slow.
+  await sleep(2500)
+  for (const [i, [line, reply]] of Object.entries(replies).entries()) {
+    t.ok((await readers[i].read(reply.length)) === reply, line)
+  }
+  t.equal(await client.text('MGET', 'b', 'c', 'd'), '*3\r\n$3\r\nnew\r\n$3\r\nnew\r\n$-1\r\n')
+  t.match(await client.text('TTL', 'a'), /^:\d{3,4}\r/)
+  t.match(await client.text('MGET', ...Array(300).fill('a')), /^-OOM/)
+  t.ok((await client.command('GETSET', 'a', value.subarray(1))).latin1Slice() === bulk, 'with a large new value')
+  t.equal(await stat('slow_reader_disconnections'), 0)
+})
+
 t.test('a pipeline waits while its replies are unread, and then finishes', SLOW, async t => {
   const { client, stat, reader } = await started(t)
   await run(client, adding('s', 1, 300))

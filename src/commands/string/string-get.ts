@@ -9,7 +9,8 @@ import { announce } from '../shared/key-events.js'
 import { defineStringCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { parseStringOptions } from './string-options.js'
-import { replyString, streamBefore, streamRange, streamString, stringAt, stringOf } from './string-store.js'
+import { streamRange, streamString, streamStringsAt } from './string-replies.js'
+import { stringAt, stringOf } from './string-store.js'
 
 const get = defineStringCommand({
   name: 'get',
@@ -34,14 +35,7 @@ const mget = defineStringCommand({
   complexity: 'O(N) in the number of keys',
   tips: ['request_policy:multi_shard'],
   parse: parseKeys,
-  run(ctx, keys) {
-    ctx.reply.array(keys.length)
-    for (const key of keys) {
-      const entry = ctx.db.findToRead(key)
-      if (entry === undefined || entry.type !== 'string') ctx.reply.nullBulk()
-      else replyString(ctx, stringOf(entry))
-    }
-  },
+  run: streamStringsAt,
 })
 
 const getex = defineStringCommand({
@@ -59,14 +53,15 @@ const getex = defineStringCommand({
     if (options.fault !== undefined) throw options.fault
     const time = options.expire
     const atMs = time === undefined ? 0 : positiveExpireAtMsOf(time, ctx.nowMs, 'getex')
-    replyString(ctx, value)
-    if (time !== undefined) {
-      expireKey(ctx, key, entry, atMs)
-    } else if (options.persist && entry.expireAtMs !== 0) {
-      ctx.db.setExpiry(entry, 0)
-      ctx.effect('PERSIST', key)
-      announce(ctx, 'g', 'persist', key)
-    }
+    streamString(ctx, value, () => {
+      if (time !== undefined) {
+        expireKey(ctx, key, entry, atMs)
+      } else if (options.persist && entry.expireAtMs !== 0) {
+        ctx.db.setExpiry(entry, 0)
+        ctx.effect('PERSIST', key)
+        announce(ctx, 'g', 'persist', key)
+      }
+    })
   },
 })
 
@@ -81,9 +76,7 @@ const getdel = defineStringCommand({
   run(ctx, key) {
     const entry = ctx.db.findToRead(key)
     if (entry === undefined) return ctx.reply.nullBulk()
-    const replyRest = streamBefore(ctx, stringOf(entry))
-    removeKey(ctx, key)
-    replyRest()
+    streamString(ctx, stringOf(entry), () => removeKey(ctx, key))
   },
 })
 

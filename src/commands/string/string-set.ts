@@ -11,7 +11,8 @@ import { countedKeys, defineStringCommand, Flag, keysAt } from '../table/spec.js
 import type { CommandSpec } from '../table/spec.js'
 import { parseStringOptions } from './string-options.js'
 import type { StringOptions } from './string-options.js'
-import { givenContent, replyString, storeContent, stringOf } from './string-store.js'
+import { streamString } from './string-replies.js'
+import { givenContent, storeContent, stringOf } from './string-store.js'
 import type { GivenContent } from './string-store.js'
 import { COMPARISONS, hasWord, satisfies } from './string-condition.js'
 import type { Request } from '../../resp/request.js'
@@ -48,18 +49,19 @@ function runSet(ctx: CommandContext, { key, content, options }: ReturnType<typeo
 function runSetWith(ctx: CommandContext, key: string, content: GivenContent, options: StringOptions): void {
   const expireAtMs = options.expire === undefined ? 0 : positiveExpireAtMsOf(options.expire, ctx.nowMs, 'set')
   const entry = options.get ? ctx.db.findToRead(key) : ctx.db.findToWrite(key)
-  // Before it is replaced; a refusal from here on takes back what was written.
-  if (options.get && entry !== undefined) replyString(ctx, stringOf(entry))
+  const old = options.get && entry !== undefined ? stringOf(entry) : undefined
   const { condition } = options
   const refused =
     (entry === undefined ? options.xx : options.nx) ||
     (condition !== undefined && !satisfies(entry && stringOf(entry), condition))
-  if (!refused) {
+  const store = (): void => {
+    if (refused) return
     storeExpiring(ctx, key, entry, content, expireAtMs, options.keepTtl)
     if (expireAtMs === 0 && condition === undefined) ctx.changed()
     else journalSet(ctx, key, content, expireAtMs, options.keepTtl)
   }
-  if (options.get && entry !== undefined) return
+  if (old !== undefined) return streamString(ctx, old, store)
+  store()
   if (options.get || refused) ctx.reply.nullBulk()
   else ctx.reply.ok()
 }
@@ -150,10 +152,13 @@ const getset = defineStringCommand({
   parse: (args: Args) => ({ key: args.key(), content: givenContent(args) }),
   run(ctx, { key, content }) {
     const entry = ctx.db.findToRead(key)
-    if (entry === undefined) ctx.reply.nullBulk()
-    else replyString(ctx, stringOf(entry))
-    overwrite(ctx, key, entry, content)
-    commitChange(ctx, '$', 'set', key)
+    const store = (): void => {
+      overwrite(ctx, key, entry, content)
+      commitChange(ctx, '$', 'set', key)
+    }
+    if (entry !== undefined) return streamString(ctx, stringOf(entry), store)
+    ctx.reply.nullBulk()
+    store()
   },
 })
 

@@ -1,4 +1,4 @@
-// What the string commands share: contents out of a request, the value of a key, a new content behind a key, replies.
+// What the string commands share: contents out of a request, the value of a key, a new content behind a key.
 // A string longer than string-row-max-bytes is kept in chunks from the first change in place on, or when it is stored.
 
 import { allocate, CHUNK_BYTES } from '../../base/allocation.js'
@@ -14,12 +14,9 @@ import { createString, fitsRecord, packedString, StringValue } from '../../types
 import type { StringForm } from '../../types/string/string-value.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { JoinedReply, LONG_REPLY_BYTES, ReadReply, ShortReply } from '../shared/long-reply.js'
 
 const TOO_LONG = 'ERR string exceeds maximum allowed size (proto-max-bulk-len)'
 
-/** A value of this length or more is sent by reference, and its next change copies it first. */
-const LENT_BYTES_MIN = 1 << 20
 /** The shortest chunked string has this many chunks, or more if they would exceed CHUNK_BYTES. */
 const CHUNKS_MIN = 4
 /** Of a string that is made in one go. */
@@ -27,7 +24,6 @@ const CHUNKS_MAX = 16_384
 const WORD_BYTES = 8
 /** What string-row-max-bytes is at least. */
 const STRING_ROW_BYTES_MIN = 64
-const LINE_END = Buffer.from('\r\n')
 
 export type AnyString = StringValue | ChunkedString
 
@@ -167,68 +163,6 @@ export function chunkBytes(ctx: CommandContext, length: number): number {
 export function replyContent(reply: Reply, content: string | Buffer): void {
   if (typeof content === 'string') reply.latin1(content)
   else reply.bulk(content)
-}
-
-export function replyString(ctx: CommandContext, value: AnyString): void {
-  if (value instanceof ChunkedString) return replyByReference(ctx.reply, value.lend(0, value.length), value.length)
-  replyWhole(ctx.reply, value)
-}
-
-/** As replyString(), the last thing that a command does: a large or cold string is read while the client takes it. */
-export function streamString(ctx: CommandContext, value: AnyString): void {
-  if (value instanceof ChunkedString) return startChunks(ctx, value, 0, value.length)()
-  replyWhole(ctx.reply, value)
-}
-
-function replyWhole(reply: Reply, value: StringValue): void {
-  const { record } = value
-  if (record !== undefined) return reply.slice(record.bytes, record.at, record.at + value.length)
-  const content = value.content()
-  if (content.length < LENT_BYTES_MIN) replyContent(reply, content)
-  else replyByReference(reply, [value.lend()], content.length)
-}
-
-/** Bytes [from, to) of a value, of which there are some; as streamString(). */
-export function streamRange(ctx: CommandContext, value: AnyString, from: number, to: number): void {
-  if (value instanceof ChunkedString) return startChunks(ctx, value, from, to)()
-  const content = value.content()
-  if (typeof content === 'string') ctx.reply.latin1(content.slice(from, to))
-  else ctx.reply.bulk(content.subarray(from, to))
-}
-
-/** As streamString(), of a value that is changed before the command ends: what this returns is called last. */
-export function streamBefore(ctx: CommandContext, value: AnyString): () => void {
-  if (value instanceof ChunkedString) return startChunks(ctx, value, 0, value.length)
-  replyWhole(ctx.reply, value)
-  return nothing
-}
-
-/** What this returns is the last thing that the command calls. */
-function startChunks(ctx: CommandContext, value: ChunkedString, from: number, to: number): () => void {
-  const read = ctx.mayStream && to - from >= LONG_REPLY_BYTES ? value.longRead(from, to) : undefined
-  if (read === undefined) {
-    replyByReference(ctx.reply, value.lend(from, to), to - from)
-    return nothing
-  }
-  return () => {
-    writeBulkHeader(ctx.reply, to - from)
-    const body = new ReadReply(read, reply => (bytes: Buffer) => reply.wire(bytes, 0, bytes.length))
-    ctx.stream(new JoinedReply([body, new ShortReply(reply => reply.wire(LINE_END, 0, LINE_END.length))]))
-  }
-}
-
-function nothing(): void {}
-
-/** Copying 512 MiB into fresh memory would take seconds, and all clients would wait. */
-function replyByReference(reply: Reply, parts: readonly Buffer[], length: number): void {
-  writeBulkHeader(reply, length)
-  for (const part of parts) reply.wire(part, 0, part.length)
-  reply.wire(LINE_END, 0, LINE_END.length)
-}
-
-function writeBulkHeader(reply: Reply, bytes: number): void {
-  const head = Buffer.from(`$${bytes}\r\n`)
-  reply.wire(head, 0, head.length)
 }
 
 /** @throws ReplyError when a string of `length` bytes would be longer than any may be */

@@ -29,8 +29,6 @@ const VALUE_BYTES = 400
 const CHUNKS_AHEAD = 32
 /** A read that lacks more chunks is a scan. */
 const SHORT_CHUNKS_MAX = 4
-/** A reply that borrows its chunks all at once counts in full against the bound on unread replies. */
-const LENT_BYTES_MAX = 16 << 20
 
 interface Contents {
   length: number
@@ -161,13 +159,16 @@ export class ChunkedString extends Row implements KeyValue, ChunkOwner, LiveChun
     }
   }
 
-  /** Bytes [from, to) as they are now. Undefined for a short range that is all in memory: use lend() then. */
-  longRead(from: number, to: number): ChunksRead | undefined {
-    const { chunkBytes, chunks, treeId, length } = this.#loaded
-    const isLendable =
-      to - from <= LENT_BYTES_MAX &&
-      !chunks.slice(Math.floor(from / chunkBytes), Math.ceil(to / chunkBytes)).includes(undefined)
-    return isLendable ? undefined : new ChunksRead(this, { treeId, chunkBytes, length }, from, to)
+  /** Whether lend() of bytes [from, to) would read nothing. */
+  isResident(from: number, to: number): boolean {
+    const { chunkBytes, chunks } = this.#loaded
+    return !chunks.slice(Math.floor(from / chunkBytes), Math.ceil(to / chunkBytes)).includes(undefined)
+  }
+
+  /** Bytes [from, to) as they are now. */
+  longRead(from: number, to: number): ChunksRead {
+    const { chunkBytes, treeId, length } = this.#loaded
+    return new ChunksRead(this, { treeId, chunkBytes, length }, from, to)
   }
 
   residentChunk(number: number): StringChunk | undefined {

@@ -29,6 +29,8 @@ export class ChunksRead implements LongRead<(bytes: Buffer) => void> {
   readonly #live: LiveChunks
   readonly #state: string
   #view: RowsView
+  /** Of #held: whether the view has the same bytes. */
+  readonly #isStored: boolean[] = []
   readonly #shape: StringShape
   readonly #from: number
   readonly #to: number
@@ -51,7 +53,7 @@ export class ChunksRead implements LongRead<(bytes: Buffer) => void> {
     this.#to = to
     this.#first = Math.floor(from / shape.chunkBytes)
     const length = Math.ceil(to / shape.chunkBytes) - this.#first
-    this.#held = Array.from({ length }, (_, i) => live.residentChunk(this.#first + i)?.lend())
+    this.#held = Array.from({ length }, (_, i) => this.#borrow(i))
     live.object.pin(false)
   }
 
@@ -91,15 +93,27 @@ export class ChunksRead implements LongRead<(bytes: Buffer) => void> {
     return this.#next < this.#held.length
   }
 
-  /** Gives up the chunks that the cache has evicted since they were borrowed. */
+  /** Gives up the chunks that the store has too. A later view has more of them, unless the string has changed. */
   renew(): void {
+    if (this.#closed) return
     const live = this.#live
-    if (this.#closed || live.object.droppedEpoch !== 0 || live.stateOf(this.#from, this.#to) !== this.#state) return
-    const old = this.#view
-    this.#view = live.rows.view()
-    old.close()
-    for (let i = this.#next; i < this.#held.length; i++) this.#held[i] = live.residentChunk(this.#first + i)?.lend()
+    const isSame = live.object.droppedEpoch === 0 && live.stateOf(this.#from, this.#to) === this.#state
+    if (isSame) {
+      const old = this.#view
+      this.#view = live.rows.view()
+      old.close()
+    }
+    for (let i = this.#next; i < this.#held.length; i++) {
+      if (isSame) this.#held[i] = this.#borrow(i)
+      else if (this.#isStored[i]) this.#held[i] = undefined
+    }
     this.#fetched = this.#next
+  }
+
+  #borrow(index: number): Buffer | undefined {
+    const chunk = this.#live.residentChunk(this.#first + index)
+    this.#isStored[index] = chunk === undefined || this.#view.isUnchanged(chunk)
+    return chunk?.lend()
   }
 
   close(): void {

@@ -1,6 +1,7 @@
 import { Args } from '../../../../src/commands/table/args.js'
 import { setCommands } from '../../../../src/commands/set/set-commands.js'
-import { contentOf, replyString, storeContent } from '../../../../src/commands/string/string-store.js'
+import { replyString } from '../../../../src/commands/string/string-replies.js'
+import { contentOf, storeContent } from '../../../../src/commands/string/string-store.js'
 import { stringCommands } from '../../../../src/commands/string/string-commands.js'
 import { ReplyWriter } from '../../../../src/resp/reply-writer.js'
 import { requestOf } from '../../../../src/resp/request.js'

@@ -38,7 +38,6 @@ t.test('a read gives the string as it was when it began, whatever becomes of it 
     const from = random.below(model.length)
     const to = random.between(from + 1, model.length)
     const read = value.longRead(from, to)
-    if (read === undefined) continue
     for (let i = random.pick([0, 1, 5]); i > 0; i--) value.overwrite(random.below(model.length), random.bytes(100))
     if (random.chance(0.3)) value.drop()
     if (random.chance(0.5)) rows.flushAndEvict()
@@ -48,13 +47,13 @@ t.test('a read gives the string as it was when it began, whatever becomes of it 
   }
 })
 
-t.test('a short range that is in memory needs no such read', async t => {
+t.test('a read keeps only the chunks that neither the string nor the store has', async t => {
   const rows = new MemoryRows()
   const value = ChunkedString.of(rows, Buffer.alloc(1000), CHUNK_BYTES)
-  t.equal(value.longRead(0, 1000), undefined)
+  t.ok(value.isResident(0, 1000))
   rows.flushAndEvict()
   value.byteAt(130)
-  t.equal(value.longRead(128, 192), undefined)
+  t.same([value.isResident(128, 192), value.isResident(128, 193)], [true, false])
   const read = value.longRead(128, 193)
   t.equal(read?.cost.ownBytes, 0, 'the string has the same chunk')
   rows.flushAndEvict()
@@ -64,6 +63,20 @@ t.test('a short range that is in memory needs no such read', async t => {
   t.notOk(value.unload(), 'the read keeps the string loaded')
   read?.close()
   t.ok(value.unload())
+})
+
+t.test('after the string is dropped, a read keeps only the chunks that were not stored', async t => {
+  const rows = new MemoryRows()
+  const value = ChunkedString.of(rows, Buffer.alloc(1000, 'a'), CHUNK_BYTES)
+  rows.flushAndEvict()
+  value.bytes()
+  value.overwrite(0, Buffer.from('b'))
+  const read = value.longRead(0, 1000)
+  value.drop()
+  t.equal(read.cost.ownBytes, 1000)
+  read.renew()
+  t.equal(read.cost.ownBytes, CHUNK_BYTES)
+  t.equal((await readOf(read)).toString(), 'b'.padEnd(1000, 'a'))
 })
 
 t.test('a piece that is missing ends the read', async t => {
