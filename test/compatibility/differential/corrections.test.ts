@@ -136,6 +136,16 @@ t.test('Millrace gives them too, and replays them to the same data', async t => 
   t.equal(await client.text('CLIENT', 'KILL', 'MAXAGE', 1, 'SKIPME', 'no'), ':1\r\n', 'an old connection is closed')
 })
 
+t.test('a refused LSET or PFADD changes nothing', async t => {
+  const ctx = new FakeContext(commandTable().commands)
+  ctx.ask('RPUSH', 'l', 'a', 'b')
+  t.equal(ctx.ask('LSET', 'l', String(2 ** 32), 'x'), '-ERR index out of range\r\n')
+  // Its one run lacks the last quarter of the registers, where only `a` belongs.
+  ctx.ask('SET', 'h', `HYLL\x01${'\0'.repeat(11)}\x6f\xff`)
+  t.match(ctx.ask('PFADD', 'h', 'c', 'd', 'a'), /^-INVALIDOBJ/)
+  t.same([ctx.ask('LINDEX', 'l', '0'), ctx.ask('STRLEN', 'h')], ['$1\r\na\r\n', ':18\r\n'])
+})
+
 t.test('writes that are refused today still replay from an older journal', async t => {
   const ctx = new FakeContext(commandTable().commands)
   ctx.replaying = true

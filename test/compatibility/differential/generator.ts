@@ -87,6 +87,8 @@ export class Generator {
       const command = this.#draw(this.forRedis8 ? [...kinds, ...redis8Kinds] : kinds)
       // Redis 7.0 lets XSETID go below a deleted ID.
       if (!this.forRedis8 && /^XSETID$/i.test(String(command[0]))) continue
+      // Redis cuts the index of LSET to 32 bits.
+      if (/^LSET$/i.test(String(command[0])) && Math.abs(Number(String(command[2]))) >= 2 ** 31) continue
       if (this.forRedis8 || !isCorrected(command)) return command
     }
   }

@@ -75,6 +75,8 @@ export class Pair {
         view.follow(batch[i], reference[i])
         if (a !== b && !this.comparison.excuses?.(reference[i], ours[i]))
           return { at: from + i, command: batch[i], reference: a, ours: b }
+        // Redis keeps what the command had added before it met the corruption, so the data differs from here on.
+        if (/^PF(ADD|MERGE)$/i.test(String(batch[i][0])) && reference[i].includes('INVALIDOBJ')) return undefined
       }
       progress?.(from + batch.length)
     }
