@@ -190,7 +190,8 @@ await t.test('a fair group is read ahead of', async t => {
   const waitsOf = countWaits(t)
   t.same(await differing(times(39, () => read)), [])
   const { waits } = waitsOf()
-  t.ok(waits <= 12, `${waits} waits`)
+  // A new server waits ten times. The state that the random cases leave can add a few waits.
+  t.ok(waits <= 15, `${waits} waits`)
 })
 
 for (const [name, fill, pop] of [

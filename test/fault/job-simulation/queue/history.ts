@@ -91,7 +91,7 @@ export class History {
         check(8, moves !== undefined, `the model cannot explain the change of ${id}`, { life, seen, causes })
         for (const move of moves!) {
           if (move.name === 'repeat') this.#repeat(id, life.schedule!, before, repeats)
-          if (life.schedule && !move.life.schedule) this.#lastRuns.delete(id)
+          if (!life.schedule && move.life.schedule) this.#lastRuns.set(id, latestRun(id, before))
           this.#apply(id, life, move)
           life = move.life
         }
@@ -175,4 +175,10 @@ export class History {
     const cause = move.cause as Partial<Call | Run> | undefined
     cause?.tookEffect?.(id, move.life, before)
   }
+}
+
+/** A schedule that is set anew takes the latest run of its name that still has a record for its last run. */
+function latestRun(name: string, state: State): string {
+  const runs = [...state].flatMap(([id, { record }]) => (record && id.startsWith(`${name}@`) ? id : []))
+  return runs.sort().at(-1) ?? ''
 }
