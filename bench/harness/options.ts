@@ -4,7 +4,9 @@ import { InvalidArgumentError, Option } from 'commander'
 import { findProgram } from './programs.js'
 
 export function option<T>(flags: string, description: string, parse?: (text: string) => T, byDefault?: T): Option {
-  const declared = new Option(flags, description).default(byDefault)
+  const declared = new Option(flags, description)
+  // Commander sets the default of a negated option before it parses, and these options are added later.
+  declared.default(declared.negate ? true : byDefault)
   return parse === undefined ? declared : declared.argParser(parse)
 }
 

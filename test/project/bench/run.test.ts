@@ -85,3 +85,22 @@ t.test('a step that hangs is ended and its directory removed', SLOW, async t => 
   await t.rejects(runIsolated(program, [], { dir, dirVariable: 'BENCH_DIR', timeoutSeconds: 0.1 }), /no result after/)
   t.same(readdirSync(dir), ['hang.mjs'])
 })
+
+t.test('an option that turns something off leaves it on by default', SLOW, async t => {
+  const dir = tempDir(t)
+  const leave = String(2 ** 30)
+  const run = bench(
+    '--dir',
+    dir,
+    'beyond-ram',
+    '--gib',
+    '0.001',
+    '--seconds',
+    '0.1',
+    '--only',
+    'read',
+    '--leave',
+    leave,
+  )
+  t.match(run, { status: 0, stdout: new RegExp(`${leave} MiB of memory available`) })
+})
