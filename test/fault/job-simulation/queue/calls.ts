@@ -276,11 +276,18 @@ export class Call implements Request, Arguments {
         : states.map(state => answer!(state.get(this.id!) ?? UNUSED, this, state))
     if (guesses && this.#history.isObscuredBy([this.kind], this.id!, this.#madeStep))
       expected.push(afterEffect!(UNUSED, this))
+    if (this.kind === 'promote' && states.some(state => this.#mayHidePromotion(state.get(this.id!) ?? UNUSED)))
+      expected.push(true)
     check(9, includes(expected, value), `${this.kind} has a wrong answer`, {
       call: this,
       value,
       expected: expected.filter((one, i) => !includes(expected.slice(0, i), one)),
     })
+  }
+
+  /** The history shows no promotion of a retry that may have become due by itself during the call. */
+  #mayHidePromotion({ record, jitterMs = 0 }: Life): boolean {
+    return record?.due + jitterMs >= this.madeAt && record.due <= Date.now() + ROUNDING_MS
   }
 
   #changedInBulk(id: string, life: Life, before: Life): void {
@@ -300,9 +307,7 @@ export class Call implements Request, Arguments {
       ([id, life]) => wouldChange(life, this) && states.every(state => isDeepStrictEqual(state.get(id), life)),
     )
     const evidence = { call: this, count, changed: this.#changed, missed }
-    // The history shows no change if a retry was promoted in the millisecond before its time.
-    const wasAlmostDue = (id: string, { record }: Life) =>
-      !this.#changed.includes(id) && record?.due >= this.madeAt && record.due <= Date.now() + ROUNDING_MS
+    const wasAlmostDue = (id: string, life: Life) => !this.#changed.includes(id) && this.#mayHidePromotion(life)
     const unseen = new Set(states.flatMap(state => [...state].filter(one => wasAlmostDue(...one)).map(([id]) => id)))
     const surplus = (count as number) - this.#changed.length
     const isRight = surplus === 0 || (this.kind === 'promoteMany' && surplus > 0 && surplus <= unseen.size)
