@@ -102,6 +102,20 @@ t.test('commands in steps give the replies and the data of commands in one run',
   }
 })
 
+t.test('XAUTOCLAIM leaves what lies behind a last attempt to the next call, with and without steps', async t => {
+  for (const streamStepEntries of [2, 0]) {
+    const f = await filled(t, 9, { streamStepEntries })
+    await f.run('XCFGSET s GROUP g MAXDELIVER 3; XREADGROUP GROUP g ann STREAMS s >')
+    await f.run('XCLAIM s g ann 0 2 RETRYCOUNT 2; XCLAIM s g ann 0 7 RETRYCOUNT 3; XDEL s 8')
+    const [cursor, claimed, deleted] = (await f.run('XAUTOCLAIM s g bob 0 0')) as any[]
+    t.same([cursor, ids(claimed), deleted], ['2-0', [1], []])
+    t.same(ids(await f.run('XPENDING s g - + 99')), range(1, 9))
+    await f.run('XAUTOCLAIM s g bob 0 2')
+    t.same(((await f.run('XAUTOCLAIM s g bob 0 3')) as any[])[2], ['8-0'])
+    t.equal(await f.run('XLEN s:dead'), 1)
+  }
+})
+
 t.test('a read of new entries ends where another consumer has taken over', async t => {
   const f = await filled(t, 50)
   const [[, entries]] = await interrupted(

@@ -1,5 +1,6 @@
 // What a delivery policy changes about one XCLAIM, XAUTOCLAIM or history read.
 
+import { compareIds } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
 import { Allowance } from '../../../types/queue/scheduler/allowance.js'
@@ -13,7 +14,7 @@ import { PolicyOutcome } from './policy-outcome.js'
 
 export class PolicyClaim implements ClaimRules {
   endsReply = false
-  readonly #exhausted: Pending[] = []
+  #exhausted: Pending[] = []
   readonly #forced: StreamId[] = []
   /** The claims that count against the limits. */
   #charged: StreamId[] = []
@@ -72,10 +73,14 @@ export class PolicyClaim implements ClaimRules {
     const end = last < 0 ? admitted.length : Math.max(last, hasEarlier ? 0 : 1)
     this.#charged = this.#charged.slice(0, end)
     this.endsReply = last >= 0
+    const cut = admitted.at(end)?.row.id
+    // The next call deals with all that lies behind the cursor, however far this search has looked.
+    const isBefore = (id: StreamId): boolean => cut === undefined || compareIds(id, cut) < 0
+    this.#exhausted = this.#exhausted.filter(({ id }) => isBefore(id))
     return {
       claims: admitted.slice(0, end),
-      deletedIds: deletedIds.filter(id => !this.keepsDeleted(id, minIdleMs)),
-      next: admitted.at(end)?.row.id ?? next,
+      deletedIds: deletedIds.filter(id => isBefore(id) && !this.keepsDeleted(id, minIdleMs)),
+      next: cut ?? next,
       rowsLeft,
     }
   }
