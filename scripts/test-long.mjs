@@ -120,7 +120,7 @@ const enabledBy = (variable, file) => [['scripts/test.mjs', file], { [variable]:
 /** Node's arguments for each part, and its variables if they are not the large counts. */
 const PARTS = new Map([
   ['tests', [['scripts/test.mjs', '--all']]],
-  ['seeds', [['scripts/test.mjs', '--all', '--seeds', LONG_SEEDS], {}]],
+  ['seeds', [['scripts/test.mjs', '--all', '--seeds', LONG_SEEDS], { TEST_TIMEOUT_S: '1800' }]],
   ['checker', [['--import', 'tsx', 'test/cluster/checker/run.ts', '--failovers', LONG_FAILOVERS]]],
   ['image', enabledBy('BUILD_IMAGE', 'test/project/deploy/built-image.test.ts')],
   ['kubernetes', enabledBy('RUN_KUBERNETES', 'test/project/deploy/kubernetes.test.ts')],

@@ -36,18 +36,21 @@ t.test('the workload sends every command of the table, with a valid number of ar
 })
 
 t.test('a server that crashes again and again stays equal to one that never does', SLOW, async t => {
-  const { status, stdout, stderr } = simulate(['--crashes', String(CRASHES), '--seed', String(SEED)])
-  if (!t.equal(status, 0, 'no difference and no finding', { stderr })) return
-  t.comment(stdout)
-  const counts = JSON.parse(stdout) as Record<string, number>
   const phases = ['idle', 'encoding', 'encoded', 'committed']
   const overlaps = phases.flatMap(phase => [`request while ${phase}`, `crash while ${phase}`])
   const packing = ['cleaning while idle', 'cleaning while encoding', 'conversion']
   const steps = ['clock set forward', 'clock set back']
   const holes = ['holes while idle', 'holes while encoding', 'holes beside a reader', 'crash while returning space']
-  for (const event of holes) t.ok(counts[event] > 0, event)
-  for (const event of [...overlaps, ...packing, ...steps, 'checkpoint failure', 'eviction', 'unloading', 'cold read'])
-    t.ok(counts[event] > 0, event)
+  let unseen = [...holes, ...overlaps, ...packing, ...steps, 'checkpoint failure', 'eviction', 'unloading', 'cold read']
+  // A short run can miss a rare event, so further runs may follow.
+  for (let run = 0; run < 4 && unseen.length > 0; run++) {
+    const { status, stdout, stderr } = simulate(['--crashes', String(CRASHES), '--seed', String(SEED + run * CRASHES)])
+    if (!t.equal(status, 0, 'no difference and no finding', { stderr })) return
+    t.comment(stdout)
+    const counts = JSON.parse(stdout) as Record<string, number>
+    unseen = unseen.filter(event => !(counts[event] > 0))
+  }
+  t.same(unseen, [], 'every kind of event has happened')
 })
 
 t.test('the same holds with everything unloaded after every command', SLOW, async t => {
