@@ -192,7 +192,8 @@ t.test('the group that is furthest behind is found, even outside the index and b
   await run('XGROUP SETID old7 g $', `XGROUP CREATE old7 busy ${old}`, 'XREADGROUP GROUP busy c COUNT 1 STREAMS old7 >')
   await run(`XADD older ${old - 3_600_000} a 1`, 'XGROUP CREATE older g 0', 'XCFGSET older GROUP g PAUSE 9000000')
   const first = async (by?: 'lag' | 'age') => (await http.get('/api/groups', { count: 2, ...(by && { by }) })).groups[0]
-  t.has(await eventually(async () => (await first('lag')).lag > 1 && first('lag')), {
+  // A scan may have seen the stream between two of these commands, with a lag of 500.
+  t.has(await eventually(async () => (await first('lag')).lag === 499 && first('lag')), {
     stream: 'old7',
     group: 'busy',
     lag: 499,
