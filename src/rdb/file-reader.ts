@@ -24,8 +24,8 @@ export class FileReader extends RdbReader {
   readonly #sum = Buffer.alloc(CRC64_BYTES)
   protected override scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES)
 
-  constructor(fd: number, size: number) {
-    super(Buffer.alloc(0), LIMITS)
+  constructor(fd: number, size: number, nowMs: number) {
+    super(Buffer.alloc(0), { ...LIMITS, nowMs })
     this.#fd = fd
     this.#size = size
   }

@@ -25,6 +25,8 @@ export interface ReadLimits {
   readonly stringBytesMax: number
   /** All that is unpacked, bookkeeping included, is not more. */
   readonly unpackedBytesMax: number
+  /** Stands for the time of an entry whose ID is a counter or lies in the future. */
+  readonly nowMs?: number
 }
 
 /** The field names of a hash template; see hash-templates.ts. */

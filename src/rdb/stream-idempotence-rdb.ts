@@ -5,8 +5,10 @@
 // entries ever added with an ID, duplicates ever found
 //
 // Millrace keeps the digest of an ID, not the ID (idempotence.ts). A dump has the digest behind a prefix, by which
-// RESTORE recognizes it; to Redis it is an ID that nobody uses. An entry counts as added at the time in its ID.
+// RESTORE recognizes it; to Redis it is an ID that nobody uses. An entry counts as added at the time in its ID,
+// or now if that ID is a counter or lies in the future.
 
+import { TIMESTAMP_MIN_MS } from 'millrace-client/shared/clock'
 import { digestOfId } from '../types/stream/idempotence.js'
 import type { IdempotentEntry } from '../types/stream/idempotence-window.js'
 import { DIGEST_BYTES } from '../types/stream/producer.js'
@@ -81,7 +83,9 @@ function* readEntries(reader: RdbReader): Generator<IdempotentEntry> {
     if (word.length === 0) throw new PayloadError('an idempotent ID that is empty')
     const digest = digestOf(word)
     const id = reader.id()
-    yield { digest, id, addedMs: timeOf(id.msHi * TWO_32 + id.msLo) }
+    const idMs = timeOf(id.msHi * TWO_32 + id.msLo)
+    const { nowMs = idMs } = reader.limits
+    yield { digest, id, addedMs: idMs < TIMESTAMP_MIN_MS ? nowMs : Math.min(idMs, nowMs) }
   }
 }
 

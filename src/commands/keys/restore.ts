@@ -73,7 +73,7 @@ function expireAtMsOf(ttl: number | bigint, absolute: boolean, nowMs: number): n
 function restored(ctx: CommandContext, key: string, given: Buffer): { value: KeyValue; payload: Buffer } {
   if (!isIntact(given)) throw new ReplyError(NOT_INTACT)
   const stringBytesMax = ctx.settings.protoMaxBulkLen
-  const limits = { stringBytesMax, unpackedBytesMax: UNPACKED_RATIO * stringBytesMax }
+  const limits = { stringBytesMax, unpackedBytesMax: UNPACKED_RATIO * stringBytesMax, nowMs: ctx.nowMs }
   const packing = { integersMax: integersMax(ctx), listpack: listpackLimits(ctx), zset: zsetLimits(ctx) }
   try {
     const payload = journaledPayload(given, limits)

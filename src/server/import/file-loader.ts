@@ -103,7 +103,7 @@ export class FileLoader {
 
   /** Returns where commands begin. */
   *#loadRdb(file: SourceFile, options: LoadOptions): Generator<LoadStep, number, undefined> {
-    const reader = new FileReader(file.fd, file.size)
+    const reader = new FileReader(file.fd, file.size, this.#nowMs)
     const loader = new RdbLoader(reader, this.#target(options))
     this.#location = () => loader.location
     for (const _ of loader.steps()) yield this.#checked({ offset: reader.offset, ...reader.endStep() })

@@ -176,3 +176,15 @@ for (const product of PRODUCTS) {
     }
   })
 }
+
+t.test('a stream file keeps idempotent IDs whose entries have a counter or a future time', SLOW, async t => {
+  const [source, target] = [await startMillrace(t), await startMillrace(t)]
+  const retries = ['XADD s IDMP p counter * f v', 'XADD s IDMP q now * f v', 'XADD s IDMP p future * f v']
+  await source.client.lines(['XADD s 5-0 f v', 'XIDMPRECORD s p counter 5-0', retries[1]])
+  await source.client.lines([`XADD s ${U64_MAX}-0 f v`, retries[2], 'SAVE'])
+  const file = join(tempDir(t), 's')
+  await runTool(dumpStreamTool, source.dir, 's', file)
+  await runTool(loadStreamTool, file, `redis://127.0.0.1:${target.port}`)
+  t.same(await target.client.lines(retries), await source.client.lines(retries))
+  t.equal(await target.client.text('XLEN', 's'), ':4\r\n')
+})
