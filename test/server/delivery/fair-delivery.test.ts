@@ -296,6 +296,22 @@ t.test('dead letters are redriven to their tenant', async t => {
   t.same(await read(), [1, 4, 2, 3])
 })
 
+t.test('a letter is redriven right after a trim has removed its entry, which a rewind had made unread', async t => {
+  const rig = await groupRig(t, 'FAIRBY k DEADLETTER dead', 'aab')
+  const { call, read } = rig
+  await read()
+  await call('XNACK s g FATAL IDS 1 1-0')
+  await call('XACK s g 2-0 3-0')
+  await call('XGROUP SETID s g 0')
+  rig.pass(100)
+  t.equal(await call('XREDRIVE s g'), 0, 'its entry is waiting')
+  // No timer runs in between, so the index still has the entry.
+  const replies = await call.redis.multi().xtrim('s', 'MAXLEN', 1).call('XREDRIVE', 's', 'g').exec()
+  t.same(replies.at(-1), [null, 1])
+  rig.pass(100)
+  t.same((await read()).sort(), [1, 3])
+})
+
 t.test('the largest and the oldest among thousands of tenants', async t => {
   const rig = await groupRig(
     t,

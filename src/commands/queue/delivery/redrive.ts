@@ -2,7 +2,7 @@
 // entry, so the stream does not change, no other group sees them, and it does not matter what has been trimmed.
 
 import { ReplyError } from '../../../base/errors.js'
-import { formatId, ID_MAX, ID_MIN, nextId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
+import { compareIds, formatId, ID_MAX, ID_MIN, nextId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { deliveryOf } from '../../../types/queue/accessors.js'
 import { HOLD_NEW } from '../../../types/queue/scheduler/hold.js'
@@ -41,7 +41,8 @@ const STEP_BYTES = 256 << 10
 export function takesBack(group: StreamGroup | undefined, policy: GroupPolicy, { id, entry }: Original): boolean {
   if (group === undefined) return policy.filter === undefined || new Router(policy).accepts(sliceOfEntry(entry))
   const delivery = deliveryOf(group)
-  if (group.pending(id) !== undefined || delivery?.scheduler.backlog.has(id) === true) return false
+  const backlog = delivery?.scheduler.backlog
+  if (group.pending(id) !== undefined || (backlog?.has(id) && compareIds(id, backlog.floor) >= 0)) return false
   return delivery?.router.accepts(sliceOfEntry(entry)) !== false
 }
 
@@ -179,6 +180,8 @@ export function returnLetters(
 
 /** Makes the entries pending again, each with its own copy, and reopens their jobs. */
 export function returnToGroup(outcome: PolicyOutcome, originals: readonly (Original | Letter)[]): void {
+  // The index may still list an entry that was trimmed.
+  outcome.drop(originals.map(({ id }) => id).filter(id => outcome.delivery.scheduler.backlog.has(id)))
   reopenJobs(outcome.ctx, outcome.target, originals, () => {
     for (const { id, entry } of originals) {
       outcome.hold(id, 0, HOLD_NEW, outcome.delivery.routeFor(sliceOfEntry(entry), true))
