@@ -5,7 +5,7 @@ import { commandTable } from '../../../src/commands/all-commands.js'
 import { Flag } from '../../../src/commands/table/spec.js'
 import { SEED, Seeded } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
-import { simulate } from './simulate.js'
+import { simulate, simulateEvents } from './simulate.js'
 import { Workload } from './workload.js'
 
 const CRASHES = Number(process.env.SIMULATION_CRASHES ?? 40)
@@ -41,16 +41,8 @@ t.test('a server that crashes again and again stays equal to one that never does
   const packing = ['cleaning while idle', 'cleaning while encoding', 'conversion']
   const steps = ['clock set forward', 'clock set back']
   const holes = ['holes while idle', 'holes while encoding', 'holes beside a reader', 'crash while returning space']
-  let unseen = [...holes, ...overlaps, ...packing, ...steps, 'checkpoint failure', 'eviction', 'unloading', 'cold read']
-  // A short run can miss a rare event, so further runs may follow.
-  for (let run = 0; run < 4 && unseen.length > 0; run++) {
-    const { status, stdout, stderr } = simulate(['--crashes', String(CRASHES), '--seed', String(SEED + run * CRASHES)])
-    if (!t.equal(status, 0, 'no difference and no finding', { stderr })) return
-    t.comment(stdout)
-    const counts = JSON.parse(stdout) as Record<string, number>
-    unseen = unseen.filter(event => !(counts[event] > 0))
-  }
-  t.same(unseen, [], 'every kind of event has happened')
+  const others = ['checkpoint failure', 'eviction', 'unloading', 'cold read']
+  simulateEvents(t, [], CRASHES, [...holes, ...overlaps, ...packing, ...steps, ...others])
 })
 
 t.test('the same holds with everything unloaded after every command', SLOW, async t => {
@@ -62,18 +54,7 @@ t.test('the same holds with everything unloaded after every command', SLOW, asyn
 })
 
 t.test('the same holds with a bound at which most streams have chunks', SLOW, async t => {
-  const { status, stdout, stderr } = simulate([
-    '--prefix',
-    '--bound',
-    '1000',
-    '--crashes',
-    String(CRASHES),
-    '--seed',
-    String(SEED),
-  ])
-  if (!t.equal(status, 0, 'no difference and no finding', { stderr })) return
-  const counts = JSON.parse(stdout) as Record<string, number>
-  for (const event of ['chunks while idle', 'chunks while encoding']) t.ok(counts[event] > 0, event)
+  simulateEvents(t, ['--prefix', '--bound', '1000'], CRASHES, ['chunks while idle', 'chunks while encoding'])
 })
 
 // Seeds are tried in turn, from the first that showed the fault. Both faults are in pages.
