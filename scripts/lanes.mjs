@@ -1,18 +1,15 @@
 // Runs test files side by side so that no core is idle, and measures their CPU time.
 
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { availableParallelism, cpus } from 'node:os'
 
 const LANES = Number(process.env.TEST_JOBS ?? availableParallelism() + 1)
 /** For when the running files wait for servers and timers. They may all get busy again, so there are few. */
 const SPARE_LANES = process.env.TEST_JOBS === undefined ? 2 : 0
-/** While this file exists, other tests need the machine, so there is one lane besides the spare ones. */
-const YIELD_FILE = process.env.TEST_YIELD_FILE
 const POLL_MS = 500
 const IDLE_CORES_MIN = 0.4
 const TICKS_PER_SECOND = 100
 
-const fixedLanes = () => (YIELD_FILE !== undefined && existsSync(YIELD_FILE) ? 1 : LANES)
 const idleMs = () => cpus().reduce((sum, { times }) => sum + times.idle, 0)
 
 /** Starts the tasks in order, and resolves when all have ended. */
@@ -32,16 +29,15 @@ export function inLanes(tasks) {
     }
     const ended = () => {
       running--
-      fill(fixedLanes())
+      fill(LANES)
     }
     const timer = setInterval(() => {
       const idle = idleMs()
-      const lanes = fixedLanes()
       const hasIdleCore = idle - idleBefore > IDLE_CORES_MIN * POLL_MS
-      fill(hasIdleCore && running >= lanes ? Math.min(running + 1, lanes + SPARE_LANES) : lanes)
+      fill(hasIdleCore && running >= LANES ? Math.min(running + 1, LANES + SPARE_LANES) : LANES)
       idleBefore = idle
     }, POLL_MS)
-    fill(fixedLanes())
+    fill(LANES)
   })
 }
 

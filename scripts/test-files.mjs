@@ -6,6 +6,20 @@ import { dirname, join } from 'node:path'
 const RELATIVE_IMPORT = /(?:from |import ?\(?)'(\.[^']*)\.js'/g
 const SEED_IMPORT = /import \{[^}]*\b(SEED|seeded)\b[^}]*\} from '[^']*\/seeded\.js'/
 
+/** What only a release needs: the benchmark tool, the deployment files, the packages and the rolling upgrade. */
+export const RELEASE_TESTS = [
+  'test/project/bench/',
+  'test/project/deploy/',
+  'test/project/install/client-package.test.ts',
+  'test/project/install/routes.test.ts',
+  'test/project/install/runtimes.test.ts',
+  'test/compatibility/formats/rollback.test.ts',
+  'test/compatibility/formats/rolling-upgrade.test.ts',
+]
+
+/** @type {(file: string) => boolean} */
+export const isForRelease = file => RELEASE_TESTS.some(path => file.startsWith(path))
+
 /** Returns paths relative to `root`, as `folder` is. */
 export function testFiles(root, folder) {
   return readdirSync(join(root, folder), { recursive: true })

@@ -121,6 +121,8 @@ const enabledBy = (variable, file) => [['scripts/test.mjs', file], { [variable]:
 const PARTS = new Map([
   ['tests', [['scripts/test.mjs', '--all']]],
   ['seeds', [['scripts/test.mjs', '--all', '--seeds', LONG_SEEDS], { TEST_TIMEOUT_S: '1800' }]],
+  ['faults', [['--import', 'tsx', 'test/planted-faults/run.ts'], {}]],
+  ['release', [['scripts/test-release.mjs'], {}]],
   ['checker', [['--import', 'tsx', 'test/cluster/checker/run.ts', '--failovers', LONG_FAILOVERS]]],
   ['image', enabledBy('BUILD_IMAGE', 'test/project/deploy/built-image.test.ts')],
   ['kubernetes', enabledBy('RUN_KUBERNETES', 'test/project/deploy/kubernetes.test.ts')],

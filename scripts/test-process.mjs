@@ -28,6 +28,7 @@ const SHARED_PROGRAM = 'test/support/shared-process.ts'
  * @property {string[]} unrun the files that did not begin
  * @property {string} output what the process printed since its last file began
  * @property {number} cpuSeconds
+ * @property {[file: string, cpuSeconds: number][]} costs of the files that began, with the programs that they started
  */
 
 /**
@@ -88,5 +89,13 @@ export async function runProcess(files, settings) {
   if ((code !== 0 || !ok) && counts.failures.length === 0) {
     counts.failures.push(`${files[last]}${suffix} > ended with ${code ?? signal}`)
   }
-  return { counts, unrun: files.slice(last + 1), output: output.substring(headingAt(files[last])), cpuSeconds }
+  const earlier = Array.from(output.matchAll(/^# CPU seconds: (.+)$/gm), ([, seconds]) => Number(seconds))
+  const spent = [0, ...earlier.slice(0, last), cpuSeconds]
+  return {
+    counts,
+    unrun: files.slice(last + 1),
+    output: output.substring(headingAt(files[last])),
+    cpuSeconds,
+    costs: files.slice(0, last + 1).map((file, i) => [file, spent[i + 1] - spent[i]]),
+  }
 }

@@ -15,12 +15,21 @@ import { programTarget } from './install/program.mjs'
 import { exitOnInstallError } from './install/steps.mjs'
 import { OPTIONAL_TEST_TOOLS, requirePackages, TEST_TOOLS } from './install/system-packages.mjs'
 import { childCpuSeconds, inLanes } from './lanes.mjs'
-import { hasSlowCases, hasSlowSetup, isRandomized, needsOwnProcess, testFiles, usesRedis8 } from './test-files.mjs'
+import {
+  hasSlowCases,
+  hasSlowSetup,
+  isForRelease,
+  isRandomized,
+  needsOwnProcess,
+  testFiles,
+  usesRedis8,
+} from './test-files.mjs'
 import { processGroups, suiteOf } from './test-groups.mjs'
 import { runProcess } from './test-process.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const TIMEOUT_MS = Number(process.env.TEST_TIMEOUT_S ?? 300) * 1000
+const COSTLIEST_SHOWN = 10
 // .ci/run compares the records of its steps to find the cases that none of them ran.
 const RECORD_FILE = process.env.TEST_RECORD || join(root, '.tap/cases.json')
 /** Loading and warming the server's code is a large part of what the slow cases of these suites cost. */
@@ -71,7 +80,7 @@ function selectedFiles({ positionals }) {
       return path.endsWith('.ts') ? path : testFiles(root, path)
     })
   const isWanted = { quick: file => !hasSlowSetup(root, file), slow: file => hasSlowCases(root, file), all: () => true }
-  return [...new Set(files)].filter(isWanted[cases])
+  return [...new Set(files)].filter(file => isWanted[cases](file) && (cases === 'all' || !isForRelease(file)))
 }
 
 /** Every Nth file from the Kth on, so that N machines share a run. */
@@ -134,8 +143,9 @@ async function run({ files, suffix, variables }) {
   // Reading these takes longer than all the rest of Node's startup, and only the installs leave the machine.
   if (!files[0].startsWith('test/project/install/')) delete env.NODE_EXTRA_CA_CERTS
   const settings = { root, env, timeoutMs: TIMEOUT_MS, record, moduleOf, suffix }
-  const { counts, unrun, output, cpuSeconds } = await runProcess(files, settings)
+  const { counts, unrun, output, cpuSeconds, costs } = await runProcess(files, settings)
   results.push(counts)
+  for (const [file, seconds] of costs) cpuOfFiles.set(file, (cpuOfFiles.get(file) ?? 0) + seconds)
   const ran = files.length - unrun.length
   filesDone += ran
   const name = (ran === 1 ? files[0] : `${ran} files of ${suiteOf(files[0])}`) + suffix
@@ -150,6 +160,13 @@ function summary({ passed, failures, skips }) {
   return `${passed} passed, ${failures.length} failed, ${skips.length} skipped`
 }
 
+function costliestFiles() {
+  return [...cpuOfFiles]
+    .sort(([, a], [, b]) => b - a)
+    .slice(0, COSTLIEST_SHOWN)
+    .map(([file, seconds]) => `${seconds.toFixed(1).padStart(7)} s  ${file}`)
+}
+
 const asked = commandLine()
 const { cases, isFromSource } = modeOf(asked)
 const runs = plan(asked)
@@ -162,12 +179,15 @@ const moduleOf = isFromSource ? undefined : await compileTests(root, join(root, 
 const fileCount = runs.flatMap(({ files }) => files).length
 const record = emptyRecord()
 const results = []
+/** @type {Map<string, number>} */
+const cpuOfFiles = new Map()
 let filesDone = 0
 childCpuSeconds()
 await inLanes(runs.map(next => () => run(next)))
 const total = sumOfCounts(results)
 mkdirSync(dirname(RECORD_FILE), { recursive: true })
 writeFileSync(RECORD_FILE, JSON.stringify(record))
+if (cpuOfFiles.size > 1) console.log(`\ncostliest files, in CPU time:\n${costliestFiles().join('\n')}`)
 if (total.skips.length > 0) console.log(`\nskipped:\n  ${total.skips.join('\n  ')}`)
 if (total.failures.length > 0) console.log(`\nfailed:\n  ${total.failures.join('\n  ')}`)
 if (process.argv.length === 2) console.log('\nnpm test -- --slow runs the cases that are marked as slow.')

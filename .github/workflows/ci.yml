@@ -12,16 +12,13 @@ permissions:
 jobs:
   ci:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 45
     # As root on Debian 12, .ci/run installs what it needs. Some tests mount small file systems.
     container:
       image: node:26-bookworm
       options: --init --privileged
     steps:
       - uses: actions/checkout@v4
-        with:
-          # The upgrade step takes the last release from the history.
-          fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: mamba-org/setup-micromamba@v2
         with:

@@ -50,6 +50,8 @@ jobs:
           - seeds:2/4
           - seeds:3/4
           - seeds:4/4
+          - faults
+          - release
           - checker
           - ext4 xfs btrfs
           - conformance conformance-paged conformance-mixed conformance-spawn
@@ -67,6 +69,9 @@ jobs:
         shell: bash
     steps:
       - uses: actions/checkout@v4
+        with:
+          # The part `release` takes the last release from the history.
+          fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: mamba-org/setup-micromamba@v2
         with:

@@ -11,6 +11,25 @@ jobs:
   ci:
     uses: ./.github/workflows/ci.yml
 
+  release-tests:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      image: node:26-bookworm
+      options: --init --privileged
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The rolling upgrade takes the last release from the history.
+          fetch-depth: 0
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - run: npm install --no-audit --no-fund
+      - run: TMPDIR="$RUNNER_TEMP" npm run test:long -- release
+
   tarball:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
@@ -28,7 +47,7 @@ jobs:
 
   # Each architecture has a runner of its own, because Node can crash or hang under emulation.
   image:
-    needs: [ci, tarball]
+    needs: [ci, release-tests, tarball]
     strategy:
       matrix:
         include:
@@ -81,7 +100,7 @@ jobs:
           docker buildx imagetools create --tag "$image" "$image-amd64" "$image-arm64"
 
   publish:
-    needs: [ci, tarball]
+    needs: [ci, release-tests, tarball]
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:

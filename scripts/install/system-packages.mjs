@@ -41,6 +41,8 @@ export const CONFORMANCE_TOOLS = {
   tcl: () => spawnSync('tclsh', { input: 'exit\n' }).status === 0,
 }
 
+export const DEPLOYMENT_TOOLS = { logrotate: () => runs('logrotate') }
+
 export const IMAGE_TOOLS = {
   e2fsprogs: () => spawnSync('mkfs.ext4', ['-V']).status === 0,
   xfsprogs: () => spawnSync('mkfs.xfs', ['-V']).status === 0,

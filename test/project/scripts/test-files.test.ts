@@ -1,9 +1,10 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
+import { ROOT } from '../../support/sources.js'
 import { tempDir } from '../../support/temp-dir.js'
 
-const { hasSlowCases, hasSlowSetup, isRandomized, needsOwnProcess, testFiles, usesRedis8 } = await import(
+const { hasSlowCases, hasSlowSetup, isForRelease, isRandomized, needsOwnProcess, testFiles, usesRedis8 } = await import(
   new URL('../../../scripts/test-files.mjs', import.meta.url).href
 )
 
@@ -34,4 +35,15 @@ t.test('files are selected by what they import, however indirectly', async t => 
   t.same(those(hasSlowCases), ['test/a/direct.test.ts', 'test/a/indirect.test.ts'])
   t.same(those(needsOwnProcess), ['test/a/indirect.test.ts', 'test/b/dynamic.test.ts'])
   t.same(those(usesRedis8), ['test/a/indirect.test.ts', 'test/b/dynamic.test.ts'])
+})
+
+t.test('the stored formats, crashes, failovers and the manual are tested in CI, not only for a release', async t => {
+  const released = (folder: string) => testFiles(ROOT, folder).filter(isForRelease)
+  for (const folder of ['test/fault', 'test/cluster', 'test/project/docs', 'test/project/examples']) {
+    t.same(released(folder), [], folder)
+  }
+  t.same(released('test/compatibility'), [
+    'test/compatibility/formats/rollback.test.ts',
+    'test/compatibility/formats/rolling-upgrade.test.ts',
+  ])
 })

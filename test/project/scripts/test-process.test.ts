@@ -42,7 +42,15 @@ t.test('the slow run takes every case of a file with a slow setup, and that file
 })
 
 t.test('files that share a process keep their names, and each is torn down before the next', async t => {
-  const { counts, record, unrun, output } = await run([MARKED, FAILING], { TEST_CASES: 'quick' })
+  const { counts, record, unrun, output, costs } = await run([MARKED, FAILING], { TEST_CASES: 'quick' })
+  t.same(
+    costs.map(([file]) => file),
+    [MARKED, FAILING],
+  )
+  t.ok(
+    costs.every(([, seconds]) => Number.isFinite(seconds)),
+    'each file has its own cost',
+  )
   t.same([counts, unrun], [{ passed: 2, failures: [], skips: [] }, []])
   t.same(record.passed, [`${MARKED} > quick`, `${FAILING} > case`])
   t.notMatch(output, 'torn down')
