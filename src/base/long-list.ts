@@ -5,7 +5,7 @@
 // Invariants: (1) every segment but the last is full, and none is empty; (2) segment i holds the items
 // [i * SEGMENT_ITEMS, (i + 1) * SEGMENT_ITEMS).
 
-/** Short ones also keep V8's queue for marking short (docs/internals/execution.md#tasks). */
+/** Short ones also keep V8's queue for marking short (docs/internals/execution.md#long-work). */
 const SEGMENT_BITS = 10
 export const SEGMENT_ITEMS = 1 << SEGMENT_BITS
 const SEGMENT_MASK = SEGMENT_ITEMS - 1

@@ -1,5 +1,5 @@
 // The main thread's scheduler. Work that does not fit into one event-loop iteration is a task, which runs in time
-// slices between the commands. See docs/internals/execution.md#tasks.
+// slices between the commands. See docs/internals/execution.md#long-work.
 //
 // Invariants: (1) a task runs at most once in an iteration, after the sockets were polled; (2) tasks take turns in the
 // order in which they became ready; (3) no further task begins once background tasks have had ITERATION_US in an

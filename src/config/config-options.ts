@@ -244,7 +244,7 @@ const dataTypes = {
   'stream-step-entries': option(
     count(),
     0,
-    'A stream command over more entries works in steps. With 0, only a command that would not fit in memory does.',
+    'A history read, trim or deletion over more entries works in steps. 0 stands for 16384.',
   ),
   'stream-group-ages': option(
     yesNo(),

@@ -19,6 +19,7 @@ import { ExecContext } from './context.js'
 import { ColdReads } from './scheduler/cold-reads.js'
 import { ColdWakeups } from './scheduler/cold-wakeups.js'
 import { preloadDeclared, requestRecords } from './scheduler/declared-keys.js'
+import { StepDriver } from './scheduler/step-driver.js'
 import { CommandClock } from './command-clock.js'
 import { Failures } from './failures.js'
 import { keyspaceNotifier } from './clients/keyspace-events.js'
@@ -39,7 +40,7 @@ import type { Notifier } from './clients/keyspace-events.js'
 import type { Executor } from './executor.js'
 import type { NodeLimitsJournal } from './node-limits-journal.js'
 
-/** Stands for a command that has ended a step, and runs again as after a yield. */
+/** Stands for a command that has paused after a step. */
 const NEXT_STEP = new PageMiss([])
 
 export class CommandRunner {
@@ -60,6 +61,7 @@ export class CommandRunner {
   readonly removals = new Removals(this)
   readonly failures: Failures
   readonly cold = new ColdReads(this)
+  readonly steps = new StepDriver(this)
   readonly wakeups = new ColdWakeups(this)
   keyspace!: Keyspace
   sink!: EffectSink
@@ -156,7 +158,7 @@ export class CommandRunner {
     this.running = true
     keyspace.lookups.begin()
     if (retried === undefined ? session.replyMode === 'on' : this.cold.mayRetry(session))
-      attempt.arm(retried?.hasMissed === true ? retried.retry : undefined, retried?.kept, command.mayScan)
+      attempt.arm(retried?.hasMissed === true ? retried.retry : undefined, command.mayScan)
     const reads = attempt.reads.count
     const startUs = this.clock.lastUs
     const us = this.#call(command, session, request)
@@ -241,10 +243,10 @@ export class CommandRunner {
         context.settle(true)
       }
     }
-    this.keyspace.rows.buffers.close(miss === undefined || context.continues ? CommandEnd.Done : CommandEnd.Suspended)
+    this.keyspace.rows.buffers.close(miss === undefined || miss === NEXT_STEP ? CommandEnd.Done : CommandEnd.Suspended)
     if (miss !== undefined) {
       if (session.isScript) session.reply.truncate(position)
-      else if (context.continues) this.cold.continues(session, command, request)
+      else if (miss === NEXT_STEP) this.cold.pause(session, command, request)
       else this.cold.missed(session, command, request, miss, position)
       return miss
     }
@@ -273,13 +275,18 @@ export class CommandRunner {
     if (keyspace.hasQuarantined) refuseQuarantined(keyspace, command, request, context.db.index)
     if ((command.flags & Flag.Write) !== 0) context.reserveRequest()
     if (command.isData) buffers.open((command.flags & Flag.ReadOnly) !== 0)
-    command.perform(context, request)
+    let isPaused = false
+    if (session.longCommand !== undefined && this.steps.mayResume(session)) isPaused = this.steps.resume(session)
+    else {
+      const steps = command.perform(context, request)
+      if (steps !== undefined) isPaused = this.steps.begin(session, steps)
+    }
     const miss = attempt.suspension && attempt.takeSuspension()
     if (miss === undefined) {
       if (command.indexCopies > 0) context.output.countIndexCopies(command, request)
       context.settle(false)
     }
-    return context.continues ? NEXT_STEP : miss
+    return isPaused ? NEXT_STEP : miss
   }
 
   /** Runs work that no command asked for, such as the expire cycle; what it changes by side effects is one record. */

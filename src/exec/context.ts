@@ -23,6 +23,7 @@ import type { EffectArgument, EffectSink } from '../storage/wal/effects.js'
 import type { Database, Keyspace } from '../keyspace/keyspace.js'
 import { OutputAdmission } from './output-admission.js'
 import type { ClientSession } from './clients/session.js'
+import { reserveMemory } from './scheduler/step-driver.js'
 import { argumentsOf, journaledForm } from './staged-arguments.js'
 import type { CommandRunner } from './command-runner.js'
 
@@ -41,8 +42,6 @@ export class ExecContext implements CommandContext {
   live = false
   isTopLevel = false
   isWoken = false
-  /** The running command has called continueWith(). */
-  continues = false
   /** Counts the error replies inside scripts and transactions that did not fail themselves. */
   caughtErrors = 0
   readonly output: OutputAdmission
@@ -56,6 +55,7 @@ export class ExecContext implements CommandContext {
   /** How deeply the running command is nested: 1 inside EXEC. */
   #depth = 0
   #commandDirty = 0
+  #hasChangedSession = false
   #explicitEffects = 0
   /** Journal space promised to the running command, which side effects must leave to it. */
   #reservedBytes = 0
@@ -82,7 +82,7 @@ export class ExecContext implements CommandContext {
   /** Before a command. `this.request` and the like are set by the caller. */
   begin(): void {
     if (this.#members.length > 0) this.#members.length = 0
-    this.continues = false
+    this.#hasChangedSession = false
     this.#commandDirty = 0
     this.#explicitEffects = 0
     if (this.output.isUsed) this.output.begin()
@@ -185,6 +185,15 @@ export class ExecContext implements CommandContext {
 
   changed(count = 1): void {
     this.#commandDirty += count
+  }
+
+  changedSession(): void {
+    this.#hasChangedSession = true
+  }
+
+  /** Whether the running command, or its running step, has changed something. */
+  get hasChanged(): boolean {
+    return this.#commandDirty > 0 || this.#hasChangedSession
   }
 
   effect(...args: (EffectArgument | LargeArgument)[]): void {
@@ -330,23 +339,12 @@ export class ExecContext implements CommandContext {
     this.#parts.waits.request(wait)
   }
 
-  get mayContinue(): boolean {
-    return this.isTopLevel && this.session.replyMode === 'on'
-  }
-
-  get progress(): unknown {
-    return this.isTopLevel ? this.session.progress : undefined
-  }
-
-  continueWith(progress: object, hasChanged = true): void {
-    assert(this.mayContinue, 'only a command that may continue does')
-    this.session.progress = progress
-    this.session.hasStepChanges = hasChanged
-    this.continues = true
+  reserveMemory(bytes: number): void {
+    reserveMemory(this, bytes)
   }
 
   get mayStream(): boolean {
-    return this.mayContinue
+    return this.isTopLevel && this.session.replyMode === 'on'
   }
 
   stream(rest: LongReply): void {

@@ -1,7 +1,6 @@
 // Dispatches client requests: looks the command up, then refuses, postpones or queues it, or hands it to the command
 // runner. Owns the state that clients share. Replies leave at the end of the event-loop iteration (tick.ts).
 
-import { cutOffText } from '../commands/stream/steps.js'
 import type { Server } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
 import type { CommandTable, CommandEntry } from '../commands/table/table.js'
@@ -126,7 +125,7 @@ export class Executor {
     if (session.replyMode === 'on') this.#admit(session, request)
     else this.#admitQuietly(session, request)
     const isPlain = session.plainInRun === tick.stableRun && session.wait === undefined
-    if (isPlain && session.progress === undefined) session.endReply()
+    if (isPlain && session.longCommand === undefined) session.endReply()
     else this.#leave(session, request)
     const { position } = session.reply
     if (position > OUTPUT_CHECK_BYTES || session.keeper !== undefined || session.wait?.kind === 'output') {
@@ -141,7 +140,7 @@ export class Executor {
     if (!tick.begun) this.runner.beginTick()
     if (this.#untilBudgetCheck <= 0 && session.retried === undefined) this.#checkBudget()
     // One step of a long command changes as much as thousands of short commands.
-    else if (session.progress !== undefined && session.retried?.hasMissed !== true) this.#checkBudget()
+    else if (session.longCommand !== undefined && session.retried?.hasMissed !== true) this.#checkBudget()
     const countsMemory = this.#clientMemory.active
     if (countsMemory && this.#clientMemory.over) this.#clientMemory.enforce()
     if (session.closing) return false
@@ -155,7 +154,7 @@ export class Executor {
   #leave(session: ClientSession, request: Request): void {
     const kind = session.wait?.kind
     if (kind === 'records') this.lookAhead(session)
-    else if (kind !== 'admission') session.progress = undefined
+    if (session.closed || (kind !== 'records' && kind !== 'admission')) this.runner.steps.end(session)
     // CLIENT REPLY SKIP silences the command after it, not itself.
     if (session.replyMode === 'skip-next') session.replyMode = 'skip'
     session.endReply()
@@ -190,7 +189,7 @@ export class Executor {
     const position = session.reply.position
     const before = session.replyMode
     this.#admit(session, request)
-    if (session.waitsFor('admission')) return
+    if (session.waitsFor('admission') || session.waitsFor('records')) return
     // CLIENT REPLY ON is itself answered, even when the command before it was SKIP.
     const silenced = before === 'skip' && session.replyMode !== 'on'
     if (silenced || session.replyMode === 'off') session.reply.truncate(position)
@@ -265,7 +264,7 @@ export class Executor {
       session.reply.error(`EXECABORT Transaction discarded because of: ${text.replace(/^ERR /, '')}`)
       return
     }
-    session.reply.error(session.isHalfDone ? cutOffText(text) : text)
+    session.reply.error(session.longCommand?.errorText(text) ?? text)
   }
 
   /** Back to the state of a new connection. */
@@ -298,6 +297,7 @@ export class Executor {
   closed(session: ClientSession): void {
     this.tick.noteActivity()
     this.stopWaiting(session)
+    if (!session.isWritingReply) this.runner.steps.end(session)
     this.reset(session)
     this.#clientMemory.forget(session)
     this.noteUnsent(session)

@@ -3,7 +3,6 @@
 
 import { isAllocationFailure } from '../base/allocation.js'
 import { CorruptionError, ReplyError, replyErrors, StoreError } from '../base/errors.js'
-import { cutOffText } from '../commands/stream/steps.js'
 import type { Request } from '../resp/request.js'
 import type { ExecutorParts } from './executor-parts.js'
 import type { ClientSession } from './clients/session.js'
@@ -24,8 +23,7 @@ export class Failures {
     const text = this.#textOf(error, doing, request)
     if (text === undefined) return this.stop(error, doing)
     session.reply.truncate(position)
-    const isCutOff = session.isHalfDone && !onlyReads(this.#parts.table, doing) && !(error instanceof CorruptionError)
-    session.reply.error(isCutOff ? cutOffText(text) : text)
+    session.reply.error(error instanceof CorruptionError ? text : (session.longCommand?.errorText(text) ?? text))
   }
 
   /** Nothing more is executed, and the server ends. */

@@ -3,11 +3,12 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Clock } from 'millrace-client/shared/clock'
-import { advance, nextSlice } from '../base/task.js'
+import { BackgroundRun } from '../storage/cache/step-run.js'
+import { nextSlice } from '../base/task.js'
 import { BackgroundReads } from '../keyspace/background-reads.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import { ValuePurge } from '../keyspace/value-purge.js'
-import type { Steps } from '../storage/cache/retry.js'
+import type { Steps } from '../base/steps.js'
 import type { Store } from '../storage/store.js'
 
 export interface PurgeHost {
@@ -93,20 +94,19 @@ export class Purge {
     let wake: (() => void) | undefined
     // A store that is closed drops the fetches in flight.
     using _timer = setInterval(() => store.closed && wake?.(), CLOSED_POLL_MS)
-    using _steps = steps
+    using run = new BackgroundRun(steps, store.attempt)
     for (;;) {
       const isOver = await nextSlice(clock, SLICE_US)
       this.throwIfEnded()
       const before = store.dirtyBytes - this.#dirtyBytes
       const isFull = (): boolean => isOver() || store.dirtyBytes - before > dirtyBytesMax()
-      let slice: Promise<ReturnType<typeof steps.next>> | undefined
+      let slice: Promise<ReturnType<typeof run.runSlice>> | undefined
       // An error that left the slice would stop the server.
-      this.#host.background(() => void (slice = Promise.try(() => advance(steps, isFull))))
+      this.#host.background(() => void (slice = Promise.try(() => run.runSlice(isFull))))
       if (slice === undefined) throw new Error('the server is stopping')
       this.#dirtyBytes = store.dirtyBytes - before
-      const step = await slice
-      if (step.done === true) return
-      const rows = step.value
+      const rows = await slice
+      if (run.isDone) return
       if (rows !== undefined) await new Promise<void>(resolve => void store.fetch(rows).then((wake = resolve)))
       if (this.#dirtyBytes > dirtyBytesMax() || store.congested) await this.checkpoint()
     }

@@ -7,7 +7,7 @@ import { blockKey } from '../storage/packed/block-format.js'
 import type { KeyListReader } from '../storage/packed/block-format.js'
 import type { PackedStore } from '../storage/packed/packed-store.js'
 import { StoredBlock } from '../storage/packed/stored-blocks.js'
-import type { RowRef } from '../storage/cache/page-misses.js'
+import type { Steps } from '../base/steps.js'
 import { Table } from '../storage/row.js'
 import { hashBytes } from './key-hash.js'
 import { Mark, NO_RECORD } from './key-records.js'
@@ -67,7 +67,7 @@ export class BlockCleaner {
    * Each step runs between commands, and may give the rows to fetch before the next. False if it has stopped early,
    * because the records that it moved take `bytesMax` in memory.
    */
-  *clean(blocks: readonly SparseBlock[], bytesMax: number): Generator<RowRef[] | undefined, boolean, undefined> {
+  *clean(blocks: readonly SparseBlock[], bytesMax: number): Steps<boolean> {
     let movedBytes = 0
     for (let at = 0; at < blocks.length; at += BLOCKS_PER_FETCH) {
       const some = blocks.slice(at, at + BLOCKS_PER_FETCH)

@@ -1,6 +1,6 @@
 // Tells the extension of streams what happens to their keys.
 
-import type { Steps } from '../storage/cache/retry.js'
+import type { Steps } from '../base/steps.js'
 import type { StreamValue } from '../types/stream/stream-value.js'
 import type { Database } from './database.js'
 import type { KeyEntry } from './key-entry.js'

@@ -4,8 +4,8 @@
 
 import type { Clock } from 'millrace-client/shared/clock'
 import { unlessCorrupt } from '../base/errors.js'
-import { attempted } from '../storage/cache/retry.js'
-import type { Steps } from '../storage/cache/retry.js'
+import { step } from '../base/steps.js'
+import type { Steps } from '../base/steps.js'
 import type { Database, Keyspace } from './keyspace.js'
 
 const KEYS_PER_STEP = 64
@@ -46,7 +46,7 @@ export function* packDrainedStreams(keyspace: Keyspace, clock: Clock): Steps<voi
 
 /** False if the value is in use. */
 function packKey(keyspace: Keyspace, db: Database, name: string): Steps<boolean> {
-  return attempted(keyspace.rows.attempt, () => {
+  return step(() => {
     keyspace.releaseCursors()
     return unlessCorrupt(() => db.pack(name), true)
   })

@@ -4,8 +4,8 @@
 // Invariant: every value that exists from the first step to the last is visited, under whichever key, and so is each
 // copy that is made of one meanwhile.
 
-import { attempted } from '../storage/cache/retry.js'
-import type { Steps } from '../storage/cache/retry.js'
+import { step } from '../base/steps.js'
+import type { Steps } from '../base/steps.js'
 import type { StoreObject } from '../storage/row.js'
 import { typeByCode } from '../types/types.js'
 import type { Generation } from './generation.js'
@@ -59,7 +59,7 @@ export class ValuePurge {
   }
 
   *#scan(generation: Generation): Steps {
-    const { attempt, misses } = generation.rows
+    const { misses } = generation.rows
     for (let cursor = 0; generation.directory.size > 0 && this.#isLive(generation);) {
       const refs: RecordRef[] = []
       cursor = generation.directory.scan(cursor, KEYS_PER_STEP, refs)
@@ -69,7 +69,7 @@ export class ValuePurge {
       const cold = wanted.filter(ref => !records.has(ref, Mark.Open) && !records.has(ref, Mark.Resident))
       const closed = cold.map(ref => records.name(ref))
       const names = wanted.map(ref => records.name(ref))
-      yield* attempted(attempt, () => misses.gather(closed.length, i => void this.#find(generation, closed[i])?.value))
+      yield* step(() => misses.gather(closed.length, i => void this.#find(generation, closed[i])?.value))
       for (const name of names) yield* this.#purge(generation, name)
       // They would displace the working set.
       for (const name of closed) {
@@ -87,14 +87,14 @@ export class ValuePurge {
   }
 
   *#purge(generation: Generation, name: string, purged?: WeakSet<StoreObject>): Steps {
-    const { steps, object } = yield* attempted(generation.rows.attempt, () => {
+    const { steps, object } = yield* step(() => {
       const value = this.#find(generation, name)?.value
       return { steps: value?.purge?.(this.#withNames), object: value?.object }
     })
     if (steps === undefined || object === undefined || purged?.has(object) === true) return
     object.pin()
     try {
-      for (let step; object.droppedEpoch === 0 && (step = steps.next()).done !== true;) yield step.value
+      yield* untilDropped(object, steps)
       purged?.add(object)
     } finally {
       object.unpin()
@@ -108,5 +108,13 @@ export class ValuePurge {
   #isLive(generation: Generation): boolean {
     if (this.#db?.generation !== generation) this.#db = this.#keyspace.databaseOf(generation.number)
     return this.#db !== undefined
+  }
+}
+
+/** Gives up the purge of a value that has been dropped during a pause. */
+function* untilDropped(object: StoreObject, steps: Steps): Steps {
+  for (let result: unknown, next; object.droppedEpoch === 0 && (next = steps.next(result)).done !== true;) {
+    const pause = next.value
+    result = yield typeof pause === 'function' ? () => (object.droppedEpoch === 0 ? pause() : undefined) : pause
   }
 }

@@ -1,10 +1,12 @@
 // Runs the background work on packed records in short slices: the cleaner, and the conversion of small values that
 // have rows of their own. Neither is journaled, and neither changes what a client sees.
 
-import { advance, Task } from '../base/task.js'
+import type { Steps } from '../base/steps.js'
+import { Task } from '../base/task.js'
 import type { IsOver } from '../base/task.js'
 import { packDrainedStreams, packSmallValues } from '../keyspace/value-packer.js'
 import type { RowRef } from '../storage/cache/page-misses.js'
+import { BackgroundRun } from '../storage/cache/step-run.js'
 import type { Store } from '../storage/store.js'
 import { CleanerPacing } from './cleaner-pacing.js'
 import type { DataHost } from './data-host.js'
@@ -14,9 +16,6 @@ export interface PackingHost extends DataHost {
   pinnedBytesMax(): number
   mayRun(): boolean
 }
-
-/** Yields between short steps, with the rows to fetch before the next one. */
-type Steps = Generator<readonly RowRef[] | undefined, void, undefined>
 
 const IDLE_MS = 100
 const SLICE_US = 1000
@@ -30,8 +29,8 @@ export class PackingCycle {
   readonly #host: PackingHost
   readonly #pacing = new CleanerPacing()
   #store: Store | undefined
-  #cleaner: Steps | undefined
-  #packer: Steps | undefined
+  #cleaner: BackgroundRun | undefined
+  #packer: BackgroundRun | undefined
   #hasPacked = false
   #isFetching = false
   /** What moved in a round counts only after a checkpoint, so the next round waits for one. */
@@ -69,8 +68,8 @@ export class PackingCycle {
     const steps = this.#host.mayRun() ? this.#dueSteps() : undefined
     if (steps === undefined) return this.#store?.waitsForCleaner === true ? 1 : IDLE_MS
     const pauseMs = steps === this.#cleaner ? CLEANER_PAUSE_MS : PACKER_PAUSE_MS
-    let rows = undefined as readonly RowRef[] | undefined | void
-    this.#host.background(() => (rows = advance(steps, isOver).value))
+    let rows = undefined as readonly RowRef[] | undefined
+    this.#host.background(() => (rows = steps.runSlice(isOver)))
     if (rows === undefined) return pauseMs
     // A read that fails here fails again in the next step, which deals with it.
     const resume = (): void => {
@@ -82,12 +81,13 @@ export class PackingCycle {
     return undefined
   }
 
-  #dueSteps(): Steps | undefined {
+  #dueSteps(): BackgroundRun | undefined {
     const store = this.#host.store()
     if (store !== this.#store) this.#adopt(store)
     if (store.waitsForCleaner && this.#cleaner === undefined && !store.checkpoints.running) this.#keepGoing(store)
     if (store.closed || !store.checkpoints.lastOk) return undefined
-    if (store.cleanedCheckpoints !== this.#cleanedAt) this.#cleaner ??= this.#clean(store)
+    if (store.cleanedCheckpoints !== this.#cleanedAt)
+      this.#cleaner ??= new BackgroundRun(this.#clean(store), store.attempt)
     if (this.#cleaner !== undefined) return this.#cleaner
     const { table, bound } = store.packed
     const bytesMax = bound.bytes
@@ -98,7 +98,7 @@ export class PackingCycle {
       this.#packer !== undefined ||
       this.#host.keyspace().drained.firstDue(this.#host.clock.nowMs()) !== undefined
     if (bytesMax === 0 || !hasWork || store.congested || store.disk.refusal('growth', 0) !== undefined) return undefined
-    return (this.#packer ??= converts ? this.#pack(store) : this.#packDrained())
+    return (this.#packer ??= new BackgroundRun(converts ? this.#pack(store) : this.#packDrained(), store.attempt))
   }
 
   #adopt(store: Store): void {

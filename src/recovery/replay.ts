@@ -18,6 +18,7 @@ import { NO_TRANSPORT } from '../exec/clients/no-transport.js'
 import { ClientSession } from '../exec/clients/session.js'
 import { SinkReply } from './sink-reply.js'
 import { StagedArguments } from '../exec/staged-arguments.js'
+import { runToEnd } from '../storage/cache/step-run.js'
 import type { JournalRecord } from '../storage/wal/journal-record.js'
 
 /** Without a version it is of the current one. */
@@ -113,7 +114,8 @@ export class Replay {
     this.#reply.clear()
     context.begin()
     try {
-      command.perform(context, request)
+      const steps = command.perform(context, request)
+      if (steps !== undefined) runToEnd(steps, this.#keyspace.rows.attempt)
     } catch (error) {
       if (error instanceof CorruptionError && command.spec.keys.length > 0) {
         const why = `Journal record ${sequence} (${command.name}) needs damaged data: ${error.message}`

@@ -15,6 +15,7 @@ import type { ExecContext } from '../exec/context.js'
 import { fenceIfTorn, refuseQuarantined } from '../exec/quarantine.js'
 import { SinkReply } from '../recovery/sink-reply.js'
 import type { Request } from '../resp/request.js'
+import { runToEnd } from '../storage/cache/step-run.js'
 import type { Epoch } from '../storage/wal/history.js'
 import { settingsEffect } from './apply-state.js'
 import type { ReplicationParts } from './parts.js'
@@ -216,7 +217,8 @@ export class Applier {
     this.#reply.clear()
     context.begin()
     try {
-      command.perform(context, request)
+      const steps = command.perform(context, request)
+      if (steps !== undefined) runToEnd(steps, keyspace.rows.attempt)
     } catch (error) {
       fenceIfTorn(keyspace, error, command, request, database)
       throw error

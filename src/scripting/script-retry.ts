@@ -50,10 +50,9 @@ export class ScriptRetry {
   call(command: CommandEntry, session: ClientSession, request: Request): boolean | undefined {
     const runner = this.#runner
     const { lookups, rows } = runner.keyspace
-    const { attempt, misses } = rows
+    const { misses } = rows
     if (misses.armed && this.#calls < COMMANDS_MAX && (command.isData || HARMLESS.has(command.name))) {
       lookups.beginCall()
-      attempt.kept = undefined
       const outcome = runner.callUntimed(command, session, request)
       if (!(outcome instanceof PageMiss)) {
         // A failed command is already counted in the statistics, so the run must not be repeated.

@@ -27,13 +27,11 @@ import { followConfig } from './live-config.js'
 import { LoopDelay } from '../metrics/loop-delay.js'
 import { MemoryControl } from './memory-control.js'
 import { OutputLimits } from '../exec/clients/output-limits.js'
-import { replyLater } from '../exec/scheduler/later-replies.js'
 import { ScriptHost } from '../scripting/script-host.js'
 import type { ClientSession } from '../exec/clients/session.js'
 import { SessionRegistry } from '../exec/clients/session-registry.js'
 import { SlowlogList } from '../metrics/slowlog.js'
 import { ServerStats } from '../metrics/stats.js'
-import type { Reply } from '../resp/reply.js'
 import type { StallAlarm } from '../native/stall-alarm.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import { ReplicationManager } from '../replication/manager.js'
@@ -266,10 +264,6 @@ export class MillraceServer implements Server {
 
   unpause(): void {
     this.executor.pause.end()
-  }
-
-  later(session: ClientSession, work: Promise<unknown>, done: (reply: Reply) => void): void {
-    replyLater(this.executor.runner, session, work, done)
   }
 
   sleepSync(seconds: number): void {

@@ -9,7 +9,7 @@
 import { assert } from '../base/assert.js'
 import { CorruptionError, unlessCorrupt } from '../base/errors.js'
 import type { Inspection } from '../storage/btree/inspection.js'
-import type { Steps } from '../storage/cache/retry.js'
+import type { Steps } from '../base/steps.js'
 import type { PackedRecord } from '../storage/packed/packed-record.js'
 import { idKey, Row, StoreObject, Table } from '../storage/row.js'
 import type { Evictable, Rows } from '../storage/rows.js'

@@ -1,7 +1,7 @@
 // What every value of a key has in common.
 
 import type { Inspection } from '../storage/btree/inspection.js'
-import type { Steps } from '../storage/cache/retry.js'
+import type { Steps } from '../base/steps.js'
 import { PackedBound } from '../storage/packed/packed-bound.js'
 import type { PackedRecord } from '../storage/packed/packed-record.js'
 import type { Rows } from '../storage/rows.js'

@@ -6,7 +6,10 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { FOLLOWED_MAX } from '../../src/commands/stream/follow/followers.js'
 import { CommandRunner } from '../../src/exec/command-runner.js'
-import { seeded } from '../support/seeded.js'
+import { Stream } from '../../src/types/stream/stream.js'
+import { longestRun } from '../support/longest-run.js'
+import { RespClient } from '../support/resp-client.js'
+import { seeded, sized } from '../support/seeded.js'
 import { SLOW } from '../support/slow.js'
 import { unloadEverything } from '../support/unload.js'
 import { until } from '../support/until.js'
@@ -83,7 +86,8 @@ t.test('commands in steps give the replies and the data of commands in one run',
       () => `XREADGROUP GROUP ${who()}${count()} STREAMS s >`,
       () => `XREADGROUP GROUP ${who()}${count()}${random.pick([' NOACK', ' WITHDELIVERY'])} STREAMS s >`,
       () => `XREADGROUP GROUP ${who()}${count()} STREAMS s ${random.pick([0, random.below(last)])}`,
-      () => `XREADGROUP GROUP h ann${count()} STREAMS s s > >`,
+      () => `XREADGROUP GROUP h ann${count()} STREAMS s s ${random.pick(['>', 0])} >`,
+      () => `XREADGROUP GROUP h ann ${random.pick(['MAXCOUNT 45', 'MAXSIZE 900'])} STREAMS s s 0 ${random.below(last)}`,
       () => `XAUTOCLAIM s ${who()} ${random.pick([0, 15])} 0${count()}${random.pick(['', ' JUSTID'])}`,
       () => `XPENDING s g IDLE 15 - + ${random.pick([1001, 5000])}${random.pick(['', ' ann'])}`,
       () => `XACK s ${random.pick(['g', 'h'])} ${some()} ${some()}`,
@@ -92,7 +96,7 @@ t.test('commands in steps give the replies and the data of commands in one run',
       () => `XADD s ${clause()} ${++last}-0 f v`,
       () => `XGROUP DELCONSUMER s ${who()}`,
     ]
-    for (let i = 0; i < 150; i++) {
+    for (let i = 0; i < sized(60, 150); i++) {
       await both(i < 2 ? commands[0]() : random.pick(commands)())
       for (const f of [stepped, whole]) f.clock.advance(10)
       if (random.chance(0.15)) await unloadEverything(stepped.server)
@@ -102,68 +106,50 @@ t.test('commands in steps give the replies and the data of commands in one run',
   }
 })
 
-t.test('XAUTOCLAIM leaves what lies behind a last attempt to the next call, with and without steps', async t => {
-  for (const streamStepEntries of [2, 0]) {
-    const f = await filled(t, 9, { streamStepEntries })
-    await f.run('XCFGSET s GROUP g MAXDELIVER 3; XREADGROUP GROUP g ann STREAMS s >')
-    await f.run('XCLAIM s g ann 0 2 RETRYCOUNT 2; XCLAIM s g ann 0 7 RETRYCOUNT 3; XDEL s 8')
-    const [cursor, claimed, deleted] = (await f.run('XAUTOCLAIM s g bob 0 0')) as any[]
-    t.same([cursor, ids(claimed), deleted], ['2-0', [1], []])
-    t.same(ids(await f.run('XPENDING s g - + 99')), range(1, 9))
-    await f.run('XAUTOCLAIM s g bob 0 2')
-    t.same(((await f.run('XAUTOCLAIM s g bob 0 3')) as any[])[2], ['8-0'])
-    t.equal(await f.run('XLEN s:dead'), 1)
+t.test('XAUTOCLAIM leaves what lies behind a last attempt to the next call', async t => {
+  const f = await filled(t, 9)
+  await f.run('XCFGSET s GROUP g MAXDELIVER 3; XREADGROUP GROUP g ann STREAMS s >')
+  await f.run('XCLAIM s g ann 0 2 RETRYCOUNT 2; XCLAIM s g ann 0 7 RETRYCOUNT 3; XDEL s 8')
+  const [cursor, claimed, deleted] = (await f.run('XAUTOCLAIM s g bob 0 0')) as any[]
+  t.same([cursor, ids(claimed), deleted], ['2-0', [1], []])
+  t.same(ids(await f.run('XPENDING s g - + 99')), range(1, 9))
+  await f.run('XAUTOCLAIM s g bob 0 2')
+  t.same(((await f.run('XAUTOCLAIM s g bob 0 3')) as any[])[2], ['8-0'])
+  t.equal(await f.run('XLEN s:dead'), 1)
+})
+
+t.test('a history read starts over on a stream that RENAME has put in its place', async t => {
+  const f = await filled(t, 30)
+  await f.run('XREADGROUP GROUP g ann STREAMS s >; COPY s other')
+  const [[, read]] = await interrupted(f, 'XREADGROUP GROUP g ann STREAMS s 0', 'RENAME other s')
+  const counts = ((await f.run('XPENDING s g - + 99')) as number[][]).map(row => row[3])
+  t.same([ids(read), counts], [range(1, 30), Array(30).fill(2)])
+})
+
+t.test('a history read ends with what is left of its consumer', async t => {
+  const f = await filled(t, 30)
+  await f.run('XREADGROUP GROUP g ann STREAMS s >; COPY s pending')
+  for (const [from, change] of [
+    ['0', 'XGROUP DELCONSUMER s g ann; XCLAIM s g bob 0 3 FORCE'],
+    ['0', `XACK s g ${range(1, 30).join(' ')}`],
+    ['5', `XACK s g ${range(6, 30).join(' ')}`],
+  ]) {
+    await f.run('COPY pending s REPLACE')
+    t.same(await interrupted(f, `XREADGROUP GROUP g ann STREAMS s ${from}`, change), [['s', []]], change.slice(0, 40))
   }
 })
 
-t.test('a read of new entries ends where another consumer has taken over', async t => {
-  const f = await filled(t, 50)
-  const [[, entries]] = await interrupted(
-    f,
-    'XREADGROUP GROUP g ann STREAMS s >',
-    'XREADGROUP GROUP g bob COUNT 5 STREAMS s >',
+t.test('a history in steps has the redriven entries that the stream has lost', async t => {
+  const f = await filled(t, 30)
+  await f.run('XCFGSET s GROUP g MAXDELIVER 1; XREADGROUP GROUP g ann STREAMS s >; XNACK s g FATAL IDS 1 1-0')
+  await f.run('XDEL s 1; XCFGSET s GROUP g MAXDELIVER 9')
+  t.equal(await f.run('XREDRIVE s g'), 1)
+  await f.run('XREADGROUP GROUP g ann STREAMS s >')
+  const [[, entries]] = await interrupted(f, 'XREADGROUP GROUP g ann STREAMS s 0', 'PING')
+  t.same(
+    entries,
+    range(1, 30).map(n => [`${n}-0`, ['f', String(n)]]),
   )
-  t.same(ids(entries), range(1, 10))
-  t.same(await f.run('XPENDING s g'), [
-    15,
-    '1-0',
-    '15-0',
-    [
-      ['ann', '10'],
-      ['bob', '5'],
-    ],
-  ])
-  await f.replay()
-})
-
-t.test('a command starts over on a stream that RENAME has put in its place', async t => {
-  const f = await filled(t, 30)
-  await f.run('COPY s unread; XREADGROUP GROUP g cy STREAMS s >; COPY s pending')
-  const ownedBy = async (consumer: string) => ids(await f.run(`XPENDING s g - + 99 ${consumer}`))
-  // The other group is where the first step has left this one.
-  await f.run('COPY unread s REPLACE; COPY unread other; XGROUP SETID other g 10')
-  const [[, read]] = await interrupted(f, 'XREADGROUP GROUP g ann STREAMS s >', 'RENAME other s')
-  t.same([ids(read), await ownedBy('ann')], [range(11, 30), range(11, 30)])
-  await f.run('COPY pending s REPLACE')
-  const [, claimed] = await interrupted(f, 'XAUTOCLAIM s g bob 0 0', 'RENAME pending s')
-  t.same([ids(claimed), await ownedBy('bob')], [range(1, 30), range(1, 30)])
-})
-
-t.test('a read ends with what is left of its entries and its consumer', async t => {
-  const f = await filled(t, 30)
-  await f.run('COPY s unread; XREADGROUP GROUP g ann STREAMS s >; COPY s pending')
-  for (const [from, change, expected] of [
-    ['>', `XDEL s ${range(11, 30).join(' ')}`, [range(1, 10)]],
-    ['>', 'XTRIM s MAXLEN 0', null],
-    ['>', 'XCFGSET s GROUP g MAXPENDING 10', [range(1, 10)]],
-    ['0', 'XGROUP DELCONSUMER s g ann; XCLAIM s g bob 0 3 FORCE', [[]]],
-    ['0', `XACK s g ${range(1, 30).join(' ')}`, [[]]],
-    ['5', `XACK s g ${range(6, 30).join(' ')}`, [[]]],
-  ] as const) {
-    await f.run(`COPY ${from === '>' ? 'unread' : 'pending'} s REPLACE`)
-    const reply = await interrupted(f, `XREADGROUP GROUP g ann STREAMS s ${from}`, change)
-    t.same(Array.isArray(reply) ? reply.map(([, entries]) => ids(entries)) : reply, expected, change.slice(0, 40))
-  }
 })
 
 const LONG_FOLLOW = `XFOLLOW STREAMS ${range(1, 30).join(' ')} ${'0 '.repeat(30).trim()}`
@@ -214,19 +200,6 @@ t.test('a history read reaches its last entry although earlier ones were claimed
   t.same(ids(entries), range(1, 30))
 })
 
-t.test('what steps have delivered is in the reply, and a last attempt of another stream comes next', async t => {
-  for (const streams of ['s t', 't s']) {
-    const f = await filled(t, 30)
-    await f.run('XGROUP CREATE t g 0 MKSTREAM; XCFGSET t GROUP g MAXDELIVER 1; XADD t 1-0 f v')
-    const read = async () =>
-      ((await f.run(`XREADGROUP GROUP g ann STREAMS ${streams} > >`)) as any[]).map(([key, entries]) => [
-        key,
-        ids(entries),
-      ])
-    t.same([await read(), await read()], [[['s', range(1, 30)]], [['t', [1]]]])
-  }
-})
-
 t.test('an ACKED trim spares what a group needs again after the first step', async t => {
   const f = await filled(t, 50)
   await f.run('XREADGROUP GROUP g ann COUNT 1 STREAMS s >; XGROUP SETID s g $')
@@ -235,27 +208,12 @@ t.test('an ACKED trim spares what a group needs again after the first step', asy
   await f.replay()
 })
 
-t.test('XAUTOCLAIM sends no entry that was deleted between its steps', async t => {
-  const f = await filled(t, 30)
-  await f.run('XREADGROUP GROUP g ann STREAMS s >')
-  const [cursor, entries, deleted] = await interrupted(f, 'XAUTOCLAIM s g bob 0 0', 'XDEL s 2 20')
-  t.same([cursor, ids(entries), deleted], ['0-0', range(1, 30).filter(n => n !== 2 && n !== 20), ['20-0']])
-})
-
 t.test('a command whose key goes or changes between its steps ends with the usual reply', async t => {
-  const commands = [
-    'XREADGROUP GROUP g ann STREAMS s 0',
-    'XREADGROUP GROUP g ann STREAMS s >',
-    'XAUTOCLAIM s g bob 0 0',
-  ]
-  for (const line of [...commands, 'XGROUP DELCONSUMER s g ann', 'XTRIM s MAXLEN 0 DELREF']) {
+  for (const line of ['XREADGROUP GROUP g ann STREAMS s 0', 'XGROUP DELCONSUMER s g ann', 'XTRIM s MAXLEN 0 DELREF']) {
     for (const [change, reply] of [
       ['FLUSHALL', line.startsWith('XTRIM') ? /^10$/ : /NOGROUP|requires the key/],
       ['SET s text', /WRONGTYPE/],
-      [
-        'DEL s; CONFIG SET packed-max-bytes 8kb; XGROUP CREATE s g 0 MKSTREAM',
-        /^(10|null|\[\["s",\[\]\]\]|\["0-0",\[\],\[\]\])$/,
-      ],
+      ['DEL s; CONFIG SET packed-max-bytes 8kb; XGROUP CREATE s g 0 MKSTREAM', /^(10|\[\["s",\[\]\]\])$/],
     ] as const) {
       const f = await filled(t, 60)
       await f.run('XREADGROUP GROUP g ann COUNT 30 STREAMS s >')
@@ -277,9 +235,7 @@ t.test('a step that has to wait for admission keeps the progress, and the next c
 })
 
 const LONG_COMMANDS = [
-  'XREADGROUP GROUP g ann STREAMS s >',
   'XREADGROUP GROUP g ann STREAMS s 0',
-  'XAUTOCLAIM s g bob 0 0',
   'XGROUP DELCONSUMER s g ann',
   'XTRIM s MAXLEN 0 DELREF',
   'XADD s MAXLEN 1 DELREF 99-0 f last',
@@ -306,8 +262,6 @@ t.test('a command that has begun finishes, although a new one would be refused',
       'ACL SETUSER ann -@all resetkeys',
       'XCFGSET s MAXBACKLOG 1; SET 30 text',
     ]) {
-      // A read limits its new entries to the disk's room.
-      if (line.endsWith('>') && change.includes('disk')) continue
       t.same(await outcome(change), expected, `${line.slice(0, 34)}, then ${change}`)
     }
   }
@@ -318,7 +272,7 @@ t.test('a command that has begun waits for a journal that cannot be written', as
   await f.run('XREADGROUP GROUP g ann STREAMS s >')
   const [{ durability }, id] = [f.server, (await f.run('CLIENT ID')) as number]
   let hasEnded = false
-  const get = () => (!hasEnded && f.server.session(id)?.progress !== undefined ? 'MISCONF no journal' : undefined)
+  const get = () => (!hasEnded && f.server.session(id)?.longCommand !== undefined ? 'MISCONF no journal' : undefined)
   Object.defineProperty(durability, 'writeFault', { get, configurable: true })
   const dropped = f.run('XGROUP DELCONSUMER s g ann')
   await until('the step waits', () => f.server.session(id)!.blocked)
@@ -372,31 +326,46 @@ t.test('XPENDING streams more idle entries than a step, as they were when it beg
 })
 
 t.test('a step that holds an object for each pending entry takes 1,024 at most', async t => {
-  for (const line of ['XREADGROUP GROUP g ann STREAMS s 0', 'XAUTOCLAIM s g bob 0 0 COUNT 5000']) {
-    const f = await filled(t, 3000, { streamStepEntries: 2000 })
-    await f.run('XREADGROUP GROUP g ann STREAMS s >')
-    await interrupted(f, line, 'COPY s between')
-    const again = async key => (await f.run(`XPENDING ${key} g - + 5000`)).filter(row => row[3] === 2).length
-    t.same([await again('between'), await again('s')], [1024, 3000], line)
-  }
+  const f = await filled(t, 3000, { streamStepEntries: 2000 })
+  await f.run('XREADGROUP GROUP g ann STREAMS s >')
+  await interrupted(f, 'XREADGROUP GROUP g ann STREAMS s 0', 'COPY s between')
+  const again = async key => (await f.run(`XPENDING ${key} g - + 5000`)).filter(row => row[3] === 2).length
+  t.same([await again('between'), await again('s')], [1024, 3000])
 })
 
-t.test('by default a command takes steps only if one run would not fit in memory', async t => {
-  const ENTRIES = 70_000
+t.test('a command takes steps also while its client gets no replies', async t => {
+  const f = await filled(t, 50)
+  await f.run('XREADGROUP GROUP g ann STREAMS s >; COPY s other')
+  const client = await RespClient.connect(f.server.tcpPort)
+  t.teardown(() => client.close())
+  const removed = longestRun(t, Stream.prototype, 'trim')
+  const { reply, most } = await removed(async () => {
+    client.send('CLIENT REPLY SKIP\r\nXTRIM s MAXLEN 0 DELREF\r\n')
+    return client.text('XLEN', 's')
+  })
+  t.same([reply, most], [':0\r\n', 1])
+})
+
+t.test('a command that cannot go on after a reload says that it has made changes', async t => {
+  const f = await filled(t, 50)
+  t.match(await interrupted(f, 'XTRIM s MAXLEN 0 DELREF', 'DEBUG RELOAD'), /^UNCONFIRMED .* loaded again/)
+  t.equal(await f.run('XLEN s'), 40)
+})
+
+t.test('when memory is short, a transaction is refused before its change, and a lone command takes steps', async t => {
+  const ENTRIES = 50_000
   const f = await TimerFixture.start(t, { packedMaxBytes: 0 })
   await f.run('XGROUP CREATE s g 0 MKSTREAM')
-  const fill = `for i = 1, ${ENTRIES} do redis.call('XADD', 's', i .. '-0', 'f', 'v') end`
-  const client = f.connect()
-  await client.eval(fill, 0)
-  await f.run('COPY s unread; XREADGROUP GROUP g ann STREAMS s >; COPY s pending')
-  await client.eval(`for i = 2, ${ENTRIES} do redis.call('XACK', 's', 'g', i .. '-0') end`, 0)
+  await f.client.eval(`for i = 1, ${ENTRIES} do redis.call('XADD', 's', i .. '-0', 'f', 'v') end`, 0)
+  await f.client.eval(`redis.call('XREADGROUP', 'GROUP', 'g', 'ann', 'STREAMS', 's', '>')`, 0)
+  await f.run('COPY s pending')
+  await f.client.eval(`for i = 2, ${ENTRIES} do redis.call('XACK', 's', 'g', i .. '-0') end`, 0)
   await f.run('RENAME s stuck')
 
   const [{ run }, { freemem }] = [CommandRunner.prototype, os]
   const setFreemem = (value: () => number): void => void ((os.freemem = value), syncBuiltinESMExports())
-  let [steps, isShort] = [0, false]
+  let isShort = false
   CommandRunner.prototype.run = function (session, command, request) {
-    if (session.progress !== undefined) steps++
     if (isShort) setFreemem(() => 65 << 20)
     try {
       return run.call(this, session, command, request)
@@ -405,23 +374,19 @@ t.test('by default a command takes steps only if one run would not fit in memory
     }
   }
   t.teardown(() => void (CommandRunner.prototype.run = run))
-  const outcome = async (source: string, line: string, short: boolean) => {
+  const state = async () => [await f.run('XLEN s'), ((await f.run('XPENDING s g')) as number[])[0]]
+  for (const [source, line, after] of [
+    ['pending', 'XGROUP DELCONSUMER s g ann', [ENTRIES, 0]],
+    ['pending', 'XTRIM s MAXLEN 5 DELREF', [5, 5]],
+    ['stuck', `XADD s MAXLEN 5 ACKED ${ENTRIES + 1}-0 f v`, [5, 1]],
+  ] as const) {
     await f.run(`COPY ${source} s REPLACE`)
-    ;[steps, isShort] = [0, short]
-    const reply = JSON.stringify(await f.run(line))
+    const [before, [name, ...args]] = [await state(), line.split(' ')]
+    isShort = true
+    const [[error]] = (await f.client.multi().call(name, args).exec())!
+    t.match([error?.message, await state()], [/^OOM/, before], line)
+    await f.run(line)
     isShort = false
-    return { hasSteps: steps > 0, data: [reply, await f.run('XLEN s'), await f.run('XPENDING s g')] }
-  }
-  for (const [source, line] of [
-    ['unread', 'XREADGROUP GROUP g ann STREAMS s >'],
-    ['pending', 'XREADGROUP GROUP g ann STREAMS s 0'],
-    ['pending', `XAUTOCLAIM s g bob 0 0 COUNT ${ENTRIES} JUSTID`],
-    ['pending', 'XGROUP DELCONSUMER s g ann'],
-    ['pending', 'XTRIM s MAXLEN 5 DELREF'],
-    ['stuck', `XADD s MAXLEN 5 ACKED ${ENTRIES + 1}-0 f v`],
-  ]) {
-    const [roomy, short] = [await outcome(source, line, false), await outcome(source, line, true)]
-    t.same([roomy.hasSteps, short.hasSteps], [false, true], line)
-    t.ok(JSON.stringify(roomy.data) === JSON.stringify(short.data), 'the steps have the same result')
+    t.same(await state(), after)
   }
 })

@@ -15,6 +15,7 @@ import { requestOf } from '../../src/resp/request.js'
 import type { LongReply } from '../../src/commands/shared/long-reply.js'
 import type { Request } from '../../src/resp/request.js'
 import { ReplyWriter } from '../../src/resp/reply-writer.js'
+import { runToEnd } from '../../src/storage/cache/step-run.js'
 import type { EffectArgument } from '../../src/storage/wal/effects.js'
 import { effectWords } from './effect-words.js'
 import { AMPLE_DISK } from './ample-disk.js'
@@ -48,8 +49,6 @@ export class FakeContext implements CommandContext {
   isTopLevel = true
   isWoken = false
   mayStream = false
-  readonly mayContinue = false
-  readonly progress = undefined
 
   /** What the journal would hold of the last command: one text per effect, '<database>:' before it unless that is 0. */
   effects: string[] = []
@@ -72,10 +71,6 @@ export class FakeContext implements CommandContext {
     rest.close()
   }
 
-  continueWith(): void {
-    throw new Error('a command continues only in a server')
-  }
-
   get db(): Database {
     return this.keyspace.database(this.session.databaseIndex)
   }
@@ -92,7 +87,10 @@ export class FakeContext implements CommandContext {
     else if (!command.takes(args.length))
       this.reply.error(`ERR wrong number of arguments for '${command.name}' command`)
     else {
-      this.#answering(() => command.spec.run(this, command.spec.parse(new Args(this.request, command.argsAt)) as never))
+      this.#answering(() => {
+        const steps = command.spec.run(this, command.spec.parse(new Args(this.request, command.argsAt)) as never)
+        if (steps !== undefined) runToEnd(steps, this.rows.attempt)
+      })
     }
     if (this.#changed && this.effects.length === 0) this.effects.push(wordsOf(this.request))
     return this.#taken()
@@ -138,6 +136,8 @@ export class FakeContext implements CommandContext {
   changed(): void {
     this.#changed = true
   }
+  changedSession(): void {}
+  reserveMemory(): void {}
   reserveEffects(): void {}
   reserveOutput(): void {}
 

@@ -25,7 +25,7 @@ export function longestRun(
     return method.apply(this, args)
   }
   CommandRunner.prototype.run = function (session, command, request) {
-    if (session.progress !== undefined) steps++
+    if (session.longCommand !== undefined) steps++
     work = 0
     const outcome = run.call(this, session, command, request)
     most = Math.max(most, work)

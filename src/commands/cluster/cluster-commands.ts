@@ -1,6 +1,8 @@
 // CLUSTER, ASKING, READONLY and READWRITE. Outside cluster mode each says so, which clients that probe rely on.
 
 import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { awaited } from '../../base/steps.js'
+import type { Steps } from '../../base/steps.js'
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { writeHelp } from '../shared/help.js'
 import type { Args } from '../table/args.js'
@@ -28,7 +30,7 @@ const TOPOLOGY = { ...VARYING, flags: ALWAYS, complexity: 'O(N) in the number of
 const ADMIN_TOPOLOGY = { ...TOPOLOGY, flags: Flag.Admin | ALWAYS }
 const MODE = { flags: ALWAYS | Flag.Fast, categories: ['connection'] }
 
-type Handler = (ctx: CommandContext, cluster: Cluster, args: Args) => void
+type Handler = (ctx: CommandContext, cluster: Cluster, args: Args) => Steps | void
 type Details = Partial<Omit<CommandSpec, 'parse' | 'run' | 'preload'>>
 
 function command(name: string, arity: number, summary: string, run: Handler, details?: Details): CommandSpec<never> {
@@ -44,7 +46,7 @@ function command(name: string, arity: number, summary: string, run: Handler, det
     parse: args => args,
     run(ctx, args) {
       if (ctx.server.cluster === undefined) throw new ReplyError(NO_CLUSTER)
-      run(ctx, ctx.server.cluster, args)
+      return run(ctx, ctx.server.cluster, args)
     },
   })
 }
@@ -58,10 +60,11 @@ function replaced(name: string, arity: number, tool: string, details?: Details):
   return command(`cluster|${name}`, arity, `Returns an error: ${advice}.`, refuse, { flags: ADMIN, ...details })
 }
 
-function failover({ server, session }: CommandContext, cluster: Cluster, args: Args): void {
+function* failover({ reply }: CommandContext, cluster: Cluster, args: Args): Steps {
   const force = args.take('FORCE') || args.take('TAKEOVER')
   args.end()
-  server.later(session, cluster.failover(force), reply => reply.ok())
+  yield* awaited(cluster.failover(force))
+  reply.ok()
 }
 
 function evidence({ reply }: CommandContext, cluster: Cluster, args: Args): void {

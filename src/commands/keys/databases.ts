@@ -1,9 +1,10 @@
 // FLUSHDB, FLUSHALL and SWAPDB: whole databases at once, in a time that does not depend on their keys.
 
+import { step } from '../../base/steps.js'
+import type { Steps } from '../../base/steps.js'
 import { ReplyError } from '../../base/errors.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import { queuesOf } from '../queue/queues-of.js'
-import type { Follow } from '../stream/follow/follow-set.js'
 import { assessSome } from '../stream/follow/followers.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
@@ -18,19 +19,22 @@ function parseFlush(args: Args): void {
   args.end()
 }
 
-/** Finds out which followers will lose entries, in steps that change no data. If true, the command must return. */
-function takesStep(ctx: CommandContext, databases: readonly number[]): boolean {
-  const { followers } = ctx.server
-  if (!ctx.mayContinue || followers.size === 0) return false
-  const follows = (ctx.progress as Iterator<Follow, void> | undefined) ?? followers.followsIn(databases)
-  if (!assessSome(follows, ctx.keyspace)) return false
-  ctx.continueWith(follows, false)
-  return true
+/** Finds out in steps which followers will lose entries, and makes the change together with the last of them. */
+function* afterAssessing(ctx: CommandContext, databases: readonly number[], change: () => void): Steps {
+  const follows = ctx.server.followers.followsIn(databases)
+  const work = (): boolean => {
+    if (assessSome(follows, ctx.keyspace)) return false
+    change()
+    return true
+  }
+  while (!(yield* step(work)));
+}
+
+function changeWhole(ctx: CommandContext, databases: readonly number[], change: () => void): Steps | void {
+  return ctx.isTopLevel && ctx.server.followers.size > 0 ? afterAssessing(ctx, databases, change) : change()
 }
 
 function flush(ctx: CommandContext, databases: readonly Database[]): void {
-  const indexes = databases.map(({ index }) => index)
-  if (takesStep(ctx, indexes)) return
   let removed = 0
   for (const db of databases) {
     const count = db.flush()
@@ -55,7 +59,12 @@ function flushCommand(name: string, summary: string, databasesOf: (ctx: CommandC
     complexity: 'O(1); space is reclaimed in the background',
     tips: ['request_policy:all_shards', 'response_policy:all_succeeded'],
     parse: parseFlush,
-    run: ctx => flush(ctx, databasesOf(ctx)),
+    run: ctx =>
+      changeWhole(
+        ctx,
+        databasesOf(ctx).map(({ index }) => index),
+        () => flush(ctx, databasesOf(ctx)),
+      ),
   })
 }
 
@@ -64,6 +73,16 @@ const flushall = flushCommand('flushall', 'Removes all keys of all databases.', 
 
 function parseIndex(args: Args, which: 'first' | 'second'): number {
   return args.integerIn(-(2 ** 31), 2 ** 31 - 1, `ERR invalid ${which} DB index`)
+}
+
+function swap(ctx: CommandContext, a: number, b: number): void {
+  ctx.keyspace.swap(a, b)
+  ctx.changed()
+  if (a !== b) {
+    ctx.signalAllModified(ctx.keyspace.database(a))
+    ctx.signalAllModified(ctx.keyspace.database(b))
+  }
+  ctx.reply.ok()
 }
 
 const swapdb = defineServerCommand({
@@ -78,14 +97,7 @@ const swapdb = defineServerCommand({
   run(ctx, { a, b }) {
     forbidInCluster(ctx, 'SWAPDB')
     if (!ctx.keyspace.hasDatabase(a) || !ctx.keyspace.hasDatabase(b)) throw new ReplyError(DATABASE_OUT_OF_RANGE)
-    if (a !== b && takesStep(ctx, [a, b])) return
-    ctx.keyspace.swap(a, b)
-    ctx.changed()
-    if (a !== b) {
-      ctx.signalAllModified(ctx.keyspace.database(a))
-      ctx.signalAllModified(ctx.keyspace.database(b))
-    }
-    ctx.reply.ok()
+    return changeWhole(ctx, a === b ? [] : [a, b], () => swap(ctx, a, b))
   },
 })
 

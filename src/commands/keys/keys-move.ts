@@ -1,11 +1,15 @@
 // RENAME, RENAMENX, COPY and MOVE: a value under another name or in another database. The expiry goes with it.
 
+import { step } from '../../base/steps.js'
+import type { Steps } from '../../base/steps.js'
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { Database, KeyEntry } from '../../keyspace/keyspace.js'
 import { deliveryOf, policyOf } from '../../types/queue/accessors.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import { usesDefaultTarget } from '../../types/queue/delivery/group-policy.js'
 import { letterTargetOf, ownSettings } from '../../types/queue/prefix/resolve.js'
+import { ChunkedString } from '../../types/string/chunked-string.js'
+import type { Part } from '../../types/string/string-parts.js'
 import { requireKeyAccess } from '../acl/implied-access.js'
 import { noteRenamedQueue } from '../queue/jobs/renamed-queues.js'
 import { queuesOf } from '../queue/queues-of.js'
@@ -151,6 +155,59 @@ function requireDefaultLetterAccess(ctx: CommandContext, from: string, to: strin
   }
 }
 
+interface CopyOptions {
+  readonly from: string
+  readonly to: string
+  readonly replace: boolean
+  readonly database: number | undefined
+  readonly complete: boolean
+}
+
+function parseCopy(args: Args): CopyOptions {
+  const { from, to } = parseTwoKeys(args)
+  let replace = false
+  let database: number | undefined
+  while (args.remaining > 0) {
+    if (args.take('REPLACE')) replace = true
+    else if (args.remaining > 1 && args.take('DB')) database = parseInt32(args)
+    else if (database === undefined) throw new ReplyError(replyErrors.syntax)
+    else return { from, to, replace, database, complete: false }
+  }
+  return { from, to, replace, database, complete: true }
+}
+
+/** Returns how many keys it has copied, or undefined if a long string needs another step. */
+function copyKey(
+  ctx: CommandContext,
+  { from, to, replace, database, complete }: CopyOptions,
+  done: Part<Buffer[]>[],
+): number | undefined {
+  if ((database ?? 0) !== 0) forbidInCluster(ctx, 'Copying to another database')
+  const target = database === undefined ? ctx.db : databaseOf(ctx, database)
+  // Redis looks at the number of the database before it reads on.
+  if (!complete) throw new ReplyError(replyErrors.syntax)
+  if (target === ctx.db && from === to) throw new ReplyError(SAME_OBJECTS)
+  const source = ctx.db.findToRead(from)
+  if (source === undefined) return 0
+  const before = target.findToWrite(to)?.type
+  if (before !== undefined && !replace) return 0
+  if (source.type === 'stream') requireDeadLetterAccess(ctx, to, source.value as StreamValue)
+  const { value } = source
+  const claimedBytes = value.object && ctx.keyspace.rows.claims?.of(value.object.id)
+  ctx.reserveOutput(value.memoryUsage() + (claimedBytes ?? 0))
+  const copied = value instanceof ChunkedString ? value.copyInParts(done) : value.copy()
+  if (copied === undefined) return undefined
+  const entry = target.put(to, copied)
+  noteArrival(ctx, target, entry)
+  if (source.expireAtMs !== 0) target.setExpiry(entry, source.expireAtMs)
+  ctx.changed()
+  ctx.signalModified(to, target)
+  if (before !== undefined) ctx.notify('n', 'new', to, target)
+  ctx.notify('g', 'copy_to', to, target)
+  notifyOverwrite(ctx, to, before, entry.type, target)
+  return 1
+}
+
 const copy = defineKeyCommand({
   name: 'copy',
   arity: -3,
@@ -159,41 +216,12 @@ const copy = defineKeyCommand({
   since: '6.2.0',
   summary: 'Copies the value of a key to another key.',
   complexity: 'O(N) in the bytes of a collection, O(1) for a string',
-  parse(args: Args) {
-    const { from, to } = parseTwoKeys(args)
-    let replace = false
-    let database: number | undefined
-    while (args.remaining > 0) {
-      if (args.take('REPLACE')) replace = true
-      else if (args.remaining > 1 && args.take('DB')) database = parseInt32(args)
-      else if (database === undefined) throw new ReplyError(replyErrors.syntax)
-      else return { from, to, replace, database, complete: false }
-    }
-    return { from, to, replace, database, complete: true }
-  },
-  run(ctx, { from, to, replace, database, complete }) {
-    if ((database ?? 0) !== 0) forbidInCluster(ctx, 'Copying to another database')
-    const target = database === undefined ? ctx.db : databaseOf(ctx, database)
-    // Redis looks at the number of the database before it reads on.
-    if (!complete) throw new ReplyError(replyErrors.syntax)
-    if (target === ctx.db && from === to) throw new ReplyError(SAME_OBJECTS)
-    const source = ctx.db.findToRead(from)
-    if (source === undefined) return ctx.reply.integer(0)
-    const before = target.findToWrite(to)?.type
-    if (before !== undefined && !replace) return ctx.reply.integer(0)
-    if (source.type === 'stream') requireDeadLetterAccess(ctx, to, source.value as StreamValue)
-    const { value } = source
-    const claimedBytes = value.object && ctx.keyspace.rows.claims?.of(value.object.id)
-    ctx.reserveOutput(value.memoryUsage() + (claimedBytes ?? 0))
-    const entry = target.put(to, value.copy())
-    noteArrival(ctx, target, entry)
-    if (source.expireAtMs !== 0) target.setExpiry(entry, source.expireAtMs)
-    ctx.changed()
-    ctx.signalModified(to, target)
-    if (before !== undefined) ctx.notify('n', 'new', to, target)
-    ctx.notify('g', 'copy_to', to, target)
-    notifyOverwrite(ctx, to, before, entry.type, target)
-    ctx.reply.integer(1)
+  parse: parseCopy,
+  *run(ctx, options): Steps {
+    const done: Part<Buffer[]>[] = []
+    let count: number | undefined
+    while (count === undefined) count = yield* step(() => copyKey(ctx, options, done))
+    ctx.reply.integer(count)
   },
 })
 

@@ -1,6 +1,8 @@
 // CONFIG. The values and the rules of a set are in base/config; here are the commands, and the one change that ends
 // later: another port or address to listen on.
 
+import { awaited } from '../../base/steps.js'
+import type { Steps } from '../../base/steps.js'
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { ConfigChange } from '../../config/config.js'
 import { CREDENTIALS } from '../../config/credentials.js'
@@ -38,13 +40,12 @@ function secretValues(request: Request): number[] {
   return values
 }
 
-function set(ctx: CommandContext, pairs: Pairs): void {
+function set(ctx: CommandContext, pairs: Pairs): Steps | void {
   const { config } = ctx.server
   const rule = config.values.enableProtectedConfigs
   const change = reloadTls(ctx, pairs, config.set(pairs, rule === 'yes' || (rule === 'local' && isLocal(ctx.session))))
   const listening = pairs.find(([name]) => LISTENING.has(name.toLowerCase()) && change.changed.has(name.toLowerCase()))
-  if (listening === undefined) ctx.reply.ok()
-  else rebind(ctx, change, listening[0])
+  return listening === undefined ? ctx.reply.ok() : rebind(ctx, change, listening[0])
 }
 
 /** Also when no value changed: a renewed certificate usually keeps its path. */
@@ -69,22 +70,21 @@ function failurePrefix(name: string): string {
   return `ERR CONFIG SET failed (possibly related to argument '${name}') - `
 }
 
-function rebind(ctx: CommandContext, change: ConfigChange, name: string): void {
+function* rebind(ctx: CommandContext, change: ConfigChange, name: string): Steps {
+  const { server, reply } = ctx
   const fault = failurePrefix(name)
   if (!ctx.mayBlock) {
     change.undo()
     throw new ReplyError(`${fault}not possible inside a transaction or script`)
   }
-  let bound = true
-  const work = ctx.server.rebind().catch((error: Error) => {
-    ctx.server.log?.notice(`CONFIG SET ${name}: ${error.message}`)
-    bound = false
-    change.undo()
-  })
-  ctx.server.later(ctx.session, work, reply => {
-    if (bound) reply.ok()
-    else reply.error(fault + LISTENING.get(name.toLowerCase()))
-  })
+  yield* awaited(
+    server.rebind().catch((error: Error) => {
+      server.log?.notice(`CONFIG SET ${name}: ${error.message}`)
+      change.undo()
+      throw new ReplyError(fault + LISTENING.get(name.toLowerCase()))
+    }),
+  )
+  reply.ok()
 }
 
 const subcommands: readonly CommandSpec<never>[] = [

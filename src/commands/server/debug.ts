@@ -1,6 +1,7 @@
 // DEBUG: what tests need and nobody else should have; off unless enable-debug-command says otherwise. Subcommands of
 // Redis that reach into structures we do not have are unknown; those that switch off what never happens answer OK.
 
+import type { Steps } from '../../base/steps.js'
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { parseMemory } from '../../base/sizes.js'
 import { createString } from '../../types/string/string-value.js'
@@ -22,7 +23,7 @@ const LRU_CLOCK_MASK = 0xffffff
 interface Handler {
   /** Number of words behind the subcommand. */
   readonly words: readonly [min: number, max: number]
-  run(ctx: CommandContext, words: readonly string[]): void
+  run(ctx: CommandContext, words: readonly string[]): Steps | void
 }
 
 const ok = ({ reply }: CommandContext): void => reply.ok()
@@ -109,17 +110,17 @@ const HELP: HelpEntries = [
   ],
 ]
 
-function reload(ctx: CommandContext, words: readonly string[]): void {
+function reload(ctx: CommandContext, words: readonly string[]): Steps {
   const options = words.map(word => word.toLowerCase())
   if (!options.every(word => word === 'merge' || word === 'noflush' || word === 'nosave')) {
     throw new ReplyError('ERR DEBUG RELOAD only supports the MERGE, NOFLUSH and NOSAVE options.')
   }
-  reloadFrom(ctx, !options.includes('nosave'))
+  return reloadFrom(ctx, !options.includes('nosave'))
 }
 
-function reloadFrom(ctx: CommandContext, checkpoint: boolean): void {
+function reloadFrom(ctx: CommandContext, checkpoint: boolean): Steps {
   if (!ctx.mayBlock) throw new ReplyError('ERR data cannot be reloaded inside a transaction or script')
-  answerWhenDone(ctx, ctx.server.reload({ checkpoint }), 'ERR Error trying to load the data:')
+  return answerWhenDone(ctx, ctx.server.reload({ checkpoint }), 'ERR Error trying to load the data:')
 }
 
 function describeObject({ reply, db, nowMs }: CommandContext, [key]: readonly string[]): void {
@@ -178,6 +179,6 @@ export const debugCommand = defineServerCommand({
     if (handler === undefined || words.length < handler.words[0] || words.length > handler.words[1]) {
       throw new ReplyError(`ERR unknown subcommand or wrong number of arguments for '${name}'. Try DEBUG HELP.`)
     }
-    handler.run(ctx, words)
+    return handler.run(ctx, words)
   },
 })

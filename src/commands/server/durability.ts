@@ -1,6 +1,8 @@
 // SAVE, BGSAVE, BGREWRITEAOF, SCRUB, VACUUM, LASTSAVE, WAIT, WAITAOF: what is on the device, and making it so. A
 // checkpoint takes the place of Redis' dump and of its rewritten append-only file.
 
+import { awaited } from '../../base/steps.js'
+import type { Steps } from '../../base/steps.js'
 import { ReplyError } from '../../base/errors.js'
 import { takeTimeoutMs } from '../stream/read/options.js'
 import type { CommandContext } from '../table/context.js'
@@ -17,16 +19,14 @@ async function checkpointOfNow({ durability }: Server): Promise<void> {
   await durability.checkpoint()
 }
 
-/** Runs `work` while the client waits; a failure is answered as an error that begins with `prefix`. */
-export function answerWhenDone(ctx: CommandContext, work: Promise<void>, prefix = 'ERR'): void {
-  let fault: string | undefined
-  const settled = work.catch((error: unknown) => {
-    fault = error instanceof Error ? error.message : String(error)
-  })
-  ctx.server.later(ctx.session, settled, reply => {
-    if (fault === undefined) reply.ok()
-    else reply.error(`${prefix} ${fault}`)
-  })
+/** Answers OK when `work` is done. A failure is answered as an error that begins with `prefix`. */
+export function* answerWhenDone({ reply }: CommandContext, work: Promise<void>, prefix = 'ERR'): Steps {
+  yield* awaited(
+    work.catch((error: unknown) => {
+      throw new ReplyError(`${prefix} ${error instanceof Error ? error.message : String(error)}`)
+    }),
+  )
+  reply.ok()
 }
 
 /** Starts a checkpoint that nobody waits for; its failure shows in INFO. */
@@ -100,7 +100,7 @@ export const durabilityCommands: readonly CommandSpec<never>[] = [
     tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
     run(ctx) {
       if (ctx.server.vacuum === undefined) throw new ReplyError('ERR This server has no data directory')
-      answerWhenDone(ctx, ctx.server.vacuum.request())
+      return answerWhenDone(ctx, ctx.server.vacuum.request())
     },
   }),
   defineServerCommand({

@@ -1,5 +1,6 @@
 // SLOTMOVE: the link between two shards during a slot move, and the move's progress.
 
+import { awaited } from '../../base/steps.js'
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { decodeCatalog } from '../../types/queue/prefix/catalog.js'
 import type { Catalog } from '../../types/queue/prefix/catalog.js'
@@ -52,10 +53,13 @@ export const slotmove = defineCommand<Step | 'status'>({
     a.end()
     return step
   },
-  run({ server, session, reply }, step) {
+  *run({ server, session, reply }, step) {
     const moves = server.slotMoves
     if (moves === undefined) throw new ReplyError('ERR This instance has cluster support disabled')
-    if (step !== 'status') return server.later(session, step(moves, session.id, server.cluster!), later => later.ok())
+    if (step !== 'status') {
+      yield* awaited(step(moves, session.id, server.cluster!))
+      return reply.ok()
+    }
     const fields = Object.entries(moves.status())
     reply.map(fields.length)
     for (const value of fields.flat()) {

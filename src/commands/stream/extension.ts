@@ -24,10 +24,10 @@ export interface CommandExtension {
   /** As a command's last change. @param count the finished entries that are still in the stream, or 0 if unknown */
   afterAcknowledgement(ctx: CommandContext, target: KeyedGroup, count: number): void
   /**
-   * Takes entries from a consumer that is about to be deleted, to deliver them again, and returns how many. If it
-   * leaves some, the command needs another step. Returns 0 for a group whose entries go with their consumer.
+   * Takes one step's entries from a consumer that is about to be deleted, to deliver them again, and returns how many.
+   * Returns 0 for a group whose entries go with their consumer.
    */
-  takeBack(ctx: CommandContext, target: KeyedGroup, consumer: string): number
+  takeBack(ctx: CommandContext, target: KeyedGroup, consumer: string, isFirstStep: boolean): number
   /** Pending entries have gone with their consumer, and that is journaled. `ids` may be only the first of them. */
   afterDrop(ctx: CommandContext, target: KeyedGroup, ids: readonly StreamId[]): void
   /** @param setId makes `id` the group's last delivered ID, and journals that @throws ReplyError */
@@ -85,10 +85,8 @@ export interface ClaimRules {
   renewsDeleted(pending: Pending | undefined): boolean
   /** Whether a pending entry stays although its entry is deleted. */
   keepsDeleted(id: StreamId, minIdleMs: number): boolean
-  /** The part of a search that is claimed. @param hasEarlier earlier steps have claimed entries for the same reply */
-  filter(matches: PelMatches, minIdleMs: number, hasEarlier: boolean): PelMatches
-  /** After filter(): nothing may follow its claims in the same reply. */
-  readonly endsReply: boolean
+  /** The part of a search that is claimed. */
+  filter(matches: PelMatches, minIdleMs: number): PelMatches
   /** How a history read sends the entry: with others, alone in its reply, or not at all, because after() ends it. */
   rereads(pending: Pending): 'shared' | 'alone' | 'never'
   /** After the claim is journaled. */

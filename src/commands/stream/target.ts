@@ -16,15 +16,4 @@ export interface KeyedGroup extends FoundGroup {
 export interface ReadTarget extends KeyedGroup {
   /** ID_NEW, or where the history begins. */
   readonly id: StreamId
-  readonly covered?: Covered | undefined
-}
-
-/** What the steps of a long read have done for one stream: `count` entries in (after, last]. */
-export interface Covered {
-  readonly groupId: number
-  readonly after: StreamId
-  last: StreamId
-  count: number
-  /** How many more the read may take; 0 once it is done with the stream. */
-  left: number
 }

@@ -5,6 +5,7 @@ import { combineBits, countBits, findBit } from '../../types/string/bits.js'
 import type { BitOperation } from '../../types/string/bits.js'
 import { ChunkedString } from '../../types/string/chunked-string.js'
 import { inParts, CHUNKS_PER_PART } from '../../types/string/string-parts.js'
+import type { Part } from '../../types/string/string-parts.js'
 import type { AnyString } from './string-store.js'
 
 const EMPTY: Buffer = Buffer.alloc(0)
@@ -25,17 +26,18 @@ function eachRun(
   })
 }
 
-/** What `work` gives for the parts of bits [from, to), up to the first that `isLast`. */
+/** What `work` gives for the parts of bits [from, to), up to the first that `isLast`. As inParts(). */
 function ofParts(
+  done: Part<number>[],
   value: AnyString,
   from: number,
   to: number,
   work: (from: number, to: number) => number,
   isLast?: (result: number) => boolean,
-): number[] {
+): number[] | undefined {
   if (!(value instanceof ChunkedString)) return [work(from, to)]
   const bitsOf = (first: number, end: number) => [Math.max(first * 8, from), Math.min(end * 8, to)] as const
-  return inParts(value.rows, {
+  return inParts(done, {
     from: Math.floor(from / 8),
     to: Math.ceil(to / 8),
     partBytes: CHUNKS_PER_PART * value.chunkBytes,
@@ -45,18 +47,24 @@ function ofParts(
   })
 }
 
-/** Number of ones among bits [from, to). */
-export function countIn(value: AnyString, from: number, to: number): number {
-  const counts = ofParts(value, from, to, (partFrom, partTo) => {
+/** Number of ones among bits [from, to). Like the other functions with `done`, it gives undefined until its last step. */
+export function countIn(done: Part<number>[], value: AnyString, from: number, to: number): number | undefined {
+  const counts = ofParts(done, value, from, to, (partFrom, partTo) => {
     let count = 0
     eachRun(value, partFrom, partTo, (bytes, first, end) => void (count += countBits(bytes, first, end)))
     return count
   })
-  return counts.reduce((sum, count) => sum + count, 0)
+  return counts?.reduce((sum, count) => sum + count, 0)
 }
 
 /** Number of the first bit equal to `bit` among bits [from, to), or -1. */
-export function findIn(value: AnyString, bit: number, from: number, to: number): number {
+export function findIn(
+  done: Part<number>[],
+  value: AnyString,
+  bit: number,
+  from: number,
+  to: number,
+): number | undefined {
   const find = (partFrom: number, partTo: number): number => {
     let position = -1
     eachRun(value, partFrom, partTo, (bytes, first, end, at) => {
@@ -66,7 +74,8 @@ export function findIn(value: AnyString, bit: number, from: number, to: number):
     })
     return position
   }
-  return ofParts(value, from, to, find, position => position >= 0).at(-1) ?? -1
+  const positions = ofParts(done, value, from, to, find, position => position >= 0)
+  return positions && (positions.at(-1) ?? -1)
 }
 
 /** All bytes of a value; of one in chunks a copy. */
@@ -79,11 +88,12 @@ export function bytesOf(value: AnyString | undefined): Buffer {
  * @throws ReplyError when there is no memory
  */
 export function combinedChunks(
+  done: Part<Buffer[]>[],
   operation: BitOperation,
   values: readonly (AnyString | undefined)[],
   length: number,
   chunkBytes: number,
-): Buffer[] {
+): Buffer[] | undefined {
   const wholes = values.map(value => (value instanceof ChunkedString ? value : bytesOf(value)))
   const work = (from: number, to: number): Buffer[] => {
     const chunks: Buffer[] = []
@@ -98,10 +108,9 @@ export function combinedChunks(
     if (wholes.some(whole => Buffer.isBuffer(whole) && whole.length > from)) return undefined
     return [chunkBytes, ...wholes.map(whole => (Buffer.isBuffer(whole) ? '' : whole.stateOf(from, to)))].join()
   }
-  const long = wholes.find(whole => whole instanceof ChunkedString)
-  if (long === undefined) return work(0, length)
+  if (!wholes.some(whole => whole instanceof ChunkedString)) return work(0, length)
   const partBytes = CHUNKS_PER_PART * chunkBytes
-  return inParts(long.rows, { from: 0, to: length, partBytes, stateOf, work }).flat()
+  return inParts(done, { from: 0, to: length, partBytes, stateOf, work })?.flat()
 }
 
 /** Bytes [from, to) as far as there are any, for reading. */

@@ -1,5 +1,7 @@
 // SETBIT, GETBIT, BITCOUNT, BITPOS, BITOP: strings as rows of bits.
 
+import { untilDone } from '../../base/steps.js'
+import type { Part } from '../../types/string/string-parts.js'
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { combineBits } from '../../types/string/bits.js'
 import type { BitOperation } from '../../types/string/bits.js'
@@ -114,6 +116,27 @@ function isBeforeString(start: number, end: number): boolean {
   return start < 0 && end < 0 && start > end
 }
 
+interface BitQuery {
+  readonly key: string
+  readonly range: BitRange
+  /** The results of the earlier steps. */
+  readonly done: Part<number>[]
+}
+
+/** False without a result, which a further step then gives. */
+function replies(ctx: CommandContext, result: number | undefined): boolean {
+  if (result !== undefined) ctx.reply.integer(result)
+  return result !== undefined
+}
+
+function countBits(ctx: CommandContext, { key, range, done }: BitQuery): boolean {
+  const value = stringAt(ctx, key)
+  const { start, end = start } = range
+  if (value === undefined || isBeforeString(start, end)) return replies(ctx, 0)
+  const { from, to } = bitsOf(range, value.length)
+  return replies(ctx, countIn(done, value, from, to))
+}
+
 const bitcount = defineBitmapCommand({
   name: 'bitcount',
   arity: -2,
@@ -122,15 +145,8 @@ const bitcount = defineBitmapCommand({
   since: '2.6.0',
   summary: 'Counts the ones in the string value of a key, or in a part of it.',
   complexity: 'O(N) in the bytes looked at',
-  parse: (args: Args) => ({ key: args.key(), range: parseCountRange(args) }),
-  run(ctx, { key, range }) {
-    const value = stringAt(ctx, key)
-    if (value === undefined) return ctx.reply.integer(0)
-    const { start, end = start } = range
-    if (isBeforeString(start, end)) return ctx.reply.integer(0)
-    const { from, to } = bitsOf(range, value.length)
-    ctx.reply.integer(countIn(value, from, to))
-  },
+  parse: (args: Args): BitQuery => ({ key: args.key(), range: parseCountRange(args), done: [] }),
+  run: (ctx, query) => untilDone(countBits, ctx, query),
 })
 
 function parsePositionRange(args: Args): BitRange {
@@ -140,6 +156,17 @@ function parsePositionRange(args: Args): BitRange {
   // The unit is judged before the end.
   const unitBits = parseUnit(new Args(args.request, args.at + 1))
   return { start, end: args.integer(), unitBits }
+}
+
+function findPosition(ctx: CommandContext, { key, bit, range, done }: BitQuery & { readonly bit: number }): boolean {
+  const value = stringAt(ctx, key)
+  if (value === undefined) return replies(ctx, bit === 1 ? -1 : 0)
+  const { length } = value
+  const { from, to } = bitsOf(range, length)
+  if (from >= to) return replies(ctx, -1)
+  const position = findIn(done, value, bit, from, to)
+  // Without an end the string goes on in zeros for ever.
+  return replies(ctx, position === -1 && bit === 0 && range.end === undefined ? length * 8 : position)
 }
 
 const bitpos = defineBitmapCommand({
@@ -154,21 +181,43 @@ const bitpos = defineBitmapCommand({
     const key = args.key()
     const bit = args.integer()
     if (bit !== 0 && bit !== 1) throw new ReplyError('ERR The bit argument must be 1 or 0.')
-    return { key, bit, range: parsePositionRange(args) }
+    return { key, bit, range: parsePositionRange(args), done: [] }
   },
-  run(ctx, { key, bit, range }) {
-    const value = stringAt(ctx, key)
-    if (value === undefined) return ctx.reply.integer(bit === 1 ? -1 : 0)
-    const { length } = value
-    const { from, to } = bitsOf(range, length)
-    if (from >= to) return ctx.reply.integer(-1)
-    const position = findIn(value, bit, from, to)
-    // Without an end the string goes on in zeros for ever.
-    ctx.reply.integer(position < 0 && bit === 0 && range.end === undefined ? length * 8 : position)
-  },
+  run: (ctx, query) => untilDone(findPosition, ctx, query),
 })
 
 const OPERATIONS: readonly BitOperation[] = ['and', 'or', 'xor', 'not', 'diff', 'diff1', 'andor', 'one']
+
+interface Combination {
+  readonly operation: BitOperation
+  readonly target: string
+  readonly sources: readonly string[]
+  readonly done: Part<Buffer[]>[]
+}
+
+function combine(ctx: CommandContext, { operation, target, sources, done }: Combination): boolean {
+  const values = sources.map(key => stringAt(ctx, key))
+  const length = values.reduce((longest, value) => Math.max(longest, value?.length ?? 0), 0)
+  const entry = ctx.db.findToWrite(target)
+  if (length > 0) {
+    ctx.reserveOutput(length)
+    const before = entry?.type
+    if (isLong(ctx, length)) {
+      const bytes = chunkBytes(ctx, length)
+      const chunks = combinedChunks(done, operation, values, length, bytes)
+      if (chunks === undefined) return false
+      storeChunks(ctx, target, chunks, bytes)
+    } else storeContent(ctx, target, entry, combineBits(operation, values.map(bytesOf)), false, 'raw')
+    ctx.changed()
+    ctx.signalModified(target)
+    notifyOverwrite(ctx, target, before, 'string')
+    ctx.notify('$', 'set', target)
+  } else if (entry !== undefined) {
+    ctx.db.remove(target)
+    commitChange(ctx, 'g', 'del', target)
+  }
+  return replies(ctx, length)
+}
 
 const bitop = defineBitmapCommand({
   name: 'bitop',
@@ -189,29 +238,9 @@ const bitop = defineBitmapCommand({
     if (sources.length < 2 && ['diff', 'diff1', 'andor'].includes(operation)) {
       throw new ReplyError(`ERR BITOP ${operation.toUpperCase()} must be called with at least two source keys.`)
     }
-    return { operation, target, sources }
+    return { operation, target, sources, done: [] }
   },
-  run(ctx, { operation, target, sources }) {
-    const values = sources.map(key => stringAt(ctx, key))
-    const length = values.reduce((longest, value) => Math.max(longest, value?.length ?? 0), 0)
-    const entry = ctx.db.findToWrite(target)
-    if (length > 0) {
-      ctx.reserveOutput(length)
-      const before = entry?.type
-      if (isLong(ctx, length)) {
-        const bytes = chunkBytes(ctx, length)
-        storeChunks(ctx, target, combinedChunks(operation, values, length, bytes), bytes)
-      } else storeContent(ctx, target, entry, combineBits(operation, values.map(bytesOf)), false, 'raw')
-      ctx.changed()
-      ctx.signalModified(target)
-      notifyOverwrite(ctx, target, before, 'string')
-      ctx.notify('$', 'set', target)
-    } else if (entry !== undefined) {
-      ctx.db.remove(target)
-      commitChange(ctx, 'g', 'del', target)
-    }
-    ctx.reply.integer(length)
-  },
+  run: (ctx, options) => untilDone(combine, ctx, options),
 })
 
 export const bitmapCommands: readonly CommandSpec<never>[] = [setbit, getbit, bitcount, bitpos, bitop]

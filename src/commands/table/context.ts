@@ -45,6 +45,8 @@ export interface CommandContext {
    * journaled as it came. A write command that changed nothing calls nothing and leaves no trace in the journal.
    */
   changed(count?: number): void
+  /** As changed(), for a step that has changed only the state of a connection, which is not journaled. */
+  changedSession(): void
   /**
    * Journals this command in place of the request; may be called several times. Implies changed(). Pass a list whose
    * length a client controls as one argument, and unchanged parts of the request as `request.encoded()`.
@@ -62,6 +64,11 @@ export interface CommandContext {
    * @throws ReplyError when they do not fit, but never in a replay
    */
   reserveOutput(bytes: number): void
+  /**
+   * Before the first change of a command in steps: what it would hold if it could not pause, as in a transaction.
+   * @throws ReplyError OOM if it cannot pause and that does not fit, but never in a replay
+   */
+  reserveMemory(bytes: number): void
   /** Journals the request now, if changed() called for that, so that further effects can follow it. */
   journalRequest(): void
   /** Holds the reply until the journal is synced, for a command that confirms what an earlier one wrote. */
@@ -106,18 +113,6 @@ export interface CommandContext {
    * Parks the client: no reply is written now. Only when mayBlock. All that `wait` holds must be its own copy.
    */
   block(wait: Wait): void
-
-  /** False where a command must end in one run: in MULTI and scripts, at replay, for the blocked, with replies off. */
-  readonly mayContinue: boolean
-  /** What the previous step passed to continueWith(); undefined in a command's first step. */
-  readonly progress: unknown
-  /**
-   * Ends one step of a long command, which must return without a reply. The step's effects are journaled, other
-   * commands run, and then the command runs again. Only when mayContinue.
-   * @param progress must hold no part of a value, and nothing that needs closing: the next step may never run
-   * @param hasChanged whether any step has changed something. From then on the command is not admitted again.
-   */
-  continueWith(progress: object, hasChanged?: boolean): void
 
   /** False where a reply must be whole when the command ends: inside MULTI and scripts, at replay, for the blocked. */
   readonly mayStream: boolean

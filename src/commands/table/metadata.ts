@@ -1,6 +1,7 @@
 // What defines a command. COMMAND, arity checks, key extraction, ACL categories and the reference page all derive from
 // it. This file knows nothing of the server, so that the table and the ACL rules lie below the command context.
 
+import type { Steps } from '../../base/steps.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import type { Request } from '../../resp/request.js'
 import type { Args } from './args.js'
@@ -126,6 +127,9 @@ export interface CommandDefinition<C, O> extends CommandMetadata {
   preload?(db: Database, options: O, nowMs: number): void
   /** As preload(), for the calls of a pipeline together. */
   preloadAll?(db: Database, all: readonly NoInfer<O>[], nowMs: number): void
-  /** Does the work and writes exactly one reply (or blocks). Throws ReplyError before any change. */
-  run(ctx: C, options: O): void
+  /**
+   * Does the work and writes exactly one reply (or blocks). Throws ReplyError before any change. A command whose work
+   * grows with a value returns its steps instead.
+   */
+  run(ctx: C, options: O): Steps | void
 }

@@ -4,7 +4,6 @@ import type { Clock } from 'millrace-client/shared/clock'
 import type { DiskUse, Headroom } from '../../base/disk-headroom.js'
 import type { Config } from '../../config/config.js'
 import type { Keyspace } from '../../keyspace/keyspace.js'
-import type { Reply } from '../../resp/reply.js'
 import type { ClockSteps } from '../../types/queue/policy/clock-steps.js'
 import type { AclUsers } from '../acl/acl-users.js'
 import type { Followers } from '../stream/follow/followers.js'
@@ -271,11 +270,6 @@ export interface Server {
    * SHUTDOWN. Replies are finished first. `save` false skips the final checkpoint: the journal still holds everything.
    */
   shutdown(options: { save: boolean; now: boolean; force: boolean }): void
-  /**
-   * Begins work that ends later: the client waits (its next commands too) until the promise settles, then `done` or
-   * `failed` writes the reply.
-   */
-  later(session: Session, work: Promise<unknown>, done: (reply: Reply) => void): void
   /** DEBUG RELOAD and LOADAOF: checkpoint (RELOAD only), close, reopen, replay. Resolves when the data is back. */
   reload(options: { checkpoint: boolean }): Promise<void>
   /**

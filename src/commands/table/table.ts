@@ -3,6 +3,7 @@
 // Invariants, checked once at construction: names are unique and lower case; a subcommand is named 'container|sub'; the
 // first key lies inside the minimum arity; no command is both read-only and a write.
 
+import type { Steps } from '../../base/steps.js'
 import { assert } from '../../base/assert.js'
 import type { Directive } from '../../config/config-file.js'
 import type { Database } from '../../keyspace/keyspace.js'
@@ -74,9 +75,9 @@ export class CommandEntry {
     this.children = spec.subcommands === undefined ? undefined : new NameIndex()
   }
 
-  /** Parses the request and runs the command. */
-  perform(ctx: Context, request: Request): void {
-    this.#run(ctx, this.#parse(new Args(request, this.argsAt, ctx.db)))
+  /** Parses the request and runs the command. The caller runs the steps that it returns. */
+  perform(ctx: Context, request: Request): Steps | void {
+    return this.#run(ctx, this.#parse(new Args(request, this.argsAt, ctx.db)))
   }
 
   /** Whether a request of `argc` arguments, all names included, has the right number of them. */

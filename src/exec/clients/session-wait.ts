@@ -19,7 +19,7 @@ export type SessionWait<Session> =
   | { readonly kind: 'admission'; readonly request: Request }
   /** The command waits for cold records or for a time slice (cold-reads.ts). */
   | { readonly kind: 'records'; readonly read: ColdRead }
-  /** The server is working for the command (later-replies.ts, large-requests.ts). */
+  /** The server is working for the command (step-driver.ts, large-requests.ts). */
   | { readonly kind: 'task' }
   /** A long reply is written as fast as the client reads it (reply-streams.ts). */
   | { readonly kind: 'output'; readonly reply: RunningReply }

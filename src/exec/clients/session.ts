@@ -20,6 +20,7 @@ import type { TransactionQueue } from '../multi.js'
 import type { StallWatch } from './stall-watch.js'
 import type { Keeper } from './reply-budget.js'
 import type { RunningReply } from '../scheduler/reply-streams.js'
+import type { LongCommand } from '../scheduler/step-driver.js'
 import { DELAYED_INPUT_BYTES_MAX, WAIT_RULES } from './session-wait.js'
 import type { SessionWait, WaitKind } from './session-wait.js'
 import type { ClientHandler, Transport } from './transport.js'
@@ -55,10 +56,8 @@ export class ClientSession implements Session, ClientHandler {
   readonly reply: ClientReply
   /** Set while a command runs again after a wait for records. */
   retried: ColdRead | undefined = undefined
-  /** See CommandContext.progress. It outlasts the waits of its command. */
-  progress: object | undefined = undefined
-  /** Valid while there is progress. */
-  hasStepChanges = false
+  /** Set from the first step of a long command to its end, also while it waits. StepDriver changes it. */
+  longCommand: LongCommand | undefined = undefined
   /** Above 0 if one of the last few commands has read the store. */
   readerCommandsLeft = 0
   /** Set from MULTI to EXEC. */
@@ -218,7 +217,7 @@ export class ClientSession implements Session, ClientHandler {
   }
   /** Its command has changed something, and has further steps. */
   get isHalfDone(): boolean {
-    return this.progress !== undefined && this.hasStepChanges
+    return this.longCommand?.hasChanged === true
   }
   /** True while no further command may be executed. */
   get halted(): boolean {
@@ -252,7 +251,7 @@ export class ClientSession implements Session, ClientHandler {
   onRequest(received: Request): 'go-on' | 'stop' {
     if (this.closing) return 'stop'
     // A step may have been refused before it reached the executor.
-    this.progress = undefined
+    if (this.longCommand !== undefined) this.#host.runner.steps.end(this)
     const { renames } = this.#host
     const request = renames === undefined ? received : renames.translate(received)
     if (request === undefined) this.#refuse(replyErrors.noMemory)

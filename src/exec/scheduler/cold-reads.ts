@@ -41,10 +41,8 @@ export interface ColdRead {
   readonly attempts: number
   /** False if the command was only postponed. Its first run must not count as a retry, which widens read-ahead. */
   readonly hasMissed: boolean
-  /** Whether the command has yielded to other clients in the middle of long work. */
+  /** Whether the command has yielded to other clients in the middle of a long load. */
   readonly hasYielded: boolean
-  /** See Attempt. */
-  readonly kept: unknown
   /** Once it has missed a long range, it stays throttled. */
   readonly isScan: boolean
   convoy: Convoy | undefined
@@ -91,8 +89,7 @@ export class ColdReads {
     const contested = isContested ? (miss.queue ?? hashOfRow(miss.rows[0])) : undefined
     const ahead = contested === undefined ? undefined : this.#convoys.ahead(contested, before)
     const rows = ahead === undefined ? miss.rows : []
-    const { kept } = keyspace.rows.attempt
-    const follower = this.#suspend(session, command, request, { rows, lane, kept, isMiss: true })
+    const follower = this.#suspend(session, command, request, { rows, lane, isMiss: true })
     if (ahead !== undefined) return void ahead.followers.push(follower)
     if (contested !== undefined) this.#convoys.lead(contested, follower.wait, before)
     if (rows.length === 0) follower.resume()
@@ -100,17 +97,16 @@ export class ColdReads {
   }
 
   /** Suspends a command after one of its steps. The next step may miss as often as a new command. */
-  continues(session: ClientSession, command: CommandEntry, request: Request): void {
+  pause(session: ClientSession, command: CommandEntry, request: Request): void {
     const copy = session.retried?.request
     session.retried = undefined
-    const suspension = { rows: [], lane: 'background', kept: undefined, isMiss: false, copy } as const
+    const suspension = { rows: [], lane: 'background', isMiss: false, copy } as const
     this.#suspend(session, command, request, suspension).resume()
   }
 
   /** Suspends a command that has not begun, until the returned function is called. Only when mayRetry(). */
   postpone(session: ClientSession, command: CommandEntry, request: Request): () => void {
-    const kept = session.retried?.kept
-    return this.#suspend(session, command, request, { rows: [], lane: 'foreground', kept, isMiss: false }).resume
+    return this.#suspend(session, command, request, { rows: [], lane: 'foreground', isMiss: false }).resume
   }
 
   /**
@@ -136,10 +132,12 @@ export class ColdReads {
     session: ClientSession,
     command: CommandEntry,
     request: Request,
-    { rows, lane, kept, isMiss, copy }: Suspension,
+    { rows, lane, isMiss, copy }: Suspension,
   ): Follower {
     const before = session.retried
-    const hasYielded = lane === 'background' || before?.hasYielded === true
+    // A step keeps only names and IDs, but a load that yields keeps its progress in the value's parts.
+    const isYield = lane === 'background' && isMiss
+    const hasYielded = isYield || before?.hasYielded === true
     const pins = new Pins()
     for (const call of callsOf(this.#host.keyspace, session, command, request, DECLARED_MAX)) {
       const positions = keysOf(call.command.spec, call.request) ?? []
@@ -156,10 +154,9 @@ export class ColdReads {
     const cold: ColdRead = {
       request: before?.request ?? copy ?? request.detach(),
       retry,
-      hasYielded: progressed || before?.hasYielded === true,
+      hasYielded: (progressed && isYield) || before?.hasYielded === true,
       attempts: (before?.attempts ?? 0) + 1,
       hasMissed: isMiss || before?.hasMissed === true,
-      kept,
       isScan: lane === 'scan' || before?.isScan === true,
       convoy: undefined,
     }
@@ -204,7 +201,6 @@ type Lane = 'foreground' | 'background' | 'scan'
 interface Suspension {
   readonly rows: readonly RowRef[]
   readonly lane: Lane
-  readonly kept: unknown
   readonly isMiss: boolean
   /** Of the request, if an earlier step has made one. */
   readonly copy?: Request | undefined

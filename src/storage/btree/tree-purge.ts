@@ -1,8 +1,8 @@
 // Has the next checkpoint rewrite the parts of a tree whose stored form still holds removed items: a page with a delta
 // that removes or replaces some, a trimmed first page, and a separator that is not part of a live key.
 
-import { attempted } from '../cache/retry.js'
-import type { Steps } from '../cache/retry.js'
+import { step } from '../../base/steps.js'
+import type { Steps } from '../../base/steps.js'
 import { peekChunk } from '../chunks.js'
 import { countChanges } from '../pages/item-changes.js'
 import { PAGE_KIND } from '../pages/page.js'
@@ -21,9 +21,9 @@ const ITEMS_AHEAD = 4096
 const scratch: Descriptor = { pageNo: 0, count: 0, bodyBytes: 0, summary: 0, deltaBytes: 0, deltaRuns: 0 }
 
 /** For a tree of entries or of items. @param current is called right before each step, and gives the tree */
-export function* purgeTree<K, P extends Page<K>>(rows: Rows, current: () => OrderedPages<K, P> | undefined): Steps {
+export function* purgeTree<K, P extends Page<K>>(current: () => OrderedPages<K, P> | undefined): Steps {
   let from: K | undefined
-  do from = yield* attempted(rows.attempt, () => purgeNext(current(), from))
+  do from = yield* step(() => purgeNext(current(), from))
   while (from !== undefined)
 }
 

@@ -26,20 +26,17 @@ export class Attempt {
   /** Undefined unless the command has missed before. */
   arrived: ArrivedRows | undefined = undefined
   directReadsLeft = 0
-  /** The running command's partial result, which its retry finds here. Valid only while armed. */
-  kept: unknown = undefined
   /** The miss of a command that returns instead of throwing. */
   suspension: PageMiss | undefined = undefined
   #mayScan = false
 
   /** @param mayScan whether the command's long range reads are throttled */
-  arm(arrived: ArrivedRows | undefined, kept?: unknown, mayScan = false): void {
+  arm(arrived: ArrivedRows | undefined, mayScan = false): void {
     assert(this.suspension === undefined, 'whoever runs a command takes its suspension')
     if (this.reads.coldCommandsLeft > 0) this.reads.coldCommandsLeft--
     this.armed = true
     this.#mayScan = mayScan
     this.directReadsLeft = DIRECT_READS_PER_RUN
-    this.kept = kept
     this.arrived = arrived
   }
 

@@ -3,7 +3,7 @@
 // The rule: read everything that the command needs before its first change, and let a PageMiss pass. The executor then
 // fetches the records and runs the command again. A read after the first change is still correct, but blocks the
 // server. A command that follows the rule needs nothing from this file. gather() and waitsFor() save it runs, and
-// yield() divides long work.
+// yield() divides a long load.
 
 import { assert } from '../../base/assert.js'
 import { CorruptionError, unlessCorrupt } from '../../base/errors.js'
@@ -100,8 +100,8 @@ export class ColdAccess {
   }
 
   /**
-   * Call between two steps of long work whose progress is kept. The command is retried in a later iteration, if it
-   * can be.
+   * A miss with nothing to fetch, for a long load whose progress stays in the cache. The command is retried in a later
+   * iteration, if it can be. Work that has a result of its own takes steps instead (base/steps.ts).
    * @throws PageMiss
    */
   yield(): void {

@@ -12,21 +12,6 @@ const RUNS_MAX = 32
 /** A long operation forgets its fetched records beyond this number, which can only cost further misses. */
 const ARRIVED_MAX = 16_384
 
-/** Background work. Each step runs between commands, and may give the rows to fetch before the next. */
-export type Steps<T = void> = Generator<readonly RowRef[] | undefined, T, undefined>
-
-/** Runs `work` in a step of its own, and again after each miss. */
-export function* attempted<T>(attempt: Attempt, work: () => T): Steps<T> {
-  const retry = new Retry()
-  let result!: T
-  yield
-  for (let miss; (miss = retry.run(attempt, () => void (result = work()))) !== undefined;) {
-    retry.missed(miss.rows)
-    yield miss.rows.length > 0 ? miss.rows : undefined
-  }
-  return result
-}
-
 export class Retry implements ArrivedRows {
   /** Misses since the operation last made progress. */
   runs = 0

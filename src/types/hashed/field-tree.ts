@@ -14,7 +14,7 @@ import { PAGE_KIND } from '../../storage/pages/page.js'
 import { checkTree } from '../../storage/btree/tree-check.js'
 import { intactPages } from '../../storage/btree/intact-pages.js'
 import { purgeTree } from '../../storage/btree/tree-purge.js'
-import type { Steps } from '../../storage/cache/retry.js'
+import type { Steps } from '../../base/steps.js'
 import type { TreeParent, Trees } from '../collection-value.js'
 import { TreeRead } from '../long-read.js'
 import type { LongRead } from '../long-read.js'
@@ -232,7 +232,7 @@ export class FieldTree implements Fields, Trees {
   }
 
   purge(): Steps {
-    return purgeTree(this.#pages.rows, () => {
+    return purgeTree(() => {
       this.#lastField = undefined
       return this.#pages
     })

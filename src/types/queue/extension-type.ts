@@ -1,6 +1,6 @@
 // Policies as the extensions of streams and groups.
 
-import { attempted } from '../../storage/cache/retry.js'
+import { step } from '../../base/steps.js'
 import type { ExtensionType } from '../stream/extension-type.js'
 import type { PackedStream } from '../stream/packed/packed-stream.js'
 import { policyOf, policyRecordOf } from './accessors.js'
@@ -23,10 +23,10 @@ export const policyExtensions: ExtensionType = {
     else checkPolicyWithJobs(policy, inspection)
   },
   *purge(stream, withNames) {
-    const [policy, { attempt }] = [policyOf(stream)!, stream.rows]
-    if (withNames) yield* sweepAllIds(policy, attempt)
+    const policy = policyOf(stream)!
+    if (withNames) yield* sweepAllIds(policy)
     yield* policy.purge()
-    const records = yield* attempted(attempt, () => stream.groups().map(policyRecordOf))
+    const records = yield* step(() => stream.groups().map(policyRecordOf))
     for (const record of records) if (record !== undefined) yield* record.purge()
   },
   checkSection,

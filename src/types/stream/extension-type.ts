@@ -3,7 +3,7 @@
 import { assert } from '../../base/assert.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { Inspection } from '../../storage/btree/inspection.js'
-import type { Steps } from '../../storage/cache/retry.js'
+import type { Steps } from '../../base/steps.js'
 import type { GroupExtension, PackedExtension, PagedExtension } from './extension.js'
 import type { MetadataRow } from './metadata-row.js'
 import type { StreamGroup, StreamValue } from './stream-value.js'

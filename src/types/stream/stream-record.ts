@@ -7,8 +7,8 @@ import { ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { crc32c } from '../../native/crc32c.js'
 import { purgeTree } from '../../storage/btree/tree-purge.js'
-import { attempted } from '../../storage/cache/retry.js'
-import type { Steps } from '../../storage/cache/retry.js'
+import { step } from '../../base/steps.js'
+import type { Steps } from '../../base/steps.js'
 import { verifiesCheckpoints } from '../../storage/checkpoint/snapshot-verifier.js'
 import { idKey, Row, Table } from '../../storage/row.js'
 import type { StoreObject } from '../../storage/row.js'
@@ -163,9 +163,9 @@ export abstract class StreamRecord extends Row implements MetadataRow {
 
   /** See KeyValue.purge(). */
   *purge(this: StreamRecord & StreamValue, withNames: boolean): Steps {
-    const { rows, entries, nodes } = this
-    yield* purgeTree(rows, () => entries.tree)
-    if (withNames) yield* attempted(rows.attempt, () => nodes.forgetRemovedNames(entries))
+    const { entries, nodes } = this
+    yield* purgeTree(() => entries.tree)
+    if (withNames) yield* step(() => nodes.forgetRemovedNames(entries))
     if (this.isExtended) yield* extensionType().purge(this, withNames)
   }
 

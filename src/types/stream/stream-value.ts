@@ -82,10 +82,13 @@ export interface StreamValue extends KeyValue, StreamCounters {
   countCovering(bytes: number): number
   /** About the bytes of the first `max` entries from `start` on. Reads no entry. */
   bytesFrom(start: StreamId, max: number, backwards?: boolean): number
-  /** Lowers `max` so that the entries from `start` on exceed `bytesMax` by about one entry at most. Reads no entry. */
-  countFitting(start: StreamId, max: number, bytesMax: number, backwards?: boolean): number
+  /**
+   * Lowers `max` so that the entries from `start` on exceed `bytesMax` by about one entry at most. Reads no entry.
+   * @param extraBytes what each entry counts beside its own bytes
+   */
+  countFitting(start: StreamId, max: number, bytesMax: number, backwards?: boolean, extraBytes?: number): number
   /** As countFitting(), for the entries with these IDs. */
-  countFittingAmong(ids: readonly StreamId[], bytesMax: number): number
+  countFittingAmong(ids: readonly StreamId[], bytesMax: number, extraBytes?: number): number
   /** Number of entries in [start, end]. */
   countRange(start: StreamId, end: StreamId): number
   /** Number of entries above `id`. */

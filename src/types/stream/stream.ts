@@ -328,15 +328,16 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     return to <= from ? 0 : tail.endOf(to - 1) - tail.offsetOf(from)
   }
 
-  countFitting(start: StreamId, max: number, bytesMax: number, backwards = false): number {
-    if (max <= 1 || this.entryBytes <= bytesMax || (!backwards && this.isCachedFrom(start))) return max
-    const { entries, bytes } = this.entries.sizeFrom(start, max, bytesMax, backwards)
+  countFitting(start: StreamId, max: number, bytesMax: number, backwards = false, extraBytes = 0): number {
+    if (max <= 1 || this.entryBytes + this.length * extraBytes <= bytesMax) return max
+    if (!backwards && this.isCachedFrom(start)) return max
+    const { entries, bytes } = this.entries.sizeFrom(start, max, bytesMax, backwards, extraBytes)
     return bytes > bytesMax ? entries : max
   }
 
-  countFittingAmong(ids: readonly StreamId[], bytesMax: number): number {
-    if (ids.length <= 1 || this.entryBytes <= bytesMax) return ids.length
-    return unlessCorrupt(() => this.entries.list(ids).countFitting(bytesMax), ids.length)
+  countFittingAmong(ids: readonly StreamId[], bytesMax: number, extraBytes = 0): number {
+    if (ids.length <= 1 || this.entryBytes + ids.length * extraBytes <= bytesMax) return ids.length
+    return unlessCorrupt(() => this.entries.list(ids).countFitting(bytesMax, extraBytes), ids.length)
   }
 
   /** True only if the entries from `id` on need no read. */

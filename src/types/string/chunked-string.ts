@@ -18,6 +18,7 @@ import { ChunksRead } from './chunks-read.js'
 import type { LiveChunks } from './chunks-read.js'
 import { checkedChunk, decodeStringMetadata, encodeStringMetadata } from './string-metadata.js'
 import { inParts, CHUNKS_PER_PART } from './string-parts.js'
+import type { Part } from './string-parts.js'
 import { CHUNK_OBJECT_BYTES, ownBytes, StringChunk } from './string-chunk.js'
 import type { ChunkOwner } from './string-chunk.js'
 
@@ -377,14 +378,19 @@ export class ChunkedString extends Row implements KeyValue, ChunkOwner, LiveChun
 
   /** Both have the same bytes in memory, until one changes a chunk. */
   copy(): ChunkedString {
-    const parts = inParts(this.rows, {
+    return ChunkedString.create(this.rows, this.lend(0, this.length), this.chunkBytes, true)
+  }
+
+  /** One step of copy(), as for inParts(). */
+  copyInParts(done: Part<Buffer[]>[]): ChunkedString | undefined {
+    const parts = inParts(done, {
       from: 0,
       to: this.length,
       partBytes: CHUNKS_PER_PART * this.chunkBytes,
       stateOf: (from, to) => this.stateOf(from, to),
       work: (from, to) => this.lend(from, to),
     })
-    return ChunkedString.create(this.rows, parts.flat(), this.chunkBytes, true)
+    return parts && ChunkedString.create(this.rows, parts.flat(), this.chunkBytes, true)
   }
 
   /** Whole or lost. */

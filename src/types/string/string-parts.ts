@@ -1,7 +1,5 @@
-// Processes a long string one part per event-loop iteration, by retrying the command. The result reflects the moment at
-// which the command ends: parts that have changed meanwhile are processed again then.
-
-import type { Rows } from '../../storage/rows.js'
+// Processes a long string one part per step. The result reflects the moment at which the command ends: parts that have
+// changed meanwhile are processed again then.
 
 /** A mebibyte, of chunks of the usual size. */
 export const CHUNKS_PER_PART = 16
@@ -19,7 +17,7 @@ export interface PartsWork<T> {
   isLast?(result: T): boolean
 }
 
-interface Part<T> {
+export interface Part<T> {
   readonly from: number
   readonly to: number
   readonly state: string | undefined
@@ -27,18 +25,18 @@ interface Part<T> {
 }
 
 /**
- * The results of the parts, in order. Once in a command.
- * @throws PageMiss from a command that may come back; others do all parts in one go
+ * Takes one step. After the last one, gives the results of the parts, in order.
+ * @param done the parts of the earlier steps; empty before the first
+ * @throws PageMiss
  */
-export function inParts<T>({ attempt, misses }: Rows, task: PartsWork<T>): T[] {
+export function inParts<T>(done: Part<T>[], task: PartsWork<T>): T[] | undefined {
   const endOf = (from: number): number => Math.min(from - (from % task.partBytes) + task.partBytes, task.to)
-  const done = misses.armed ? ((attempt.kept ??= []) as Part<T>[]) : []
   const last = done.at(-1)
   const next = last?.to ?? task.from
-  if (misses.armed && endOf(next) < task.to && (last === undefined || task.isLast?.(last.result) !== true)) {
+  if (endOf(next) < task.to && (last === undefined || task.isLast?.(last.result) !== true)) {
     const to = endOf(next)
     done.push({ from: next, to, state: task.stateOf(next, to), result: task.work(next, to) })
-    misses.yield()
+    return undefined
   }
   const results: T[] = []
   for (let from = task.from; from < task.to; from = endOf(from)) {
@@ -50,6 +48,5 @@ export function inParts<T>({ attempt, misses }: Rows, task: PartsWork<T>): T[] {
     results.push(result)
     if (task.isLast?.(result) === true) break
   }
-  attempt.kept = undefined
   return results
 }

@@ -19,8 +19,8 @@ import { PAGE_KIND } from '../../storage/pages/page.js'
 import { checkTree } from '../../storage/btree/tree-check.js'
 import { intactPages } from '../../storage/btree/intact-pages.js'
 import { purgeTree } from '../../storage/btree/tree-purge.js'
-import { attempted } from '../../storage/cache/retry.js'
-import type { Steps } from '../../storage/cache/retry.js'
+import { step } from '../../base/steps.js'
+import type { Steps } from '../../base/steps.js'
 import type { TreeParent, Trees } from '../collection-value.js'
 import { FieldTree } from '../hashed/field-tree.js'
 import type { Content } from '../hashed/fields.js'
@@ -200,7 +200,6 @@ export class ScoreTree implements ScoredMembers, Trees {
   }
 
   *purge(): Steps {
-    const { rows } = this.#byScore
     const sweep = (cursor: number): number => {
       if (this.#stale === undefined || this.#byScore.released) return 0
       const found: string[] = []
@@ -209,10 +208,10 @@ export class ScoreTree implements ScoredMembers, Trees {
       return next
     }
     let cursor = 0
-    do cursor = yield* attempted(rows.attempt, () => sweep(cursor))
+    do cursor = yield* step(() => sweep(cursor))
     while (cursor !== 0)
     yield* this.#byMember.purge()
-    yield* purgeTree(rows, () => this.#byScore)
+    yield* purgeTree(() => this.#byScore)
   }
 
   set(member: string, score: number, old: number | undefined): void {

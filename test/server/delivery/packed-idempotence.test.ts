@@ -2,6 +2,7 @@
 
 import t from 'tap'
 import { packDrainedStreams } from '../../../src/keyspace/value-packer.js'
+import { runToEnd } from '../../../src/storage/cache/step-run.js'
 import { seeded } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { unloadEverything } from '../../support/unload.js'
@@ -23,7 +24,7 @@ t.test('a window stays packed until it outgrows the record, and is packed again 
   f.pass(200_000)
   const last = await f.run('XTRIM s MAXLEN 0; XADD s IDMP p last * n 0')
   f.pass(10_000)
-  for (const _ of packDrainedStreams(f.server.keyspace, f.clock));
+  runToEnd(packDrainedStreams(f.server.keyspace, f.clock), f.server.keyspace.rows.attempt)
   t.same([isPacked(f, 's'), await f.run('XADD s IDMP p last * n 0')], [true, last])
   await f.replay()
 })

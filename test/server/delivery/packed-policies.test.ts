@@ -2,6 +2,7 @@
 
 import t from 'tap'
 import { packDrainedStreams } from '../../../src/keyspace/value-packer.js'
+import { runToEnd } from '../../../src/storage/cache/step-run.js'
 import { sorted } from '../../../src/types/queue/prefix/catalog.js'
 import type { StreamValue } from '../../../src/types/stream/stream-value.js'
 import { queuesOf } from '../../../src/commands/queue/queues-of.js'
@@ -32,7 +33,7 @@ function describe({ server }: TimerFixture): string[] {
 }
 
 function packDrained({ server, clock }: TimerFixture): void {
-  for (const _ of packDrainedStreams(server.keyspace, clock));
+  runToEnd(packDrainedStreams(server.keyspace, clock), server.keyspace.rows.attempt)
 }
 
 t.test('work queues stay packed, share their policy, and time out after a restart', SLOW, async t => {

@@ -27,7 +27,7 @@ for (const line of ['FLUSHALL', 'FLUSHDB', 'SWAPDB 0 1']) {
     const { run } = CommandRunner.prototype
     let release: (() => void) | undefined
     CommandRunner.prototype.run = function (session, command, request) {
-      if (session.progress === undefined || release !== undefined) return run.call(this, session, command, request)
+      if (session.longCommand === undefined || release !== undefined) return run.call(this, session, command, request)
       release = this.cold.postpone(session, command, request)
     }
     t.teardown(() => void (CommandRunner.prototype.run = run))

@@ -5,7 +5,6 @@ import type { CommandContext } from '../../../src/commands/table/context.js'
 import { defineCommand, Flag } from '../../../src/commands/table/spec.js'
 import type { CommandSpec } from '../../../src/commands/table/spec.js'
 import { ExecHarness } from '../../support/exec-harness.js'
-import { replyLater } from '../../../src/exec/scheduler/later-replies.js'
 
 type Run = (ctx: CommandContext, args: string[]) => void
 
@@ -291,20 +290,4 @@ t.test('CLIENT PAUSE keeps commands back and lets them go on in order', async t 
   harness.executor.deadlines.run()
   harness.endTick()
   t.equal(client.received(), '+OK\r\n+PONG\r\n')
-})
-
-t.test('work that ends later holds back the client, and only that client', async t => {
-  const { harness, client } = setUp(t)
-  let finish: () => void = () => undefined
-  replyLater(harness.executor.runner, client.session, new Promise<void>(resolve => (finish = resolve)), reply =>
-    reply.ok(),
-  )
-  t.ok(client.session.halted)
-  t.equal(harness.client().ask('ping'), '+PONG\r\n')
-  finish()
-  await Promise.resolve()
-  await Promise.resolve()
-  harness.endTick()
-  t.equal(client.received(), '+OK\r\n')
-  t.notOk(client.session.halted)
 })

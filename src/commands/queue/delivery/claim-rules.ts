@@ -13,7 +13,6 @@ import { raiseLowWaterMark } from './low-water-mark.js'
 import { PolicyOutcome } from './policy-outcome.js'
 
 export class PolicyClaim implements ClaimRules {
-  endsReply = false
   #exhausted: Pending[] = []
   readonly #forced: StreamId[] = []
   /** The claims that count against the limits. */
@@ -67,12 +66,11 @@ export class PolicyClaim implements ClaimRules {
     return this.target.group.pending(id)?.isIdle(this.ctx.nowMs, minIdleMs) === false
   }
 
-  filter({ claims, deletedIds, next, rowsLeft }: PelMatches, minIdleMs: number, hasEarlier: boolean): PelMatches {
+  filter({ claims, deletedIds, next, rowsLeft }: PelMatches, minIdleMs: number): PelMatches {
     const admitted = claims.filter(({ row }) => this.admits(row.id, row, false))
     const last = this.justId ? -1 : admitted.findIndex(({ row }) => this.delivery.isLastAttempt(row.id, row.deliveries))
-    const end = last < 0 ? admitted.length : Math.max(last, hasEarlier ? 0 : 1)
+    const end = last < 0 ? admitted.length : Math.max(last, 1)
     this.#charged = this.#charged.slice(0, end)
-    this.endsReply = last >= 0
     const cut = admitted.at(end)?.row.id
     // The next call deals with all that lies behind the cursor, however far this search has looked.
     const isBefore = (id: StreamId): boolean => cut === undefined || compareIds(id, cut) < 0

@@ -1,11 +1,10 @@
 // Removes consumers under a policy, so that their deliveries fail. CONSUMERTTL finds the idle ones in bounded steps.
 
 import { ID_MAX, ID_MIN } from '../../../base/stream-id.js'
-import { fitsInHeap } from '../../../base/working-memory.js'
 import { deliveryOf, jobsOfGroup } from '../../../types/queue/accessors.js'
 import { SKEW_MS, STEP_MS } from '../../../types/queue/policy/clock-steps.js'
 import type { GroupConsumer, Pending } from '../../../types/stream/stream-api.js'
-import { CHANGED_ROW_BYTES, requireItemsFit, stepEntries, takesSteps } from '../../stream/steps.js'
+import { CHANGED_ROW_BYTES, stepEntries } from '../../stream/steps.js'
 import type { KeyedGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
 import { queuesOf } from '../queues-of.js'
@@ -87,18 +86,16 @@ function releaseBatch(ctx: CommandContext, target: KeyedGroup, consumer: GroupCo
 }
 
 /** See CommandExtension.takeBack(). The failures are journaled before the command, so replay adds none. */
-export function takeBack(ctx: CommandContext, target: KeyedGroup, name: string): number {
+export function takeBack(ctx: CommandContext, target: KeyedGroup, name: string, isFirstStep: boolean): number {
   const { stream, group } = target
   const count = ctx.replaying ? 0 : (group.consumer(name)?.pendingCount ?? 0)
   if (count === 0 || (deliveryOf(group)?.hasPolicy !== true && jobsOfGroup(stream, group) === undefined)) return 0
   const nextBatch = (): Pending[] => batchOf(target, group.pendingRange(ID_MIN, ID_MAX, group.consumer(name)))
-  const bytesEach = CHANGED_ROW_BYTES + stream.entryBytes / Math.max(stream.length, 1)
-  if (ctx.progress === undefined) requireNackRoom(ctx, nextBatch)
-  const isLong = count > stepEntries(ctx) || !fitsInHeap(count * bytesEach)
-  if (isLong && takesSteps(ctx, count * bytesEach)) return failAll(ctx, target, nextBatch().slice(0, stepEntries(ctx)))
-  requireItemsFit(ctx, count, bytesEach)
-  for (let left = count; left > 0;) left -= failAll(ctx, target, nextBatch())
-  return count
+  if (isFirstStep) {
+    requireNackRoom(ctx, nextBatch)
+    ctx.reserveMemory(count * (CHANGED_ROW_BYTES + stream.entryBytes / Math.max(stream.length, 1)))
+  }
+  return failAll(ctx, target, nextBatch().slice(0, stepEntries(ctx)))
 }
 
 function failAll(ctx: CommandContext, target: KeyedGroup, rows: readonly Pending[]): number {

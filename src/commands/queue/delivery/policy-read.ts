@@ -29,7 +29,6 @@ import { AFTER_UNANSWERED, LAST_ATTEMPT, NumberedReply } from '../../stream/read
 import { DeliveriesReply } from '../../stream/groups/claim-read.js'
 import { DeliveryPlan } from '../../stream/groups/delivery-plan.js'
 import type { ChosenTarget } from '../../stream/groups/delivery-plan.js'
-import { hasDelivered, isTooLong } from '../../stream/groups/read-steps.js'
 import type { ReadBudget } from '../../stream/read/budget.js'
 import { ID_NEW } from '../../stream/read/options.js'
 import type { ReadOptions } from '../../stream/read/options.js'
@@ -73,11 +72,11 @@ export function choose(
     // The plan of an earlier stream may change this one.
     const mayChange = letterKeys?.has(key) === true || keys?.has(key) === true
     keys?.add(key)
-    if (target.id !== ID_NEW || target.covered !== undefined) return target
+    if (target.id !== ID_NEW) return target
     const isChosen =
       target.choice !== undefined ||
       (prepared !== undefined && readPathOf(ctx, group, options) !== 'plain') ||
-      ((mayChange || isTooLong(ctx, options, target, options.count)) && hasDelivery(target))
+      (mayChange && hasDelivery(target))
     return isChosen ? { ...target, plan: (read, budget) => planWithPolicy(ctx, read, target, budget) } : target
   })
 }
@@ -115,7 +114,6 @@ export function prepareTargets(
   options: ReadOptions,
   targets: readonly ReadTarget[],
 ): readonly PlannedTarget[] | undefined {
-  if (targets.some(hasDelivered)) return besideDelivered(ctx, targets)
   const isSingle = targets.length === 1
   if (isSingle && targets[0].id === ID_NEW && idlePolicyFor(targets[0].group, options, ctx.nowMs) !== undefined) {
     return readPathOf(ctx, targets[0].group, options) === 'plain' ? undefined : targets
@@ -136,16 +134,6 @@ export function prepareTargets(
     if (isAlone) return [{ ...target, choice: new ReadPlan(ctx, target.group, options, undefined, decided) }]
   }
   return isSingle || options.noAck ? targets : takeTurns(ctx, options, targets)
-}
-
-/**
- * The streams that the reply serves if it has such entries. New entries under a policy wait for the next read, because
- * a last attempt among them could not share this reply.
- */
-function besideDelivered(ctx: CommandContext, targets: readonly ReadTarget[]): readonly ReadTarget[] {
-  const served = targets.filter(target => target.covered !== undefined || target.id !== ID_NEW || !hasDelivery(target))
-  for (const target of served) if (target.id !== ID_NEW && hasDelivery(target)) catchUpWithTimer(ctx, target)
-  return served
 }
 
 function catchUpWithIndex(ctx: CommandContext, target: KeyedGroup, wanted: number): void {

@@ -9,12 +9,11 @@ import { idsTellAdds } from '../../../types/queue/jobs/job-times.js'
 import { idlePolicyOf } from '../../../types/queue/prefix/readiness.js'
 import { Queue } from '../../../types/queue/scheduler/hold.js'
 import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
+import { DELIVERED_BYTES_MAX } from '../../stream/groups/delivery-bound.js'
 import { newEntriesMax } from '../../stream/groups/disk-limits.js'
 import type { ReadOptions } from '../../stream/read/options.js'
 import type { CommandContext } from '../../table/context.js'
 
-/** A planned read takes no more than this, since its reply is not streamed and others wait for it. */
-export const PLAN_BYTES_MAX = 8 << 20
 /** Longer tails are indexed even if one read could take them. */
 const BYPASSED_MAX = 1000
 
@@ -80,7 +79,7 @@ export function hasPendingAhead(group: StreamGroup): boolean {
 /** Whether MAXCOUNT or MAXSIZE may end a reply before a plan's own limits do. Framing at most doubles a reply. */
 export function mayCutPlan({ countMax, sizeMax, keys }: ReadOptions): boolean {
   if (countMax !== undefined) return true
-  return sizeMax !== undefined && (keys.length > 1 || sizeMax < 2 * PLAN_BYTES_MAX)
+  return sizeMax !== undefined && (keys.length > 1 || sizeMax < 2 * DELIVERED_BYTES_MAX)
 }
 
 /** Whether a job from this entry on may have been added at another time than its entry ID has. */

@@ -17,9 +17,10 @@ import type { CommandContext } from '../../table/context.js'
 import { DELIVERY_BYTES } from '../../stream/groups/claim-read.js'
 import type { ReadBudget } from '../../stream/read/budget.js'
 import type { ReadOptions } from '../../stream/read/options.js'
+import { DELIVERED_BYTES_MAX } from '../../stream/groups/delivery-bound.js'
 import { newEntriesMax } from '../../stream/groups/disk-limits.js'
 import { lookAheadMax } from './disk-limits.js'
-import { hasPendingAhead, PLAN_BYTES_MAX, readPathOf } from './read-path.js'
+import { hasPendingAhead, readPathOf } from './read-path.js'
 
 /** One read looks at no more than this, since its reply is not streamed and others wait for it. */
 const ENTRIES_MAX = 10_000
@@ -33,7 +34,7 @@ export function nextTurns(ctx: CommandContext, group: StreamGroup, options: Read
   const fitting =
     policy.maxDeliver === 1 && options.lastAttempts < 2
       ? 1
-      : Math.ceil((PLAN_BYTES_MAX * (length + 1)) / (entryBytes + 1))
+      : Math.ceil((DELIVERED_BYTES_MAX * (length + 1)) / (entryBytes + 1))
   const room = Math.min(options.noAck ? Infinity : pendingRoom, newEntriesMax(ctx, group, options))
   // Redriven entries are pending already, so a full disk does not hold them back.
   const held = options.noAck ? 0 : Math.min(scheduler.length(Queue.New), pendingRoom, 1)
@@ -244,6 +245,6 @@ export class ReadPlan {
 
   #spend(entry: WireSlice | undefined): void {
     this.#bytes += entry === undefined ? 0 : entry.to - entry.from
-    if (++this.#entries >= ENTRIES_MAX || this.#bytes >= PLAN_BYTES_MAX) this.#closed = true
+    if (++this.#entries >= ENTRIES_MAX || this.#bytes >= DELIVERED_BYTES_MAX) this.#closed = true
   }
 }

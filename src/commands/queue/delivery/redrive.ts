@@ -1,6 +1,8 @@
 // XREDRIVE: a group's dead letters become pending again under their original IDs. The group keeps its own copy of each
 // entry, so the stream does not change, no other group sees them, and it does not matter what has been trimmed.
 
+import { step } from '../../../base/steps.js'
+import type { Steps } from '../../../base/steps.js'
 import { ReplyError } from '../../../base/errors.js'
 import { compareIds, formatId, ID_MAX, ID_MIN, nextId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
@@ -46,7 +48,7 @@ export function takesBack(group: StreamGroup | undefined, policy: GroupPolicy, {
   return delivery?.router.accepts(sliceOfEntry(entry)) !== false
 }
 
-/** A search of the dead-letter stream, which the command keeps while it yields to other clients. */
+/** A search of the dead-letter stream, in steps. */
 class LetterSearch {
   /** The letter's ID by the ID of its original. */
   readonly found = new Map<string, StreamId>()
@@ -103,36 +105,35 @@ class LetterSearch {
   }
 }
 
-/** @throws PageMiss between the steps of a long search */
-function findLetters(ctx: CommandContext, letters: GroupLetters, source: Stream, selection: LetterSelection): Letter[] {
+/** The searches of one command, by the key of their dead-letter stream. */
+type Searches = Map<string, LetterSearch | 'empty'>
+
+/** Takes one step of the search. Undefined if it needs another. */
+function findLetters(
+  letters: GroupLetters,
+  { sourceKey, source }: { readonly sourceKey: string; readonly source: Stream },
+  selection: LetterSelection,
+  searches: Searches,
+): Letter[] | undefined {
   const { group, policy, origin, isOwn } = letters
   const read = (letter: WireSlice | undefined): Original | undefined => {
     const original = letter && originalOf(letter, isOwn)
     const isTaken = original && isSelected(selection, policy, original) && takesBack(group, policy, original)
     return isTaken && !(selection.skipsReusedIds && group && isIdReused(group, original)) ? original : undefined
   }
-  const { attempt, misses } = ctx.keyspace.rows
-  // The commands of a transaction or script would share what is kept.
-  if (!ctx.isTopLevel) misses.disarm()
-  for (let kept = misses.armed ? attempt.kept : undefined; ; kept = undefined) {
-    const isResumed = kept instanceof LetterSearch && kept.sourceId === source.object.id
-    // Blocking reads, since a command that has missed too many pages may no longer yield.
-    const search = isResumed
-      ? (kept as LetterSearch)
-      : misses.blocking(() => new LetterSearch(source, origin, selection))
-    if (misses.armed) attempt.kept = search
-    while (misses.blocking(() => search.step(source, read))) misses.yield()
-    // Other clients may have taken letters meanwhile. A reply of 0 must still mean that none is left.
-    const found = misses.blocking(() =>
-      Array.from(search.found).flatMap(([id, letterId]) => {
-        const original = read(source.get(letterId))
-        return original !== undefined && formatId(original.id) === id ? [{ ...original, letterId }] : []
-      }),
-    )
-    if (found.length === 0 && search.found.size > 0) continue
-    misses.disarm()
-    return found
-  }
+  const earlier = searches.get(sourceKey)
+  if (earlier === 'empty') return []
+  const search = earlier?.sourceId === source.object.id ? earlier : new LetterSearch(source, origin, selection)
+  searches.set(sourceKey, search)
+  if (search.step(source, read)) return undefined
+  // Other clients may have taken letters meanwhile. A reply of 0 must still mean that none is left.
+  const found = Array.from(search.found).flatMap(([id, letterId]) => {
+    const original = read(source.get(letterId))
+    return original !== undefined && formatId(original.id) === id ? [{ ...original, letterId }] : []
+  })
+  if (search.found.size === 0) searches.set(sourceKey, 'empty')
+  else searches.delete(sourceKey)
+  return found.length === 0 && search.found.size > 0 ? undefined : found
 }
 
 /** The first of `found` that the disk has room for, and at least one. @throws ReplyError */
@@ -190,7 +191,14 @@ export function returnToGroup(outcome: PolicyOutcome, originals: readonly (Origi
   })
 }
 
-function redrive(ctx: CommandContext, key: string, group: string, selection: LetterSelection): number {
+/** Returns how many letters it has moved, or undefined if the search needs another step. */
+function redrive(
+  ctx: CommandContext,
+  key: string,
+  group: string,
+  selection: LetterSelection,
+  searches: Searches,
+): number | undefined {
   const own = lettersOfGroup(ctx, 'XREDRIVE', key, group)
   if (selection.tenant !== undefined && own.policy.fairBy === undefined) throw new ReplyError(TENANT_NEEDS_FAIRBY)
   let [sourceKey, found] = [own.sourceKey, [] as Letter[]]
@@ -198,8 +206,12 @@ function redrive(ctx: CommandContext, key: string, group: string, selection: Let
     const source = pagedStream(ctx, sourceKey)
     if (source === undefined) continue
     requireKeyAccess(ctx, 'XREDRIVE', sourceKey, 'RW')
-    if ((found = findLetters(ctx, own, source, selection)).length > 0) break
+    // A search cannot repeat a step, so its reads block.
+    const some = source.rows.misses.blocking(() => findLetters(own, { sourceKey, source }, selection, searches))
+    if (some === undefined) return undefined
+    if ((found = some).length > 0) break
   }
+  ctx.keyspace.rows.misses.disarm()
   if (found.length === 0) return 0
   const streamBytes = own.group === undefined ? STREAM_BYTES + key.length : 0
   const bytesOf = (letter: Letter): number =>
@@ -220,5 +232,10 @@ export const xredrive = defineQueueCommand({
     'key group [COUNT count] [TENANT tenant] [IDS numids:integer id [id ...]] ' +
     '[LETTERS numletters:integer letter-id [letter-id ...]] [NX]',
   parse: a => ({ key: a.key(), group: a.text(), selection: takeSelection(a, true) }),
-  run: (ctx, { key, group, selection }) => ctx.reply.integer(redrive(ctx, key, group, selection)),
+  *run(ctx, { key, group, selection }): Steps {
+    const searches: Searches = new Map()
+    let moved: number | undefined
+    while (moved === undefined) moved = yield* step(() => redrive(ctx, key, group, selection, searches))
+    ctx.reply.integer(moved)
+  },
 })

@@ -1,5 +1,7 @@
 // XTENANT: sets the limits of one tenant of a group with FAIRBY, shows it, and purges it.
 
+import { step } from '../../../base/steps.js'
+import type { Steps } from '../../../base/steps.js'
 import { Queue } from '../../../types/queue/scheduler/hold.js'
 import { writeFields } from '../../shared/reply-fields.js'
 import { fieldsOfOption, optionsIn, PURGED_RETRIES_MAX, TENANT_OPTIONS } from 'millrace-client/shared/policy-options'
@@ -12,11 +14,11 @@ import { Allowance } from '../../../types/queue/scheduler/allowance.js'
 import { tenantKey } from '../../../types/queue/scheduler/route.js'
 import type { OwnLimits } from '../../../types/queue/scheduler/tenant-limits.js'
 import { TenantSurvey } from '../../../types/queue/scheduler/tenant-survey.js'
-import type { StreamGroup } from '../../../types/stream/stream-api.js'
+import type { StreamValue } from '../../../types/stream/stream-api.js'
 import { defineContainer } from '../../shared/container.js'
 import { helpRow } from '../../shared/help.js'
 import { groupAt } from '../../stream/lookup.js'
-import type { FoundGroup } from '../../stream/target.js'
+import type { FoundGroup, KeyedGroup } from '../../stream/target.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag, keysAt } from '../../table/spec.js'
@@ -31,7 +33,7 @@ import { nextPolicyOf } from '../prefix/adoption.js'
 import { policyGroup } from '../policy/policies.js'
 
 const NEEDS_FAIRBY = 'ERR XTENANT needs a group with FAIRBY'
-/** Twice as many entries are listed as are purged, since readers may take some while the survey yields. */
+/** Twice as many entries are listed as are purged, since readers may take some between the survey's steps. */
 const RETRIES_LISTED = 2 * PURGED_RETRIES_MAX
 
 function parseName(a: Args) {
@@ -51,20 +53,41 @@ function isAbsent(ctx: CommandContext, key: string, group: string): boolean {
   return policy !== undefined
 }
 
-/** @throws PageMiss between the steps of a long one */
-function survey(ctx: CommandContext, group: StreamGroup, key: string, listedMax = 0): TenantSurvey {
-  const { attempt, misses } = ctx.keyspace.rows
-  // The commands of a transaction or script would share what is kept.
-  if (!ctx.isTopLevel) misses.disarm()
-  const kept = misses.armed ? attempt.kept : undefined
-  const isResumed =
-    kept instanceof TenantSurvey && kept.delivery === deliveryOf(group) && kept.field === kept.delivery.policy.fairBy
-  const figures = isResumed ? kept : new TenantSurvey(group, key, listedMax)
-  if (misses.armed) attempt.kept = figures
-  // Blocking reads, since a command that has missed too many pages may no longer yield.
-  while (misses.blocking(() => figures.step())) misses.yield()
-  misses.disarm()
-  return figures
+/**
+ * Surveys a tenant in steps, and calls `finish` in the last one. The survey starts over if `finish` returns false.
+ * @param find looks the group up; undefined ends the command
+ */
+function* survey(
+  find: () => KeyedGroup | undefined,
+  { value, listedMax = 0 }: { readonly value: string; readonly listedMax?: number },
+  finish: (target: KeyedGroup, figures: TenantSurvey) => boolean,
+): Steps {
+  let figures: TenantSurvey | undefined
+  // The survey refers to its group, which must stay in memory.
+  let pinned: StreamValue['object']
+  const work = (): boolean => {
+    const target = find()
+    if (target === undefined) return true
+    const { stream, group } = target
+    const delivery = deliveryOf(group)!
+    if (figures?.delivery !== delivery || figures.field !== delivery.policy.fairBy) {
+      figures = new TenantSurvey(group, tenantKey(value), listedMax)
+      pinned?.unpin()
+      pinned = stream.object
+      pinned?.pin()
+    }
+    // The survey cannot repeat a step, so its reads block.
+    if (stream.rows.misses.blocking(() => figures!.step())) return false
+    stream.rows.misses.disarm()
+    const complete = figures
+    figures = undefined
+    return finish(target, complete)
+  }
+  try {
+    while (!(yield* step(work)));
+  } finally {
+    pinned?.unpin()
+  }
 }
 
 function limitsAfter(before: OwnLimits, changes: Partial<TenantOptions>, nowMs: number): OwnLimits {
@@ -125,6 +148,28 @@ function limitOf({ delivery, key, undelivered, returning }: TenantSurvey, nowMs:
   return undelivered > 0 && delivery.pendingRoom === 0 ? 'maxpending' : undefined
 }
 
+function replyTenant(ctx: CommandContext, { key, stream, group }: KeyedGroup, figures: TenantSurvey): true {
+  const { nowMs } = ctx
+  const { inFlight, returning, undelivered, oldestId } = figures
+  const { limits, weights } = figures.delivery.scheduler
+  const own = limits.own(figures.key)
+  const shown: TenantOptions = {
+    pauseMs: Math.max((own?.pausedUntil ?? 0) - nowMs, 0) || null,
+    rate: own?.rate ?? null,
+    maxPending: own?.maxPending ?? null,
+    maxBacklog: own?.maxBacklog ?? null,
+    weight: weights.setFor(figures.key, nextPolicyOf(ctx, key, stream, group)) ?? null,
+  }
+  writeFields(ctx.reply, [
+    ['backlog', inFlight + returning + undelivered],
+    ['in-flight', inFlight],
+    ['oldest-ms', oldestId && ageOfId(oldestId, nowMs)],
+    ['limited-by', limitOf(figures, nowMs)],
+    ...optionsIn(TENANT_OPTIONS).flatMap(([option, spec]) => fieldsOfOption(spec, shown[option])),
+  ])
+  return true
+}
+
 const get = defineQueueCommand({
   name: 'xtenant|get',
   arity: 5,
@@ -134,28 +179,12 @@ const get = defineQueueCommand({
   complexity: 'O(P) in the pending entries of the group; up to O(N) in its backlog under ORDERBY or during indexing',
   syntax: 'key group tenant',
   parse: parseName,
-  run(ctx, { key, group, value }) {
-    const { nowMs } = ctx
-    const found = withTenants(groupAt(ctx, key, group))
-    const figures = survey(ctx, found.group, tenantKey(value))
-    const { inFlight, returning, undelivered, oldestId } = figures
-    const { limits, weights } = figures.delivery.scheduler
-    const own = limits.own(figures.key)
-    const shown: TenantOptions = {
-      pauseMs: Math.max((own?.pausedUntil ?? 0) - nowMs, 0) || null,
-      rate: own?.rate ?? null,
-      maxPending: own?.maxPending ?? null,
-      maxBacklog: own?.maxBacklog ?? null,
-      weight: weights.setFor(figures.key, nextPolicyOf(ctx, key, found.stream, found.group)) ?? null,
-    }
-    writeFields(ctx.reply, [
-      ['backlog', inFlight + returning + undelivered],
-      ['in-flight', inFlight],
-      ['oldest-ms', oldestId && ageOfId(oldestId, nowMs)],
-      ['limited-by', limitOf(figures, nowMs)],
-      ...optionsIn(TENANT_OPTIONS).flatMap(([option, spec]) => fieldsOfOption(spec, shown[option])),
-    ])
-  },
+  run: (ctx, { key, group, value }) =>
+    survey(
+      () => ({ key, ...withTenants(groupAt(ctx, key, group)) }),
+      { value },
+      (target, figures) => replyTenant(ctx, target, figures),
+    ),
 })
 
 /**
@@ -172,6 +201,29 @@ function retriesToPurge({ delivery: { scheduler }, returningIds, returning }: Te
   return returning > returningIds.length ? undefined : ids
 }
 
+/** Returns how many entries it has ended, or undefined if the survey must be repeated. */
+function purgeTenant(
+  ctx: CommandContext,
+  target: KeyedGroup,
+  figures: TenantSurvey,
+  withRetries: boolean,
+): number | undefined {
+  const retries = withRetries ? retriesToPurge(figures) : []
+  if (retries === undefined) return undefined
+  const { undelivered, firstUndeliveredId } = figures
+  if (firstUndeliveredId === undefined && retries.length === 0) return 0
+  if (figures.delivery.scheduler.purges.isByFormerField) throw new ReplyError(PURGE_RUNS)
+  const purged = { key: figures.key, lastId: target.stream.lastId }
+  PolicyOutcome.record(ctx, target, outcome => {
+    if (firstUndeliveredId !== undefined) outcome.purge(purged, firstUndeliveredId, figures.field)
+    for (const id of retries) outcome.ack(id)
+  })
+  ctx.signalModified(target.key)
+  ctx.notify('t', 'xtenant-purge', target.key)
+  advanceIndex(ctx, target, INDEXED_AT_ONCE)
+  return undelivered + retries.length
+}
+
 const purge = defineQueueCommand({
   name: 'xtenant|purge',
   arity: -5,
@@ -185,27 +237,14 @@ const purge = defineQueueCommand({
     a.end()
     return options
   },
-  run(ctx, { key, group, value, withRetries }) {
-    if (isAbsent(ctx, key, group)) return ctx.reply.integer(0)
-    const target = { key, ...withTenants(policyGroup(ctx, key, group)) }
-    let figures: TenantSurvey
-    let retries: StreamId[] | undefined
-    do {
-      figures = survey(ctx, target.group, tenantKey(value), withRetries ? RETRIES_LISTED : 0)
-      retries = withRetries ? retriesToPurge(figures) : []
-    } while (retries === undefined)
-    const { undelivered, firstUndeliveredId } = figures
-    if (firstUndeliveredId === undefined && retries.length === 0) return ctx.reply.integer(0)
-    if (figures.delivery.scheduler.purges.isByFormerField) throw new ReplyError(PURGE_RUNS)
-    const purged = { key: tenantKey(value), lastId: target.stream.lastId }
-    PolicyOutcome.record(ctx, target, outcome => {
-      if (firstUndeliveredId !== undefined) outcome.purge(purged, firstUndeliveredId, figures.field)
-      for (const id of retries) outcome.ack(id)
-    })
-    ctx.signalModified(key)
-    ctx.notify('t', 'xtenant-purge', key)
-    advanceIndex(ctx, target, INDEXED_AT_ONCE)
-    ctx.reply.integer(undelivered + retries.length)
+  *run(ctx, { key, group, value, withRetries }) {
+    let purged: number | undefined = 0
+    yield* survey(
+      () => (isAbsent(ctx, key, group) ? undefined : { key, ...withTenants(policyGroup(ctx, key, group)) }),
+      { value, listedMax: withRetries ? RETRIES_LISTED : 0 },
+      (target, figures) => (purged = purgeTenant(ctx, target, figures, withRetries)) !== undefined,
+    )
+    ctx.reply.integer(purged ?? 0)
   },
 })
 

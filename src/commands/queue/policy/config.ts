@@ -9,7 +9,7 @@ import { policyOf } from '../../../types/queue/accessors.js'
 import { windowRoom } from '../../../types/stream/packed/packed-idempotence.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import { withRoom } from '../../stream/forms.js'
-import { groupAt, streamAt } from '../../stream/lookup.js'
+import { streamAt } from '../../stream/lookup.js'
 import { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/spec.js'
@@ -151,12 +151,11 @@ export const xcfgget = defineQueueCommand({
     return { key, group, isState, isDigest }
   },
   run(ctx, { key, group, isState, isDigest }) {
-    if (group !== undefined && !isDigest) return replyGroupConfig(ctx, key, group)
-    const found = group === undefined ? undefined : groupAt(ctx, key, group)
-    const stream = found?.stream ?? streamAt(ctx, key)
+    if (isDigest) return replyDigests(ctx, key, group)
+    if (group !== undefined) return replyGroupConfig(ctx, key, group)
+    const stream = streamAt(ctx, key)
     if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
-    if (isDigest) replyDigests(ctx, stream, found?.group)
-    else if (isState) writeFields(ctx.reply, [...ownStateOf(stream, ctx.nowMs)])
+    if (isState) writeFields(ctx.reply, [...ownStateOf(stream, ctx.nowMs)])
     else replyStreamConfig(ctx, stream)
   },
 })

@@ -1,8 +1,11 @@
 // XCFGGET … DIGEST: a checksum for each kind of state that no command lists in full. It works in short steps. Each
 // is a sum over items, so it does not depend on the order in which a server keeps them.
 
+import { step } from '../../../base/steps.js'
+import type { Steps } from '../../../base/steps.js'
 import { writeFields } from '../../shared/reply-fields.js'
 import { createHash } from 'node:crypto'
+import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { formatId } from '../../../base/stream-id.js'
 import { GROUP_TREES, IDEMPOTENT_IDS, RECEIPTS } from '../../../rdb/losses.js'
 import { deliveryOf, policyOf, policyRecordOf } from '../../../types/queue/accessors.js'
@@ -17,6 +20,7 @@ import { addedMsMin } from '../../../types/stream/idempotence-window.js'
 import type { ProducerWindow } from '../../../types/stream/idempotence-window.js'
 import { Stream } from '../../../types/stream/stream-api.js'
 import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
+import { groupAt, streamAt } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
 
 /** The work of one step, in items of up to so many bytes. Reading a producer counts as several. */
@@ -34,6 +38,7 @@ interface Walk {
   from?: Buffer | undefined
   producers?: Float64Array
   work: number
+  isDone?: boolean
 }
 
 const STREAM_SOURCES: readonly Source[] = [
@@ -104,15 +109,22 @@ function addProducers(walk: Walk, stream: StreamValue, nowMs: number): boolean {
   return numbers.length === 0
 }
 
-/** Of the group if there is one, and else of the stream without its groups. */
-export function replyDigests(ctx: CommandContext, stream: StreamValue, group: StreamGroup | undefined): void {
-  const before = ctx.progress as Walk | undefined
-  // A step that has to wait for a page runs again, so it works on a copy.
-  const walk: Walk = { source: 0, ...before, sums: { ...before?.sums }, work: ctx.mayContinue ? STEP_ITEMS : Infinity }
+/** A step that misses a page is repeated, so it works on a copy. */
+function walkOn(ctx: CommandContext, key: string, name: string | undefined, before: Walk): Walk {
+  const { stream, group } =
+    name === undefined ? { stream: streamAt(ctx, key), group: undefined } : groupAt(ctx, key, name)
+  if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
+  const walk: Walk = { ...before, sums: { ...before.sums }, work: STEP_ITEMS }
   const record = group === undefined ? policyOf(stream) : policyRecordOf(group)
-  let isDone = record === undefined || addTrees(walk, record, group === undefined ? STREAM_SOURCES : sourcesOf(group))
-  if (isDone && group === undefined && stream.usesIdempotence) isDone = addProducers(walk, stream, ctx.nowMs)
-  if (!isDone) return ctx.continueWith(walk, false)
+  walk.isDone = record === undefined || addTrees(walk, record, group === undefined ? STREAM_SOURCES : sourcesOf(group))
+  if (walk.isDone && group === undefined && stream.usesIdempotence) walk.isDone = addProducers(walk, stream, ctx.nowMs)
+  return walk
+}
+
+/** Of the group if there is one, and else of the stream without its groups. */
+export function* replyDigests(ctx: CommandContext, key: string, group: string | undefined): Steps {
+  let walk: Walk = { source: 0, sums: {}, work: 0 }
+  while (walk.isDone !== true) walk = yield* step(() => walkOn(ctx, key, group, walk))
   writeFields(
     ctx.reply,
     Object.entries(walk.sums).map(([kind, sum]) => [kind, sum.toString(16)]),

@@ -1,5 +1,7 @@
 // XPREFIXSET, XPREFIXGET, XPREFIXDEL and XPREFIXLIST.
 
+import { awaited } from '../../../base/steps.js'
+import type { Steps } from '../../../base/steps.js'
 import { writeFields, writeMap } from '../../shared/reply-fields.js'
 import { fieldsOfOption, GROUP_OPTIONS, optionsIn, STREAM_OPTIONS } from 'millrace-client/shared/policy-options'
 import type { GroupOptions } from 'millrace-client/shared/policy-options'
@@ -72,18 +74,21 @@ function changeCatalog(
   change: (catalog: Catalog) => Catalog,
   write: (reply: Reply, changed: boolean) => void,
   isUrgent: (before: Catalog, changed: boolean) => boolean = () => false,
-): void {
+): Steps | void {
   const { db, server } = ctx
   if (server.cluster !== undefined && !ctx.replaying) {
     if (!ctx.mayBlock) throw new ReplyError('ERR in cluster mode, prefixes cannot be changed inside MULTI or a script')
-    let [changed, mustReachAll] = [false, false]
+    let mustReachAll = false
     const changeShared = (before: Catalog): Catalog => {
       const after = change(before)
       mustReachAll = isUrgent(before, encodeCatalog(after) !== encodeCatalog(before))
       return after
     }
-    const changing = server.cluster.prefixes.change(changeShared, () => mustReachAll).then(result => (changed = result))
-    return server.later(ctx.session, changing, reply => write(reply, changed))
+    return replyWhenShared(
+      ctx.reply,
+      server.cluster.prefixes.change(changeShared, () => mustReachAll),
+      write,
+    )
   }
   const before = queuesOf(db).prefixes?.catalog ?? EMPTY_CATALOG
   const after = change(before)
@@ -98,6 +103,14 @@ function changeCatalog(
   if (prefixes === undefined || !mayAdopt(ctx.server, prefixes)) return
   prefixes.adoption.pass = undefined
   ctx.keyspace.rows.attempt.changes.exempt('prefix-state', () => adoptSome(ctx, Infinity))
+}
+
+function* replyWhenShared(
+  reply: Reply,
+  changing: Promise<boolean>,
+  write: (reply: Reply, changed: boolean) => void,
+): Steps {
+  write(reply, (yield* awaited(changing)) === true)
 }
 
 /** @throws ReplyError */
@@ -130,7 +143,7 @@ export const xprefixset = defineQueueCommand({
     if ((group === undefined ? space?.definition(prefix) : space?.queue(prefix, group)) === undefined)
       requireGrowthRoom(ctx, 0)
     const { nowMs } = ctx
-    changeCatalog(
+    return changeCatalog(
       ctx,
       catalog =>
         config instanceof Map
@@ -155,7 +168,7 @@ export const xprefixdel = defineQueueCommand({
   syntax: 'prefix [GROUP group]',
   parse: parseTarget,
   run(ctx, { prefix, group }) {
-    changeCatalog(
+    return changeCatalog(
       ctx,
       catalog => deleteDefinition(catalog, prefix, group),
       (reply, changed) => reply.integer(Number(changed)),

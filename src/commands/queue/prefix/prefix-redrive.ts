@@ -2,6 +2,8 @@
 
 import { hashSlot } from 'millrace-client/shared/hash-slot'
 import { isDefaultTargetUnder } from 'millrace-client/shared/queue-defaults'
+import { step } from '../../../base/steps.js'
+import type { Steps } from '../../../base/steps.js'
 import { familyOf, isDeadLetterKey } from '../../../base/dead-letter-key.js'
 import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
 import { formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
@@ -126,7 +128,7 @@ function readLetter(
   return isTaken ? { ...original, letterId: slice.firstId, key, sourceKey } : undefined
 }
 
-/** The search of one call, which the command keeps while it yields to other clients. */
+/** The search of one call, in steps. */
 class PrefixSearch {
   /** By the ID and the key of the original. */
   readonly found = new Map<string, { readonly sourceKey: string; readonly letterId: StreamId }>()
@@ -207,35 +209,61 @@ function nameOf({ id, key }: PrefixLetter): string {
   return `${formatId(id)} ${key}`
 }
 
-/** @throws PageMiss between the steps of a long search */
-function findLetters(
-  ctx: CommandContext,
-  queue: ReadyQueue,
-  targets: Targets,
-  selection: LetterSelection,
-): PrefixLetter[] {
-  const { attempt, misses } = ctx.keyspace.rows
-  // The commands of a transaction or script would share what is kept.
-  if (!ctx.isTopLevel) misses.disarm()
-  for (let kept = misses.armed ? attempt.kept : undefined; ; kept = undefined) {
-    const search =
-      kept instanceof PrefixSearch && kept.queue === queue ? kept : new PrefixSearch(queue, targets, selection)
-    if (misses.armed) attempt.kept = search
-    // Blocking reads, since a command that has missed too many pages may no longer yield.
-    while (misses.blocking(() => search.step(ctx))) misses.yield()
-    if (search.walk.passed >= STEP_ITEMS) walks.set(queue, search.walk)
-    // Other clients may have taken letters meanwhile. A reply of 0 must still mean that none is left.
-    const letters = misses.blocking(() =>
-      Array.from(search.found).flatMap(([name, { sourceKey, letterId }]) => {
-        const slice = streamOf(ctx, sourceKey)?.get(letterId)
-        const letter = slice && readLetter(ctx, search, sourceKey, slice)
-        return letter !== undefined && nameOf(letter) === name ? [letter] : []
-      }),
-    )
-    if (letters.length === 0 && search.found.size > 0) continue
+/** What a complete search has found. Undefined if other clients have taken all of that, since 0 means none is left. */
+function lettersOf(ctx: CommandContext, search: PrefixSearch): PrefixLetter[] | undefined {
+  if (search.walk.passed >= STEP_ITEMS) walks.set(search.queue, search.walk)
+  const letters = Array.from(search.found).flatMap(([name, { sourceKey, letterId }]) => {
+    const slice = streamOf(ctx, sourceKey)?.get(letterId)
+    const letter = slice && readLetter(ctx, search, sourceKey, slice)
+    return letter !== undefined && nameOf(letter) === name ? [letter] : []
+  })
+  return letters.length === 0 && search.found.size > 0 ? undefined : letters
+}
+
+/** @throws ReplyError unless the client may redrive the group's letters */
+function permittedTargets(ctx: CommandContext, queue: ReadyQueue, selection: LetterSelection): Targets {
+  const { catalog } = queuesOf(ctx.db).prefixes!
+  const targets = targetsOf(catalog, queue)
+  if (targets.keys.length === 0 && !needsScan(targets)) throw new ReplyError('ERR the group has no DEADLETTER stream')
+  for (const key of targets.keys) requireKeyAccess(ctx, 'XREDRIVEPREFIX', key, 'RW')
+  for (const target of targets.families) requirePrefixAccess(ctx, 'XREDRIVEPREFIX', familyOf(target)!, 'RW')
+  if (selection.tenant !== undefined && settingsOf(catalog, queue).every(({ fairBy }) => fairBy === undefined))
+    throw new ReplyError(TENANT_NEEDS_FAIRBY)
+  return targets
+}
+
+/** Returns how many it has moved. */
+function returnAll(ctx: CommandContext, group: string, found: readonly PrefixLetter[]): number {
+  if (found.length === 0) return 0
+  const firsts = new Map(found.toReversed().map(letter => [letter.key, letter]))
+  const bytesOf = (letter: PrefixLetter): number =>
+    redrivenBytes(letter.key, group, letter) +
+    (firsts.get(letter.key) === letter ? STREAM_BYTES + letter.key.length : 0)
+  const letters = lettersThatFit(ctx, found, bytesOf)
+  ctx.reserveEffects(letters.reduce((sum, letter) => sum + 2 * bytesOf(letter), 0))
+  let moved = 0
+  const byStream = Map.groupBy(letters, ({ key, sourceKey }) => `${key.length} ${key}${sourceKey}`)
+  for (const batch of byStream.values()) moved += returnLetters(ctx, { ...batch[0], group }, batch)
+  return moved
+}
+
+function* redrivePrefix(ctx: CommandContext, prefix: string, group: string, selection: LetterSelection): Steps {
+  const { misses } = ctx.keyspace.rows
+  let search: PrefixSearch | undefined
+  const work = (): number | undefined => {
+    const queue = queueNeeded(ctx, prefix, group)
+    const targets = permittedTargets(ctx, queue, selection)
+    const current = (search = search?.queue === queue ? search : new PrefixSearch(queue, targets, selection))
+    // A search cannot repeat a step, so its reads block.
+    if (misses.blocking(() => current.step(ctx))) return undefined
     misses.disarm()
-    return letters
+    search = undefined
+    const found = misses.blocking(() => lettersOf(ctx, current))
+    return found && returnAll(ctx, group, found)
   }
+  let moved: number | undefined
+  while (moved === undefined) moved = yield* step(work)
+  ctx.reply.integer(moved)
 }
 
 export const xredriveprefix = defineQueueCommand({
@@ -248,26 +276,5 @@ export const xredriveprefix = defineQueueCommand({
   complexity: 'O(N) in the letters, over all calls; in a cluster or without DEADLETTER also in the keys',
   syntax: 'prefix group [COUNT count] [TENANT tenant] [IDS numids:integer id [id ...]]',
   parse: a => ({ prefix: takeName(a, 'prefix'), group: takeName(a, 'group'), selection: takeSelection(a, false) }),
-  run(ctx, { prefix, group, selection }) {
-    const queue = queueNeeded(ctx, prefix, group)
-    const { catalog } = queuesOf(ctx.db).prefixes!
-    const targets = targetsOf(catalog, queue)
-    if (targets.keys.length === 0 && !needsScan(targets)) throw new ReplyError('ERR the group has no DEADLETTER stream')
-    for (const key of targets.keys) requireKeyAccess(ctx, 'XREDRIVEPREFIX', key, 'RW')
-    for (const target of targets.families) requirePrefixAccess(ctx, 'XREDRIVEPREFIX', familyOf(target)!, 'RW')
-    if (selection.tenant !== undefined && settingsOf(catalog, queue).every(({ fairBy }) => fairBy === undefined))
-      throw new ReplyError(TENANT_NEEDS_FAIRBY)
-    const found = findLetters(ctx, queue, targets, selection)
-    if (found.length === 0) return ctx.reply.integer(0)
-    const firsts = new Map(found.toReversed().map(letter => [letter.key, letter]))
-    const bytesOf = (letter: PrefixLetter): number =>
-      redrivenBytes(letter.key, group, letter) +
-      (firsts.get(letter.key) === letter ? STREAM_BYTES + letter.key.length : 0)
-    const letters = lettersThatFit(ctx, found, bytesOf)
-    ctx.reserveEffects(letters.reduce((sum, letter) => sum + 2 * bytesOf(letter), 0))
-    let moved = 0
-    const byStream = Map.groupBy(letters, ({ key, sourceKey }) => `${key.length} ${key}${sourceKey}`)
-    for (const batch of byStream.values()) moved += returnLetters(ctx, { ...batch[0], group }, batch)
-    ctx.reply.integer(moved)
-  },
+  run: (ctx, { prefix, group, selection }) => redrivePrefix(ctx, prefix, group, selection),
 })

@@ -11,6 +11,7 @@ import type { ReadyQueue, Ticket } from '../../../types/queue/prefix/ready-queue
 import type { StreamGroup, StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
 import { withRoom } from '../../stream/forms.js'
 import { commit, commitAll } from '../../stream/groups/commit.js'
+import { DELIVERED_BYTES_MAX } from '../../stream/groups/delivery-bound.js'
 import { DeliveryPlan } from '../../stream/groups/delivery-plan.js'
 import { streamIfAny } from '../../stream/lookup.js'
 import { EntriesReply, writeStreamReplies } from '../../stream/read/replies.js'
@@ -35,7 +36,6 @@ import { settleMember } from './settling.js'
 
 /** The reply is not streamed, and others wait for it. */
 const ENTRIES_MAX = 10_000
-const BYTES_MAX = 8 << 20
 /** Turns of streams that deliver nothing after all. */
 const IDLE_TURNS_MAX = 1000
 const TICKETS_AT_ONCE = 256
@@ -55,7 +55,7 @@ export class PrefixTurns {
   readonly #quantum: number
   #turns = 0
   #entriesLeft: number
-  #bytesLeft = BYTES_MAX
+  #bytesLeft = DELIVERED_BYTES_MAX
   #idleTurnsLeft = IDLE_TURNS_MAX
   /** Why a stream could not be served; the reply, unless another one was. */
   #failure: Error | undefined

@@ -1,5 +1,7 @@
 // XFOLLOW and XUNFOLLOW: they change the set of streams that a connection follows, which may be another connection.
 
+import { step } from '../../../base/steps.js'
+import type { Steps } from '../../../base/steps.js'
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { equalIds } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
@@ -11,7 +13,7 @@ import type { Session } from '../../table/session.js'
 import { Flag, withDefaults } from '../../table/spec.js'
 import { keysAfterStreams } from '../arguments.js'
 import { ID_DOLLAR, ID_LAST, requireReadId, takeReadId } from '../read/options.js'
-import { cutOffText, stepEntries, stepRows } from '../steps.js'
+import { stepEntries, stepRows } from '../steps.js'
 import { FollowSet, State } from './follow-set.js'
 import { preloadAfter, StreamFollow } from './stream-follow.js'
 
@@ -29,16 +31,13 @@ interface Change {
   readonly count: number
 }
 
-/** How many keys the steps of an XFOLLOW have checked and followed. */
-interface Progress {
-  readonly checked: number
-  /** Of the checked keys, those that are new to the set. */
-  readonly added: number
+/** The keys of an XFOLLOW that are new to the set. */
+interface Added {
+  readonly count: number
   readonly nameBytes: number
-  readonly followed: number
 }
 
-const NO_PROGRESS: Progress = { checked: 0, added: 0, nameBytes: 0, followed: 0 }
+const NONE_ADDED: Added = { count: 0, nameBytes: 0 }
 
 /** Takes `CLIENT id`, if it is there. @throws ReplyError */
 export function takeClientId(a: Args): number | undefined {
@@ -79,12 +78,13 @@ function idAt({ request }: CommandContext, { keysAt, count }: Change, i: number)
   return requireReadId(takeReadId(new Args(request, keysAt + count + i)))
 }
 
-/** Checks the next keys, up to `to`, without loading any. @throws ReplyError */
-function check(ctx: CommandContext, owner: Session, change: Change, progress: Progress, to: number): Progress {
+/** Checks the keys [from, to) without loading any. @param before those of the earlier steps @throws ReplyError */
+function check(ctx: CommandContext, change: Change, from: number, to: number, before: Added): Added {
   const { db, request, server } = ctx
+  const owner = ownerOf(ctx, change.clientId)
   const set = setToExtend(ctx, owner)
-  let { added, nameBytes } = progress
-  for (let i = progress.checked; i < to; i++) {
+  let { count: added, nameBytes } = before
+  for (let i = from; i < to; i++) {
     const key = request.text(change.keysAt + i)
     if (i >= DECLARED_KEYS_MAX) requireKeyAccess(ctx, 'XFOLLOW', key, 'R')
     const redirection = server.cluster?.router.keyRefusal(owner, key)
@@ -97,7 +97,7 @@ function check(ctx: CommandContext, owner: Session, change: Change, progress: Pr
     nameBytes += key.length
   }
   server.followers.requireRoom(set, added, nameBytes)
-  return { checked: to, added, nameBytes, followed: 0 }
+  return { count: added, nameBytes }
 }
 
 /** New follows of the keys [from, to). They are in no set yet. @throws PageMiss, CorruptionError */
@@ -123,34 +123,41 @@ function followsOf(ctx: CommandContext, set: FollowSet, change: Change, from: nu
 function checkAgain({ server, session }: CommandContext, set: FollowSet, follows: readonly StreamFollow[]): void {
   const added = follows.filter(({ key }) => server.followers.find(set, key) === undefined)
   const nameBytes = added.reduce((sum, { key }) => sum + key.length, 0)
-  try {
-    server.followers.requireRoom(set, added.length, nameBytes)
-  } catch (error) {
-    throw error instanceof ReplyError ? new ReplyError(cutOffText(error.message)) : error
-  }
+  server.followers.requireRoom(set, added.length, nameBytes)
   // A key whose slot has moved gets no further signal.
   for (const follow of follows)
     if (server.cluster?.router.keyRefusal(session, follow.key) !== undefined) follow.state |= State.Ready
 }
 
-/** A long request works in steps. It checks all keys before it follows any, so that a bad request changes nothing. */
-function runFollow(ctx: CommandContext, change: Change): void {
-  const { count } = change
+/** Follows the keys [from, to), and returns the size of the set. */
+function follow(ctx: CommandContext, change: Change, from: number, to: number): number {
   const { followers } = ctx.server
-  const owner = ownerOf(ctx, change.clientId)
-  const progress = (ctx.progress as Progress | undefined) ?? NO_PROGRESS
-  if (progress.checked < count) {
-    const next = check(ctx, owner, change, progress, Math.min(count, progress.checked + stepEntries(ctx)))
-    if (count > stepRows(ctx)) return ctx.continueWith(next, false)
-  }
-  const set = setToExtend(ctx, owner)
-  const followed = Math.min(count, progress.followed + stepRows(ctx))
-  const follows = followsOf(ctx, set, change, progress.followed, followed)
-  if (progress !== NO_PROGRESS) checkAgain(ctx, set, follows)
+  const set = setToExtend(ctx, ownerOf(ctx, change.clientId))
+  const follows = followsOf(ctx, set, change, from, to)
+  if (to - from < change.count) checkAgain(ctx, set, follows)
   for (const follow of follows) followers.add(follow)
   followers.settle(set)
-  if (followed < count) ctx.continueWith({ ...progress, followed } satisfies Progress)
-  else ctx.reply.integer(set.size)
+  ctx.changedSession()
+  return set.size
+}
+
+/** It checks all keys before it follows any, so that a bad request changes nothing. */
+function* followInSteps(ctx: CommandContext, change: Change): Steps {
+  const { count } = change
+  let [added, size] = [NONE_ADDED, 0]
+  for (let from = 0, max = stepEntries(ctx); from < count; from += max) {
+    added = yield* step(() => check(ctx, change, from, Math.min(from + max, count), added))
+  }
+  for (let from = 0, max = stepRows(ctx); from < count; from += max) {
+    size = yield* step(() => follow(ctx, change, from, Math.min(from + max, count)))
+  }
+  ctx.reply.integer(size)
+}
+
+function runFollow(ctx: CommandContext, change: Change): Steps | void {
+  if (change.count > stepRows(ctx)) return followInSteps(ctx, change)
+  check(ctx, change, 0, change.count, NONE_ADDED)
+  ctx.reply.integer(follow(ctx, change, 0, change.count))
 }
 
 function declaredKeys(request: Request): number[] | undefined {

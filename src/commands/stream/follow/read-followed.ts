@@ -1,6 +1,7 @@
 // XREADFOLLOWED: the ready keys of the connection's set take turns. A read visits no key that is not ready, and a
 // blocked one waits on the set as on a single key.
 
+import { untilDone } from '../../../base/steps.js'
 import { CorruptionError, ReplyError, replyErrors, StoreError } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
 import type { Reply } from '../../../resp/reply.js'
@@ -150,15 +151,14 @@ function readTurns(ctx: CommandContext, turns: Turn[], { count, sizeMax }: Optio
 }
 
 /**
- * Replies if the set has something to report, and says whether it did.
- * @param mayPause whether it may give up while keys are still ready
+ * Replies if the set has something to report, and says whether it did. It may give up while keys are still ready.
  * @throws PageMiss
  */
-function answer(ctx: CommandContext, set: FollowSet, options: Options, mayPause: boolean): boolean {
+function answer(ctx: CommandContext, set: FollowSet, options: Options): boolean {
   if (set.firstReady === undefined) return false
   // A set stays in its database, whichever one the connection has selected since.
   const turns = ctx.inDatabase(set.database, () => {
-    const taken = takeTurns(ctx, set, options.count, mayPause ? IDLE_VISITS_MAX : Infinity)
+    const taken = takeTurns(ctx, set, options.count, IDLE_VISITS_MAX)
     if (taken.length > 0) readTurns(ctx, taken, options)
     return taken
   })
@@ -202,12 +202,23 @@ class SetWait implements Wait {
   }
 
   serve(ctx: CommandContext): boolean {
-    return !this.followers.host.isLoading() && answer(ctx, this.set, this.options, true)
+    return !this.followers.host.isLoading() && answer(ctx, this.set, this.options)
   }
 
   onTimeout(reply: Reply): void {
     reply.nullArray()
   }
+}
+
+/** False if ready keys are left for a further step. */
+function readFollowed(ctx: CommandContext, options: Options): boolean {
+  const set = ctx.session.followSet
+  if (set?.hasFollowed !== true) throw new ReplyError(NEVER_FOLLOWED)
+  if (answer(ctx, set, options)) return true
+  if (set.firstReady !== undefined) return false
+  if (options.blockMs === BLOCK_NOT || !ctx.mayBlock) ctx.reply.nullArray()
+  else ctx.block(new SetWait(ctx.server.followers, set, options))
+  return true
 }
 
 export const xreadfollowed = defineFollowCommand<Options>({
@@ -219,12 +230,5 @@ export const xreadfollowed = defineFollowCommand<Options>({
   syntax: '[COUNT count] [MAXSIZE bytes:integer] [BLOCK milliseconds]',
   tips: ['nondeterministic_output'],
   parse: parseOptions,
-  run(ctx, options) {
-    const set = ctx.session.followSet
-    if (set?.hasFollowed !== true) throw new ReplyError(NEVER_FOLLOWED)
-    if (answer(ctx, set, options, ctx.mayContinue)) return
-    if (set.firstReady !== undefined) ctx.continueWith(options, false)
-    else if (options.blockMs === BLOCK_NOT || !ctx.mayBlock) ctx.reply.nullArray()
-    else ctx.block(new SetWait(ctx.server.followers, set, options))
-  },
+  run: (ctx, options) => untilDone(readFollowed, ctx, options),
 })

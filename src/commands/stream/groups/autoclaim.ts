@@ -1,20 +1,25 @@
-// XAUTOCLAIM: the idle pending entries from an ID on change owner. Each step is journaled as an outcome.
+// XAUTOCLAIM: the idle pending entries from an ID on change owner. One call claims at once, within the bound
+// on a delivery, and its cursor leaves the rest to the next. Only the search before that may take steps.
 
-import { CorruptionError, ReplyError, replyErrors } from '../../../base/errors.js'
+import { ReplyError, replyErrors } from '../../../base/errors.js'
+import { untilDone } from '../../../base/steps.js'
 import { streamErrors } from '../../../base/stream-errors.js'
-import { compareIds, ID_MAX, ID_MIN, STREAM_ID_BYTES } from '../../../base/stream-id.js'
+import { compareIds, ID_MAX, ID_MIN } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { StreamIdList } from '../../../base/stream-id-list.js'
-import { buffersFit, itemsThatFit, UNCHECKED_BYTES } from '../../../base/working-memory.js'
-import type { Reply } from '../../../resp/reply.js'
-import { oneMore, subtractCounts } from '../../../types/stream/count.js'
+import { itemsThatFit, UNCHECKED_BYTES } from '../../../base/working-memory.js'
+import { oneMore } from '../../../types/stream/count.js'
+import type { Findings } from '../../../types/stream/entries/entry-list.js'
 import { listedIds } from '../../../types/stream/id-source.js'
-import type { IdList } from '../../../types/stream/id-source.js'
-import { preloadClaims, preloadExistence, preloadPending, requestEntries } from '../../../types/stream/preload.js'
+import {
+  mayBeCold,
+  preloadClaims,
+  preloadExistence,
+  preloadPending,
+  requestEntries,
+} from '../../../types/stream/preload.js'
 import { ConsumerGroup } from '../../../types/stream/stream-api.js'
-import type { Count, PelMatches, Pending, StreamValue } from '../../../types/stream/stream-api.js'
+import type { PelMatches, Pending } from '../../../types/stream/stream-api.js'
 import { JoinedReply, ListedReply, ShortReply } from '../../shared/long-reply.js'
-import type { LongReply } from '../../shared/long-reply.js'
 import { writeValue } from '../../shared/reply-fields.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
@@ -24,11 +29,12 @@ import { withRoom } from '../forms.js'
 import { groupOf, streamAt } from '../lookup.js'
 import type { FoundGroup } from '../target.js'
 import { requireConsumerRoom } from './disk-limits.js'
-import { areHeld, findEntries, isStreamable, streamedEntries, writeAllFound } from '../read/entries-by-id.js'
-import type { EntryUse, FoundEntry } from '../read/entries-by-id.js'
-import { CHANGED_ROW_BYTES, identityOf, prefersSteps, stepEntries, stepRows } from '../steps.js'
+import { areHeld, findEntriesInSteps, streamedEntries, writeAllFound } from '../read/entries-by-id.js'
+import type { FoundEntry } from '../read/entries-by-id.js'
+import { CHANGED_ROW_BYTES } from '../steps.js'
 import { startAt } from '../arguments.js'
 import { commit } from './commit.js'
+import { deliveredBytesMax } from './delivery-bound.js'
 import { DeliveryPlan } from './delivery-plan.js'
 import { firstIds, openGroup } from './preload.js'
 
@@ -45,7 +51,7 @@ const ROWS_PER_ENTRY = 10
  */
 const SKIPPING_PENDING_MIN = 1000
 const PRELOADED_MAX = 10_000
-/** A search that opens more pages than this in vain goes on in another step. */
+/** A search that opens more pages than this in vain claims what it has found, or goes on in another step. */
 const STEP_PAGES = 256
 
 function parseAutoClaim(a: Args) {
@@ -57,6 +63,9 @@ function parseAutoClaim(a: Args) {
     start: startAt(a.request, a.at),
     count: AUTO_CLAIM_COUNT_DEFAULT,
     justId: false,
+    /** What the steps leave for each other, beside `start`. */
+    rowsSeen: 0,
+    findings: undefined as Findings | undefined,
   }
   a.at++
   while (a.remaining > 0) {
@@ -73,56 +82,50 @@ function parseAutoClaim(a: Args) {
   return options
 }
 
-/** Where the search stands, and the IDs of the reply so far. */
-interface Progress {
-  readonly groupId: number | undefined
-  /** Undefined at the end of the PEL. */
-  next: StreamId | undefined
-  rowsLeft: number
-  readonly goesOn: boolean
-  /** A last attempt or a corrupt page has ended the reply. */
-  isCut: boolean
-  readonly claimed: StreamIdList
-  readonly deleted: StreamIdList
-  /** How many entries the stream had lost when the command began. */
-  readonly removed: Count
-}
-
-function firstProgress({ stream, group }: FoundGroup, { start, count, minIdleMs }: AutoClaimOptions): Progress {
-  return {
-    groupId: identityOf(group),
-    next: start,
-    rowsLeft: count * ROWS_PER_ENTRY,
-    // Without an idle time, the search could not skip the pages of entries that an extension holds.
-    goesOn: group.pendingCount > SKIPPING_PENDING_MIN && (group.extension === undefined || minIdleMs > 0),
-    isCut: false,
-    claimed: new StreamIdList(),
-    deleted: new StreamIdList(),
-    removed: removedFrom(stream),
-  }
-}
-
-function removedFrom(stream: StreamValue): Count {
-  return subtractCounts(stream.entriesAdded, stream.length)
-}
-
-/** Changes nothing. @param step the most rows to find */
+/** Changes nothing. @param rowsMax the most rows to find */
 function search(
   found: FoundGroup,
-  options: AutoClaimOptions,
-  progress: Progress,
-  { nowMs, step, pagesMax }: { nowMs: number; step: number; pagesMax: number },
+  { start, count, minIdleMs, rowsSeen }: AutoClaimOptions,
+  { nowMs, rowsMax, pagesMax }: { nowMs: number; rowsMax: number; pagesMax: number },
 ): PelMatches {
   const { stream, group } = found
-  const start = progress.next!
-  const deliveredMaxMs = options.minIdleMs <= 0 ? Infinity : nowMs - options.minIdleMs
-  const foundMax = Math.min(options.count - progress.claimed.count - progress.deleted.count, step)
+  const deliveredMaxMs = minIdleMs <= 0 ? Infinity : nowMs - minIdleMs
+  const foundMax = Math.min(count, rowsMax)
   const { misses } = stream.rows
   if (misses.retrying && deliveredMaxMs < Infinity) misses.gather(1, () => preloadSearch(found, start, foundMax))
   const { extension } = group
   const accepts = extension && ((row: Pending) => extension.mayClaim(row, nowMs))
-  const { rowsLeft: rowsMax, goesOn } = progress
-  return group.searchIdle({ start, deliveredMaxMs, foundMax, rowsMax, goesOn, pagesMax, accepts })
+  // Without an idle time, the search could not skip the pages of entries that an extension holds.
+  const goesOn = group.pendingCount > SKIPPING_PENDING_MIN && (extension === undefined || minIdleMs > 0)
+  const rowsLeft = count * ROWS_PER_ENTRY - rowsSeen
+  return group.searchIdle({ start, deliveredMaxMs, foundMax, rowsMax: rowsLeft, goesOn, pagesMax, accepts })
+}
+
+/** All that the command claims: what the bound on a delivery allows, or everything. @throws ReplyError OOM */
+function matchesOf(ctx: CommandContext, found: FoundGroup, options: AutoClaimOptions): PelMatches {
+  const { nowMs } = ctx
+  const bytesMax = deliveredBytesMax(ctx)
+  if (bytesMax === Infinity) {
+    const isSmall = Math.min(options.count, found.group.pendingCount) * CHANGED_ROW_BYTES <= UNCHECKED_BYTES
+    const fitting = isSmall || ctx.replaying ? Infinity : itemsThatFit(CHANGED_ROW_BYTES)
+    const matches = search(found, options, { nowMs, rowsMax: fitting + 1, pagesMax: Infinity })
+    if (matches.claims.length + matches.deletedIds.length > fitting) throw new ReplyError(replyErrors.noMemory)
+    return matches
+  }
+  const matches = search(found, options, { nowMs, rowsMax: bytesMax / CHANGED_ROW_BYTES, pagesMax: STEP_PAGES })
+  const { claims, deletedIds } = matches
+  if (options.justId || found.stream.entryBytes + claims.length * CHANGED_ROW_BYTES <= bytesMax) return matches
+  // That count includes the entry that exceeds the bytes, or is the whole list.
+  const ids = claims.map(({ row }) => row.id)
+  const count = Math.max(found.stream.countFittingAmong([...ids, ID_MAX], bytesMax, CHANGED_ROW_BYTES) - 1, 1)
+  if (count >= claims.length) return matches
+  const next = ids[count]
+  return {
+    ...matches,
+    claims: claims.slice(0, count),
+    deletedIds: deletedIds.filter(id => compareIds(id, next) < 0),
+    next,
+  }
 }
 
 /** The search asks one by one whether the entries exist that a trim or deletion may have reached. */
@@ -133,27 +136,24 @@ function preloadSearch({ stream, group }: FoundGroup, start: StreamId, count: nu
     preloadExistence(stream, firstIds(group.pendingRange(start, end), Math.min(count * ROWS_PER_ENTRY, STEP_PAGES)))
 }
 
-/** What was committed, with the entry of each claim. */
-interface Claimed extends PelMatches {
-  readonly entries: readonly FoundEntry[]
-  readonly endsReply: boolean
-}
-
-/** Plans and commits what the group's extension leaves of a search. @throws PageMiss, CorruptionError, ReplyError */
-function carryOut(
+/**
+ * Plans and commits what the group's extension leaves of a search, and replies.
+ * @param entries of the claims
+ * @throws PageMiss, CorruptionError, ReplyError
+ */
+function claim(
   ctx: CommandContext,
   found: FoundGroup,
   options: AutoClaimOptions,
   matches: PelMatches,
-  { use, hasEarlier }: { use: EntryUse; hasEarlier: boolean },
-): Claimed {
+  entries: readonly FoundEntry[],
+): void {
   const { key, justId, consumer } = options
   const { stream, group } = found
-  const ids = matches.claims.map(({ row }) => row.id)
-  let entries = findEntries(ctx, found, ids, justId ? 'probe' : use)
   let done = matches
   if (entries.includes(undefined)) {
-    const deletedIds = matches.deletedIds.concat(ids.filter((_, i) => entries[i] === undefined)).sort(compareIds)
+    const goneIds = matches.claims.flatMap(({ row }, i) => (entries[i] === undefined ? row.id : []))
+    const deletedIds = matches.deletedIds.concat(goneIds).sort(compareIds)
     done = { ...matches, claims: matches.claims.filter((_, i) => entries[i] !== undefined), deletedIds }
   }
   preloadClaims(group, done.claims, group.consumer(consumer))
@@ -161,8 +161,8 @@ function carryOut(
   requireConsumerRoom(ctx, group, consumer)
   const target = { key, stream, group }
   const rules = extensionOf(stream)?.claimRules(ctx, target, consumer, justId)
-  done = rules?.filter(done, options.minIdleMs, hasEarlier) ?? done
-  if (done.claims.length < ids.length) {
+  done = rules?.filter(done, options.minIdleMs) ?? done
+  if (done.claims.length < matches.claims.length) {
     const left = new Set(done.claims)
     entries = entries.filter((_, i) => left.has(matches.claims[i]))
   }
@@ -175,100 +175,47 @@ function carryOut(
   plan.impliesConsumer = true
   plan.extension = rules
   commit(ctx, plan)
-  const { claims, deletedIds, next } = done
-  return { claims, deletedIds, next, rowsLeft: matches.rowsLeft, entries, endsReply: rules?.endsReply === true }
+  writeClaimed(ctx, found, done, justId ? undefined : entries)
 }
 
-function runAutoClaim(ctx: CommandContext, options: AutoClaimOptions): void {
-  const { key } = options
-  const found = groupOf(withRoom(ctx, key, streamAt(ctx, key), options.consumer.length), key, options.group)
-  const most = Math.min(options.count, found.group.pendingCount)
-  const earlier = ctx.progress as Progress | undefined
-  if (earlier !== undefined && earlier.groupId === identityOf(found.group)) return runStep(ctx, found, options, earlier)
-  const mayStep = ctx.mayContinue && isStreamable(found)
-  const progress = firstProgress(found, options)
-  if (mayStep && prefersSteps(ctx) && most > stepEntries(ctx)) return runStep(ctx, found, options, progress)
-  // One row more than fits shows that the command must take steps, or be refused.
-  const rowsMax =
-    most * CHANGED_ROW_BYTES <= UNCHECKED_BYTES || ctx.replaying ? Infinity : itemsThatFit(CHANGED_ROW_BYTES)
-  const limits = { nowMs: ctx.nowMs, step: rowsMax + 1, pagesMax: mayStep ? STEP_PAGES : Infinity }
-  const matches = search(found, options, progress, limits)
-  if (matches.isPaused === true || matches.claims.length + matches.deletedIds.length > rowsMax) {
-    if (mayStep) return ctx.continueWith(progress, false)
-    throw new ReplyError(replyErrors.noMemory)
-  }
-  const { claims, deletedIds, next, entries } = carryOut(ctx, found, options, matches, {
-    use: 'send',
-    hasEarlier: false,
-  })
-  const ids = claims.map(({ row }) => row.id)
+/** @param entries undefined for JUSTID */
+function writeClaimed(
+  ctx: CommandContext,
+  found: FoundGroup,
+  { claims, deletedIds, next }: PelMatches,
+  entries: readonly FoundEntry[] | undefined,
+): void {
   const { reply } = ctx
-  writeHead(reply, next, ids.length)
-  if (options.justId) for (const id of ids) reply.streamId(id)
+  const ids = claims.map(({ row }) => row.id)
+  reply.array(3)
+  reply.streamId(next ?? ID_MIN)
+  reply.array(ids.length)
+  if (entries === undefined) for (const id of ids) reply.streamId(id)
   else if (areHeld(entries)) writeAllFound(reply, ids, entries)
-  else return ctx.stream(withDeleted(streamedEntries(found, listedIds(ids)), deletedIds))
+  else {
+    const head = new ShortReply(out => out.array(deletedIds.length))
+    return ctx.stream(
+      new JoinedReply([streamedEntries(found, listedIds(ids)), head, new ListedReply(deletedIds, writeValue)]),
+    )
+  }
   writeValue(reply, deletedIds)
 }
 
-function claimSome(ctx: CommandContext, found: FoundGroup, options: AutoClaimOptions, progress: Progress): void {
-  const { claimed, deleted } = progress
-  const matches = search(found, options, progress, { nowMs: ctx.nowMs, step: stepRows(ctx), pagesMax: STEP_PAGES })
-  const done = carryOut(ctx, found, options, matches, { use: 'verify', hasEarlier: claimed.count > 0 })
-  for (const { row } of done.claims) claimed.push(row.id)
-  for (const id of done.deletedIds) deleted.push(id)
-  progress.next = done.next
-  progress.rowsLeft = done.rowsLeft
-  progress.isCut = done.endsReply || done.next !== matches.next
-}
-
-/** The reply's IDs take 16 bytes each. If memory has no room for more, the cursor leaves the rest to the next call. */
-function runStep(ctx: CommandContext, found: FoundGroup, options: AutoClaimOptions, progress: Progress): void {
-  const { claimed, deleted } = progress
-  const listed = claimed.count + deleted.count
-  const hasRows = progress.rowsLeft > 0 || progress.goesOn
-  if (
-    progress.next !== undefined &&
-    hasRows &&
-    !progress.isCut &&
-    listed < options.count &&
-    buffersFit(2 * listed * STREAM_ID_BYTES)
-  ) {
-    try {
-      claimSome(ctx, found, options, progress)
-    } catch (error) {
-      // What was committed must be sent. The next call meets the error before it takes anything.
-      if (!(error instanceof CorruptionError) || listed === 0) throw error
-      progress.isCut = true
-    }
-    return ctx.continueWith(progress)
+/** False if it has only read pages, and needs a further step. */
+function runAutoClaim(ctx: CommandContext, options: AutoClaimOptions): boolean {
+  const { key } = options
+  const found = groupOf(withRoom(ctx, key, streamAt(ctx, key), options.consumer.length), key, options.group)
+  const matches = matchesOf(ctx, found, options)
+  if (matches.isPaused === true && matches.claims.length + matches.deletedIds.length === 0) {
+    options.start = matches.next!
+    options.rowsSeen = options.count * ROWS_PER_ENTRY - matches.rowsLeft
+    return false
   }
-  ctx.keyspace.rows.misses.disarm()
-  const ids = options.justId || removedFrom(found.stream) === progress.removed ? claimed : existing(found, claimed)
-  writeHead(ctx.reply, progress.next, ids.count)
-  ctx.stream(
-    withDeleted(options.justId ? new ListedReply(ids, writeValue) : streamedEntries(found, listedIds(ids)), deleted),
-  )
-}
-
-/** An entry that was deleted between two steps stays pending, and the next call reports it. */
-function existing({ stream }: FoundGroup, ids: StreamIdList): StreamIdList {
-  const left = new StreamIdList()
-  for (let i = 0; i < ids.count; i++) if (stream.has(ids.at(i))) left.push(ids.at(i))
-  return left
-}
-
-function writeHead(reply: Reply, next: StreamId | undefined, claimed: number): void {
-  reply.array(3)
-  reply.streamId(next ?? ID_MIN)
-  reply.array(claimed)
-}
-
-function withDeleted(claimed: LongReply, deleted: IdList): LongReply {
-  return new JoinedReply([
-    claimed,
-    new ShortReply(reply => reply.array(deleted.length)),
-    new ListedReply(deleted, writeValue),
-  ])
+  const ids = matches.claims.map(({ row }) => row.id)
+  const findings = mayBeCold(found.stream) ? (options.findings ??= new Map()) : undefined
+  const entries = findEntriesInSteps(ctx, found, ids, options.justId ? 'probe' : 'send', findings)
+  if (entries !== undefined) claim(ctx, found, options, matches, entries)
+  return entries !== undefined
 }
 
 export const xautoclaim = defineStreamCommand<AutoClaimOptions>({
@@ -284,12 +231,11 @@ export const xautoclaim = defineStreamCommand<AutoClaimOptions>({
   preload(db, options, nowMs) {
     const found = openGroup(db, options.key, options.group)
     if (found === undefined) return
-    const limits = { nowMs, step: PRELOADED_MAX, pagesMax: STEP_PAGES }
-    const { claims } = search(found, options, firstProgress(found, options), limits)
+    const { claims } = search(found, options, { nowMs, rowsMax: PRELOADED_MAX, pagesMax: STEP_PAGES })
     const ids = claims.map(({ row }) => row.id)
     preloadClaims(found.group, claims, found.group.consumer(options.consumer))
     if (options.justId) preloadExistence(found.stream, ids)
     else requestEntries(found.stream, ids)
   },
-  run: runAutoClaim,
+  run: (ctx, options) => untilDone(runAutoClaim, ctx, options),
 })

@@ -9,6 +9,7 @@ import type { Claimable, StreamGroup, WireSlice } from '../../../types/stream/st
 import type { CommandContext } from '../../table/context.js'
 import type { StreamReply } from '../read/replies.js'
 import type { ReadBudget } from '../read/budget.js'
+import { CHANGED_ROW_BYTES } from '../steps.js'
 
 /** ':0' and CR, LF, twice: the least that the two numbers behind an entry take. */
 export const DELIVERY_BYTES = 8
@@ -35,19 +36,23 @@ export function claimable(
   return found
 }
 
-/** Admits entries for as long as memory has room for them and for their reply. */
-export class MemoryBudget {
+/** Admits entries within the bound on a delivery, and for as long as memory has room for them and for their reply. */
+export class ClaimRoom {
   /** Whether it has refused one. */
   isFull = false
-  #bytes = 0
+  bytes = 0
   readonly #fits = checkedAhead(buffersFit)
 
-  constructor(private readonly budget: ReadBudget | undefined) {}
+  constructor(
+    private readonly bytesMax: number,
+    private readonly budget: ReadBudget | undefined,
+  ) {}
 
-  takes(bytes: number): boolean {
-    this.isFull = !this.#fits(this.#bytes)
-    this.#bytes += bytes
-    return !this.isFull && this.budget?.takes(bytes) !== false
+  takes(entryBytes: number): boolean {
+    const bytes = this.bytes + entryBytes + CHANGED_ROW_BYTES
+    this.isFull = this.bytes > 0 && (bytes > this.bytesMax || !this.#fits(this.bytes))
+    this.bytes = bytes
+    return !this.isFull && this.budget?.takes(entryBytes) !== false
   }
 }
 

@@ -1,14 +1,16 @@
 // XCLAIM: pending entries change owner. It is journaled as an outcome.
 
+import { untilDone } from '../../../base/steps.js'
 import { ReplyError } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
 import { compareIds, ID_MIN, idKey } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { oneMore } from '../../../types/stream/count.js'
+import type { Findings } from '../../../types/stream/entries/entry-list.js'
 import { listedIds } from '../../../types/stream/id-source.js'
 import type { Redelivery } from '../../../types/stream/pel/pending.js'
 import type { Count, Pending } from '../../../types/stream/stream-api.js'
-import { findPending } from '../../../types/stream/preload.js'
+import { findPending, mayBeCold } from '../../../types/stream/preload.js'
 import { ascends } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
@@ -18,7 +20,7 @@ import { withRoom } from '../forms.js'
 import { groupOf, streamAt } from '../lookup.js'
 import type { KeyedGroup } from '../target.js'
 import { requireConsumerRoom } from './disk-limits.js'
-import { areHeld, findEntries, streamedEntries, writeAllFound } from '../read/entries-by-id.js'
+import { areHeld, findEntriesInSteps, streamedEntries, writeAllFound } from '../read/entries-by-id.js'
 import type { FoundEntry } from '../read/entries-by-id.js'
 import { tryParse, unwrap, idAt, takeId } from '../arguments.js'
 import { commit } from './commit.js'
@@ -32,6 +34,8 @@ interface ClaimOptions {
   consumer: string
   /** Redis looks for the group before it complains about what follows. */
   claim: Claim | ReplyError
+  /** Of the earlier steps. */
+  findings?: Findings
 }
 
 interface Claim {
@@ -101,31 +105,40 @@ function pipelined({ key, group, consumer, claim }: ClaimOptions): PipelinedClai
   return [{ key, group, consumer, ids, minIdleMs, justId, force }]
 }
 
-/** Reads the entries that the reply may contain, and asks only whether the others exist. By the place of the ID. */
+/**
+ * Reads the entries that the reply may contain, and asks only whether the others exist. By the place of the ID.
+ * Undefined if that takes a further step.
+ */
 function entriesOf(
   ctx: CommandContext,
   target: KeyedGroup,
   { ids, justId, force, minIdleMs }: Claim,
   rows: readonly (Pending | undefined)[],
-): readonly FoundEntry[] {
+  findings: Findings | undefined,
+): readonly FoundEntry[] | undefined {
   const isSent = (i: number): boolean => !justId && (rows[i]?.isIdle(ctx.nowMs, minIdleMs) ?? force)
   const isProbed = (i: number): boolean => !isSent(i) && (force || rows[i] !== undefined)
   const sentIds = ids.filter((_, i) => isSent(i))
-  const sent = findEntries(ctx, target, sentIds, ascends(sentIds) ? 'send' : 'hold')
-  if (sentIds.length === ids.length) return sent
+  const sent = findEntriesInSteps(ctx, target, sentIds, ascends(sentIds) ? 'send' : 'hold', findings)
+  if (sent === undefined || sentIds.length === ids.length) return sent
   const probedIds = ids.filter((_, i) => isProbed(i))
-  const probed = findEntries(ctx, target, probedIds, 'probe')
+  const probed = findEntriesInSteps(ctx, target, probedIds, 'probe', findings)
+  if (probed === undefined) return undefined
   let [nextSent, nextProbed] = [0, 0]
   return ids.map((_, i) => (isSent(i) ? sent[nextSent++] : isProbed(i) ? probed[nextProbed++] : undefined))
 }
 
 /** Returns the plan, and the entry of each of its claims. @throws PageMiss, CorruptionError, ReplyError */
-function planClaim(ctx: CommandContext, target: KeyedGroup, options: ClaimOptions): [DeliveryPlan, FoundEntry[]] {
+function planClaim(
+  ctx: CommandContext,
+  target: KeyedGroup,
+  options: ClaimOptions,
+  rows: readonly (Pending | undefined)[],
+  found: readonly FoundEntry[],
+): [DeliveryPlan, FoundEntry[]] {
   const { group } = target
   const claim = unwrap(options.claim)
   const { ids, minIdleMs } = claim
-  const rows = findPending(group, ids, group.consumer(options.consumer))
-  const found = entriesOf(ctx, target, claim, rows)
   const rules = extensionOf(target.stream)?.claimRules(ctx, target, options.consumer, claim.justId)
   const [claims, removed, entries]: [Redelivery[], StreamId[], FoundEntry[]] = [[], [], []]
   const claimedMs = deliveryTimeMs(claim, ctx.nowMs)
@@ -164,18 +177,24 @@ function planClaim(ctx: CommandContext, target: KeyedGroup, options: ClaimOption
   return [plan, entries]
 }
 
-function runClaim(ctx: CommandContext, options: ClaimOptions): void {
+/** False if it has only read pages, and needs a further step. */
+function runClaim(ctx: CommandContext, options: ClaimOptions): boolean {
   const { key } = options
   const { stream, group } = groupOf(withRoom(ctx, key, streamAt(ctx, key), options.consumer.length), key, options.group)
   const target = { key, stream, group }
-  const [plan, entries] = planClaim(ctx, target, options)
+  const claim = unwrap(options.claim)
+  const rows = findPending(group, claim.ids, group.consumer(options.consumer))
+  const found = entriesOf(ctx, target, claim, rows, mayBeCold(stream) ? (options.findings ??= new Map()) : undefined)
+  if (found === undefined) return false
+  const [plan, entries] = planClaim(ctx, target, options, rows, found)
   requireConsumerRoom(ctx, group, options.consumer)
   commit(ctx, plan)
   const ids = plan.claims.map(({ id }) => id)
   ctx.reply.array(ids.length)
-  if (unwrap(options.claim).justId) for (const id of ids) ctx.reply.streamId(id)
+  if (claim.justId) for (const id of ids) ctx.reply.streamId(id)
   else if (areHeld(entries)) writeAllFound(ctx.reply, ids, entries)
   else ctx.stream(streamedEntries(target, listedIds(ids)))
+  return true
 }
 
 export const xclaim = defineStreamCommand<ClaimOptions>({
@@ -189,5 +208,5 @@ export const xclaim = defineStreamCommand<ClaimOptions>({
   parse: a => ({ key: a.key(), group: a.text(), consumer: a.text(), claim: tryParse(a, parseClaim) }),
   preload: (db, options, nowMs) => preloadPipeline(db, pipelined(options), nowMs),
   preloadAll: (db, all, nowMs) => preloadPipeline(db, all.flatMap(pipelined), nowMs),
-  run: runClaim,
+  run: (ctx, options) => untilDone(runClaim, ctx, options),
 })

@@ -36,7 +36,7 @@ export class DeliveryPlan {
   /** The group moves past so many entries. They become pending, unless `noAck` is set. */
   unread = 0
   noAck = false
-  /** Those entries, if the plan holds them. */
+  /** Those entries. An extension leaves them out. */
   runs: readonly WireSlice[] = NONE
   claims: readonly Redelivery[] = NONE
   /** Pending entries that end, because their entries are deleted. */
@@ -61,12 +61,13 @@ export class DeliveryPlan {
     this.restart(target, recipient)
   }
 
-  /** Makes it an empty plan again. Nothing but takeUnread() may have filled it. @throws PageMiss, CorruptionError */
+  /** Makes it an empty plan again. It must have had only new entries. @throws PageMiss, CorruptionError */
   restart(target: KeyedGroup, recipient: Recipient): this {
     this.target = target
     this.recipient = recipient
     this.unread = 0
     this.runs = NONE
+    this.reply = undefined
     this.noAck = recipient.noAck === true
     if (mayBeCold(target.stream)) target.group.consumer(recipient.consumer)
     return this
@@ -86,10 +87,11 @@ export class DeliveryPlan {
     return this
   }
 
-  /** A plan that is reused must not keep the entries in memory. */
-  giveUpRuns(): readonly WireSlice[] {
-    const { runs } = this
+  /** After the commit. A plan that is reused then keeps no entry in memory. */
+  takeReply(): StreamReply | undefined {
+    const { reply } = this
+    this.reply = undefined
     this.runs = NONE
-    return runs
+    return typeof reply === 'function' ? reply() : reply
   }
 }

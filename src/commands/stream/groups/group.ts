@@ -1,5 +1,6 @@
 // XGROUP and its subcommands.
 
+import { untilDone } from '../../../base/steps.js'
 import { ReplyError } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
 import { formatId, ID_MIN } from '../../../base/stream-id.js'
@@ -18,7 +19,7 @@ import { noteSeen } from './consumers.js'
 import { streamToWrite } from '../lookup.js'
 import type { KeyedGroup } from '../target.js'
 import { isOverdrawn, requireConsumerRoom, requireGroupRoom } from './disk-limits.js'
-import { PAGED_ROW_BYTES, stepEntries, takesSteps } from '../steps.js'
+import { PAGED_ROW_BYTES, stepEntries, stepRows } from '../steps.js'
 import { rangeIdAt, subcommandSyntax, takeId, tryParse, unwrap } from '../arguments.js'
 import { ClaimOutcome } from './outcomes.js'
 
@@ -191,18 +192,21 @@ const createConsumer = defineStreamCommand({
 const PAGE_ROWS = 128
 
 /**
- * Drops one step of the consumer's pending entries if the command takes steps, and returns how many. A step journals
- * its IDs, so a full disk gets the deletion in one run.
+ * Drops one step of the consumer's pending entries if it has more than that, and returns how many. A step journals its
+ * IDs, so a full disk gets the deletion in one run.
  */
 function dropSome(ctx: CommandContext, target: KeyedGroup, name: string): number {
   const { key, stream, group } = target
-  const step = stepEntries(ctx)
   const consumer = group.consumer(name)
-  if (consumer === undefined || consumer.pendingCount <= step || isOverdrawn(ctx)) return 0
+  if (consumer === undefined || consumer.pendingCount <= stepRows(ctx) || isOverdrawn(ctx)) return 0
   // Entries that lie among those of other consumers can make a page dirty each.
   const dirtyRows = Math.min(group.pendingCount, consumer.pendingCount * PAGE_ROWS)
-  if (!takesSteps(ctx, dirtyRows * PAGED_ROW_BYTES)) return 0
-  const ids = firstOwned(consumer, step)
+  if (dirtyRows <= stepEntries(ctx)) return 0
+  ctx.reserveMemory(dirtyRows * PAGED_ROW_BYTES)
+  const ids = firstOwned(
+    consumer,
+    Math.max(Math.floor((stepEntries(ctx) * consumer.pendingCount) / dirtyRows), stepRows(ctx)),
+  )
   const list = StreamIdList.of(ids)
   preloadAcks(group, list)
   const outcome = new ClaimOutcome(ctx, key, { group: group.name, consumer: name }, ids.length)
@@ -218,6 +222,26 @@ function firstOwned(consumer: GroupConsumer | undefined, max: number): StreamId[
   return consumer?.pendingCount ? Iterator.from(consumer.ownedIds()).take(max).toArray() : []
 }
 
+/** False if the consumer has entries left for a further step. @param deletion counts those of the earlier steps */
+function deleteSome(ctx: CommandContext, deletion: ReturnType<typeof parseConsumer> & { dropped: number }): boolean {
+  const { key, group, consumer, dropped } = deletion
+  const found = groupNeeded(ctx, key, group)
+  const target = { key, stream: found.stream, group: found }
+  const extension = extensionOf(target.stream)
+  const taken = extension?.takeBack(ctx, target, consumer, dropped === 0) || dropSome(ctx, target, consumer)
+  deletion.dropped += taken
+  if (taken > 0 && found.consumer(consumer)!.pendingCount > 0) return false
+  const ids = extension && firstOwned(found.consumer(consumer), REPORTED_IDS_MAX)
+  const pending = found.deleteConsumer(consumer)
+  ctx.reply.integer(deletion.dropped + (pending ?? 0))
+  if (pending === undefined) return true
+  if (taken > 0) ctx.effect('XGROUP', 'DELCONSUMER', key, group, consumer)
+  else ctx.changed()
+  extension?.afterDrop(ctx, target, ids!)
+  ctx.notify('t', 'xgroup-delconsumer', key)
+  return true
+}
+
 const deleteConsumer = defineStreamCommand({
   name: 'xgroup|delconsumer',
   arity: 5,
@@ -226,22 +250,7 @@ const deleteConsumer = defineStreamCommand({
   summary: 'Deletes a consumer and its pending entries, which a policy retries; returns how many those were.',
   complexity: 'O(N) in its pending entries',
   parse: parseConsumer,
-  run(ctx, { key, group, consumer }) {
-    const found = groupNeeded(ctx, key, group)
-    const { dropped = 0 } = (ctx.progress ?? {}) as { dropped?: number }
-    const target = { key, stream: found.stream, group: found }
-    const extension = extensionOf(target.stream)
-    const taken = extension?.takeBack(ctx, target, consumer) || dropSome(ctx, target, consumer)
-    if (taken > 0 && found.consumer(consumer)!.pendingCount > 0) return ctx.continueWith({ dropped: dropped + taken })
-    const ids = extension && firstOwned(found.consumer(consumer), REPORTED_IDS_MAX)
-    const pending = found.deleteConsumer(consumer)
-    ctx.reply.integer(dropped + taken + (pending ?? 0))
-    if (pending === undefined) return
-    if (taken > 0) ctx.effect('XGROUP', 'DELCONSUMER', key, group, consumer)
-    else ctx.changed()
-    extension?.afterDrop(ctx, target, ids!)
-    ctx.notify('t', 'xgroup-delconsumer', key)
-  },
+  run: (ctx, options) => untilDone(deleteSome, ctx, { ...options, dropped: 0 }),
 })
 
 const help = helpRow('xgroup', 'stream', [

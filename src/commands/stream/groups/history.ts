@@ -105,7 +105,7 @@ export function planHistory(
   const query = { after, count: options.count, rowsMax: Infinity, hasEarlier: false, budget }
   const history = findHistory(ctx, target, options.consumer, query)
   const ids = history.rows.map(({ id }) => id)
-  const entries = findEntries(ctx, target, ids, 'send')
+  const entries = findEntries(ctx, target, ids, 'send', options.findings)
   const plan = planOf(options, target, history, entries)
   if (areHeld(entries)) {
     const write = (reply: Reply): void => {

@@ -51,8 +51,6 @@ export function preloadRead(found: FoundGroup, id: StreamId, options: ReadOption
   if (id !== ID_NEW) {
     const start = nextId(id)
     if (start === undefined || consumer === undefined || consumer.pendingCount === 0) return
-    // A long read that has begun to verify its entries needs the first ones no more.
-    if (stream.rows.attempt.kept !== undefined) return
     // The consumer's own tree names its entries, so both kinds of pages are fetched together.
     const ids = mayBeCold(stream)
       ? (consumer as Consumer).ownedIds(start).take(Math.min(count, LISTED_MAX)).toArray()

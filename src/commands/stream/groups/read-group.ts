@@ -1,23 +1,22 @@
-// XREADGROUP: its arguments, and the groups that they name.
+// XREADGROUP: its arguments, and the choice between a reply, a wait and steps.
 
 import { ReplyError } from '../../../base/errors.js'
-import { streamErrors } from '../../../base/stream-errors.js'
 import { equalIds, ID_MAX } from '../../../base/stream-id.js'
 import type { Request } from '../../../resp/request.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineStreamCommand, Flag } from '../../table/spec.js'
 import { keysAfterStreams } from '../arguments.js'
-import { withRoom } from '../forms.js'
-import { streamAt } from '../lookup.js'
-import { BLOCK_NOT, ID_DOLLAR, ID_LAST, ID_MALFORMED, ID_NEW, parseRead } from '../read/options.js'
+import { BLOCK_NOT, ID_NEW, parseRead } from '../read/options.js'
 import type { ReadOptions } from '../read/options.js'
 import { TimeSlice } from '../read/time-slice.js'
 import type { ReadTarget } from '../target.js'
-import { isOverdrawn, newEntriesMax, requireConsumerRoom, requireNothingWithheld } from './disk-limits.js'
+import { isOverdrawn, newEntriesMax, requireNothingWithheld } from './disk-limits.js'
+import { longHistory } from './long-history.js'
 import { openGroup, preloadRead } from './preload.js'
+import { targetsOf } from './read-targets.js'
 import { ReadGroupWait } from './read-wait.js'
-import { serveRead } from './serve-read.js'
+import { isHistory, serveRead } from './serve-read.js'
 
 function parseReadGroup(a: Args): ReadOptions {
   const options = parseRead(a, true)
@@ -42,29 +41,6 @@ function locateStreams(request: Request): number[] | undefined {
   const positions: number[] = []
   for (let count = (request.argc - at - 1) >> 1; count > 0; count--) positions.push(++at)
   return positions.length === 0 ? undefined : positions
-}
-
-/** @throws ReplyError, in Redis' order of checks, stream by stream */
-function targetsOf(ctx: CommandContext, options: ReadOptions): readonly ReadTarget[] {
-  if (options.keys.length === 1) return [targetOf(ctx, options, 0)]
-  const targets: ReadTarget[] = []
-  const { misses } = ctx.keyspace.rows
-  if (misses.retrying) misses.gather(options.keys.length, i => void openGroup(ctx.db, options.keys[i], options.group))
-  for (let i = 0; i < options.keys.length; i++) targets.push(targetOf(ctx, options, i))
-  return targets
-}
-
-function targetOf(ctx: CommandContext, options: ReadOptions, i: number): ReadTarget {
-  const key = options.keys[i]
-  const id = options.ids[i]
-  const stream = withRoom(ctx, key, streamAt(ctx, key), options.consumer.length)
-  const group = stream?.group(options.group)
-  if (stream === undefined || group === undefined) throw new ReplyError(streamErrors.noGroupInRead(key, options.group))
-  if (id === ID_DOLLAR) throw new ReplyError(streamErrors.meaninglessInGroup('$'))
-  if (id === ID_LAST) throw new ReplyError(streamErrors.meaninglessInGroup('+'))
-  if (id === ID_MALFORMED) throw new ReplyError(streamErrors.invalidId)
-  requireConsumerRoom(ctx, group, options.consumer)
-  return { key, stream, group, id }
 }
 
 /** Refuses a read that a full disk leaves with nothing, before the read creates its consumer. @throws ReplyError */
@@ -96,7 +72,9 @@ export const xreadgroup = defineStreamCommand<ReadOptions>({
   run(ctx, options) {
     const slice = TimeSlice.begin(ctx, options)
     const targets = targetsOf(ctx, options)
-    if (ctx.isTopLevel && ctx.progress === undefined && isOverdrawn(ctx)) requireProgress(ctx, options, targets)
+    if (ctx.isTopLevel && isOverdrawn(ctx)) requireProgress(ctx, options, targets)
+    const steps = targets.some(isHistory) ? longHistory(ctx, options, targets) : undefined
+    if (steps !== undefined) return steps
     const served = serveRead(ctx, options, targets)
     if (served === 'replied') slice?.end()
     if (served !== 'nothing') return

@@ -4,42 +4,90 @@ import { nextId } from '../../../base/stream-id.js'
 import { oneMore } from '../../../types/stream/count.js'
 import { countEntries } from '../../../types/stream/entries/entry-run.js'
 import { preloadClaims } from '../../../types/stream/preload.js'
+import type { Stream, WireSlice } from '../../../types/stream/stream-api.js'
+import { LONG_REPLY_BYTES } from '../../shared/long-reply.js'
 import type { CommandContext } from '../../table/context.js'
-import type { ReadBudget } from '../read/budget.js'
-import { NumberedReply } from '../read/numbered-reply.js'
+import { COUNT_ALL } from '../arguments.js'
+import { ReadBudget } from '../read/budget.js'
+import { longNumberedReply, NumberedReply } from '../read/numbered-reply.js'
 import { ID_NEW } from '../read/options.js'
 import type { ReadOptions } from '../read/options.js'
-import { EntriesReply, rangeReply } from '../read/replies.js'
-import type { FoundGroup, ReadTarget } from '../target.js'
-import { claimable, DELIVERY_BYTES, DeliveriesReply, MemoryBudget } from './claim-read.js'
+import { isLong } from '../read/read.js'
+import { bytesIn, EntriesReply, longEntriesReply, rangeReply } from '../read/replies.js'
+import type { FoundGroup, KeyedGroup, ReadTarget } from '../target.js'
+import { claimable, ClaimRoom, DELIVERY_BYTES, DeliveriesReply } from './claim-read.js'
+import { DELIVERED_BYTES_MAX, fittingCount } from './delivery-bound.js'
 import { DeliveryPlan } from './delivery-plan.js'
 import type { ChosenTarget } from './delivery-plan.js'
 import { newEntriesMax } from './disk-limits.js'
 import { planHistory } from './history.js'
-import { heldEntriesMax } from './read-steps.js'
 
-/** @throws PageMiss, CorruptionError */
+/**
+ * @param budget what MAXCOUNT and MAXSIZE leave
+ * @param bytesMax the stream's share of the bound on a delivery
+ * @throws PageMiss, CorruptionError
+ */
 export function planRead(
   ctx: CommandContext,
   options: ReadOptions,
   target: ChosenTarget,
   budget: ReadBudget | undefined,
+  bytesMax: number,
 ): DeliveryPlan {
   if (target.id !== ID_NEW) return planHistory(ctx, options, target, budget)
-  if (target.plan !== undefined) return target.plan(options, budget)
-  if (options.claimIdleMs !== undefined) return planWithClaims(ctx, options, target, budget)
-  const plan = new DeliveryPlan(target, options)
-  const max = target.group.hasNew() ? Math.min(options.count, newEntriesMax(ctx, target.group, options)) : 0
-  if (max === 0) return plan
-  const { key } = target
-  const { runs } = plan.takeUnread(
-    budget === undefined
-      ? heldEntriesMax(ctx, options, target, max)
-      : upcoming(target, max, budget, options.withDelivery ? DELIVERY_BYTES : 0),
-  )
-  if (options.withDelivery) plan.reply = new NumberedReply(key, runs)
-  else plan.reply = budget === undefined ? rangeReply(ctx, key, runs) : new EntriesReply(key, runs)
+  // An extension keeps to the whole bound by itself.
+  if (target.plan !== undefined)
+    return target.plan(
+      options,
+      budget ?? (bytesMax < DELIVERED_BYTES_MAX ? new ReadBudget(COUNT_ALL, bytesMax) : undefined),
+    )
+  if (options.claimIdleMs !== undefined) return planWithClaims(ctx, options, target, budget, bytesMax)
+  const count = newCount(ctx, options, target, options.count, bytesMax)
+  if (budget === undefined) return planNew(ctx, options, target, count)
+  return planNew(ctx, options, target, upcoming(target, count, budget, options.withDelivery ? DELIVERY_BYTES : 0))
+}
+
+/** How many of `max` new entries the disk and the bound allow. */
+function newCount(ctx: CommandContext, options: ReadOptions, found: FoundGroup, max: number, bytesMax: number): number {
+  if (max <= 0 || !found.group.hasNew()) return 0
+  return fittingCount(found, options, Math.min(max, newEntriesMax(ctx, found.group, options)), bytesMax)
+}
+
+/** Each server reuses one plan for the reads of one stream, because those are the most frequent commands. */
+const reusedPlans = new WeakMap<CommandContext, DeliveryPlan>()
+
+/** Takes the group's next `max` entries. @param known those entries, if the caller has them */
+export function planNew(
+  ctx: CommandContext,
+  options: ReadOptions,
+  target: KeyedGroup,
+  max: number,
+  known?: readonly WireSlice[],
+): DeliveryPlan {
+  const isOnly = options.keys.length === 1
+  let plan = isOnly ? reusedPlans.get(ctx)?.restart(target, options) : undefined
+  if (plan === undefined) {
+    plan = new DeliveryPlan(target, options)
+    if (isOnly) reusedPlans.set(ctx, plan)
+  }
+  const { runs } = plan.takeUnread(max, known)
+  if (runs.length === 0) return plan
+  if (target.stream.entryBytes > LONG_REPLY_BYTES && bytesIn(runs) > LONG_REPLY_BYTES) replyInParts(ctx, options, plan)
+  else plan.reply = options.withDelivery ? new NumberedReply(target.key, runs) : new EntriesReply(target.key, runs)
   return plan
+}
+
+/** A reply that is too long to be held for its client is sent from a snapshot, which is taken at the commit. */
+function replyInParts(ctx: CommandContext, { withDelivery, keys }: ReadOptions, plan: DeliveryPlan): void {
+  const { target, runs, unread } = plan
+  const { key, stream, group } = target
+  const start = nextId(group.lastDeliveredId)!
+  // Numbered entries are copied, so they get the least share of the replies' memory.
+  if (isLong(ctx, stream, start, unread, withDelivery ? Infinity : keys.length)) {
+    const from = stream.rank(start)
+    const replyOf = withDelivery ? longNumberedReply : undefined
+    plan.reply = () => longEntriesReply(key, stream as Stream, { from, to: from + unread }, replyOf)
+  } else plan.reply = withDelivery ? new NumberedReply(key, runs) : rangeReply(ctx, key, runs)
 }
 
 /** How many of the next `max` entries fit the budget. They are charged to it. */
@@ -54,14 +102,15 @@ function planWithClaims(
   options: ReadOptions,
   target: ReadTarget,
   budget: ReadBudget | undefined,
+  bytesMax: number,
 ): DeliveryPlan {
   const { key, group } = target
   const plan = new DeliveryPlan(target, options)
-  const memory = new MemoryBudget(budget)
-  const claimed = claimable(group, { nowMs: ctx.nowMs, idleMsMin: options.claimIdleMs!, max: options.count }, memory)
+  const room = new ClaimRoom(bytesMax, budget)
+  const claimed = claimable(group, { nowMs: ctx.nowMs, idleMsMin: options.claimIdleMs!, max: options.count }, room)
   preloadClaims(group, claimed, group.consumer(options.consumer))
   plan.claims = claimed.map(({ row }) => ({ id: row.id, deliveries: oneMore(row.deliveries) }))
-  const rest = memory.isFull ? 0 : Math.min(options.count - claimed.length, newEntriesMax(ctx, group, options))
+  const rest = room.isFull ? 0 : newCount(ctx, options, target, options.count - claimed.length, bytesMax - room.bytes)
   plan.takeUnread(budget === undefined ? rest : upcoming(target, rest, budget, DELIVERY_BYTES))
   if (claimed.length + plan.unread > 0) plan.reply = new DeliveriesReply(key, claimed, plan.runs, ctx.nowMs)
   return plan

@@ -13,8 +13,9 @@ import type { ReadOptions } from '../read/options.js'
 import type { FoundGroup } from '../target.js'
 import { hasClaimable, nextClaimMs } from './claim-read.js'
 import { limitsConsumers, requireNothingWithheld } from './disk-limits.js'
-import { serveRead, serveShortRead } from './serve-read.js'
-import { wokenDelivery } from './short-read.js'
+import { planNew } from './read-plans.js'
+import { deliverOnly, serveRead } from './serve-read.js'
+import { wokenDelivery } from './woken-delivery.js'
 
 export class ReadGroupWait implements Wait {
   readonly kind = 'stream'
@@ -66,7 +67,7 @@ export class ReadGroupWait implements Wait {
     const woken = shared && wokenDelivery(ctx, options, target, last)
     if (woken !== undefined) {
       shared!.value = woken
-      return serveShortRead(ctx, options, target, woken.runs) !== 'nothing'
+      return deliverOnly(ctx, planNew(ctx, options, target, options.count, woken.runs))
     }
     const hasWork =
       extensionOf(stream)?.canProgress(ctx, group, options) ??

@@ -1,120 +1,105 @@
-// One run of an XREADGROUP, for a new request or a woken one: it plans all streams, commits the plans, and replies.
+// One run of an XREADGROUP, for a new request or a woken one: it plans its streams, commits the plans, and replies.
 //
 // Invariant: an error never replaces a reply for which entries have been committed. The stream that fails is then left
 // out, and the next read meets the error before it takes anything.
 
 import { CorruptionError, ReplyError } from '../../../base/errors.js'
-import { buffersFit, checkedAhead } from '../../../base/working-memory.js'
 import { hasChunks, mayBeCold } from '../../../types/stream/preload.js'
-import type { WireSlice } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { commandExtension, extensionOf } from '../extension.js'
 import { budgetOf, ID_NEW } from '../read/options.js'
 import type { ReadOptions } from '../read/options.js'
-import { closeReplies, EntriesReply, writeStreamCount, writeStreamReplies, writeStreamReply } from '../read/replies.js'
+import { bytesIn, closeReplies, writeOnlyReply, writeStreamReplies } from '../read/replies.js'
 import type { StreamReply } from '../read/replies.js'
-import { fittingRead } from '../read/reply-size.js'
+import { requireReadFits } from '../read/reply-size.js'
 import type { ReadTarget } from '../target.js'
-import { commit, commitAll } from './commit.js'
-import { DeliveryPlan } from './delivery-plan.js'
-import type { ChosenTarget } from './delivery-plan.js'
-import { DISK_WINDOW, newEntriesMax } from './disk-limits.js'
+import { commitAll } from './commit.js'
+import { deliveredBytesMax, recordBytesOf, shareOf } from './delivery-bound.js'
+import type { ChosenTarget, DeliveryPlan } from './delivery-plan.js'
 import { preloadRead, waitsForEntries } from './preload.js'
 import { planRead } from './read-plans.js'
-import { coveredReply, hasDelivered, mayTakeSteps, takeSteps } from './read-steps.js'
-import { isShortRead } from './short-read.js'
 
-/** `later` means that the command runs again, after a fetch or another step. */
-export type Served = 'replied' | 'nothing' | 'later'
+/** A suspended read runs again after a fetch. */
+export type Served = 'replied' | 'nothing' | 'suspended'
 
 /** @throws PageMiss, ReplyError, CorruptionError */
 export function serveRead(ctx: CommandContext, options: ReadOptions, found: readonly ReadTarget[]): Served {
-  const isShort = found.length === 1 && isShortRead(ctx, options, found[0])
-  const targets = mayTakeSteps(ctx, options, isShort) ? takeSteps(ctx, options, found) : found
-  if (targets === undefined) return 'later'
-  const [first] = targets
-  const isSingle = targets.length === 1 && first.covered === undefined
-  if (isSingle && waitsForEntries(first, first.id, options)) return 'later'
-  if (isSingle && isShort) return serveShortRead(ctx, options, first)
-  // The count of a read with CLAIM may have to shrink before it is worth fetching anything.
-  const wanted = options.claimIdleMs === undefined ? options : fittingRead(ctx, options, targets)
-  if (targets.length > 1 || mayBeCold(first.stream) || hasChunks(first.stream)) {
-    ctx.keyspace.rows.misses.gather(targets.length, i => {
-      if (targets[i].covered === undefined) preloadRead(targets[i], targets[i].id, wanted, ctx.nowMs)
-    })
+  if (found.length === 1 && waitsForEntries(found[0], found[0].id, options)) return 'suspended'
+  const targets = choose(ctx, options, found)
+  if (targets.length === 1) {
+    const budget = budgetOf(options)
+    budget?.begin(targets[0].key, ctx.reply.protocol)
+    if (!deliverOnly(ctx, planRead(ctx, options, targets[0], budget, deliveredBytesMax(ctx)))) return 'nothing'
+  } else {
+    const replies = new GroupRead(ctx, options).deliver(targets)
+    if (replies.length === 0) return 'nothing'
+    writeStreamReplies(ctx, replies)
   }
-  const [fitting, served] = admit(ctx, wanted, targets)
-  const replies = new GroupRead(ctx, fitting).deliver(served)
-  if (replies.length === 0) return 'nothing'
-  writeStreamReplies(ctx, replies)
-  if (options.noAck) {
-    for (const target of served)
-      if (target.id === ID_NEW) extensionOf(target.stream)?.afterAcknowledgement(ctx, target, 0)
-  }
+  if (options.noAck) finishUnacknowledged(ctx, targets)
   return 'replied'
 }
 
-/** Lets the extension choose, and checks that the reply fits. Returns the read, and the streams that it serves. */
-function admit(
+/** Fetches what the plans need, and lets the extension choose. Returns the streams to serve. */
+export function choose(
   ctx: CommandContext,
   options: ReadOptions,
-  targets: readonly ReadTarget[],
-): [ReadOptions, readonly ChosenTarget[]] {
-  try {
-    const served = targets.some(isExtended) ? commandExtension()!.choose(ctx, options, targets) : targets
-    return [fittingRead(ctx, options, served), served]
-  } catch (error) {
-    if (!targets.some(hasDelivered) || !isRefusal(error)) throw error
-    return [options, targets.filter(({ covered }) => covered !== undefined)]
-  }
+  found: readonly ReadTarget[],
+): readonly ChosenTarget[] {
+  const [{ stream, id }] = found
+  const isPlain = found.length === 1 && !stream.isExtended
+  // The plan of one stream's new entries fetches them all together anyway.
+  if (!isPlain || id !== ID_NEW || options.claimIdleMs !== undefined) preloadAll(ctx, options, found)
+  const targets = !isPlain && found.some(isExtended) ? commandExtension()!.choose(ctx, options, found) : found
+  if (deliveredBytesMax(ctx) === Infinity) requireReadFits(ctx, options, targets)
+  else if (found.length > 1 || id !== ID_NEW) requireReadFits(ctx, options, targets.filter(isHistory))
+  return targets
+}
+
+function preloadAll(ctx: CommandContext, options: ReadOptions, found: readonly ReadTarget[]): void {
+  if (found.length === 1 && !mayBeCold(found[0].stream) && !hasChunks(found[0].stream)) return
+  ctx.keyspace.rows.misses.gather(found.length, i => preloadRead(found[i], found[i].id, options, ctx.nowMs))
 }
 
 function isExtended({ stream }: ReadTarget): boolean {
   return stream.isExtended
 }
 
-function isRefusal(error: unknown): boolean {
-  return error instanceof CorruptionError || error instanceof ReplyError
+export function isHistory({ id }: ReadTarget): boolean {
+  return id !== ID_NEW
 }
 
-/** Each server reuses one plan, because a short read is the most frequent command. */
-const shortPlans = new WeakMap<CommandContext, DeliveryPlan>()
-
-/** For what isShortRead() accepts. @param runs the entries, if the caller has them */
-export function serveShortRead(
-  ctx: CommandContext,
-  options: ReadOptions,
-  target: ReadTarget,
-  runs?: readonly WireSlice[],
-): Served {
-  const { count } = options
-  const max = count <= DISK_WINDOW ? count : Math.min(count, newEntriesMax(ctx, target.group, options))
-  let plan = shortPlans.get(ctx)?.restart(target, options)
-  if (plan === undefined) shortPlans.set(ctx, (plan = new DeliveryPlan(target, options)))
-  commit(ctx, plan.takeUnread(max, runs))
-  const entries = plan.giveUpRuns()
-  if (entries.length === 0) return 'nothing'
-  writeStreamCount(ctx.reply, 1)
-  writeStreamReply(ctx.reply, new EntriesReply(target.key, entries))
-  return 'replied'
+/** After the reply of a read with NOACK. */
+export function finishUnacknowledged(ctx: CommandContext, targets: readonly ReadTarget[]): void {
+  for (const target of targets) if (!isHistory(target)) extensionOf(target.stream)?.afterAcknowledgement(ctx, target, 0)
 }
 
-/** Stands in the order of the plans for a stream whose entries earlier steps have committed. */
-type Planned = DeliveryPlan | (() => StreamReply | undefined)
+/** Commits the plan of a read's only stream, and writes the reply if there is one. */
+export function deliverOnly(ctx: CommandContext, plan: DeliveryPlan): boolean {
+  let reply: StreamReply | undefined
+  try {
+    reply = commitAll(ctx, plan).takeReply()
+  } catch (error) {
+    closeReplies(heldReplyOf(plan))
+    throw error
+  }
+  if (reply !== undefined) writeOnlyReply(ctx, reply)
+  return reply !== undefined
+}
 
-class GroupRead {
+/** A read of several streams. */
+export class GroupRead {
   readonly #replies: StreamReply[] = []
   /** Those that are not committed yet. */
-  #plans: Planned[] = []
+  #plans: DeliveryPlan[] = []
   #hasDelivered = false
 
   constructor(
     private readonly ctx: CommandContext,
     private readonly options: ReadOptions,
+    private readonly budget = budgetOf(options),
   ) {}
 
   deliver(targets: readonly ChosenTarget[]): readonly StreamReply[] {
-    this.#hasDelivered = targets.some(hasDelivered)
     try {
       this.#planAll(targets)
       this.#commitPlans()
@@ -126,29 +111,24 @@ class GroupRead {
   }
 
   #planAll(targets: readonly ChosenTarget[]): void {
-    const { ctx, options } = this
-    const budget = budgetOf(options)
-    const keys = targets.length > 1 ? new Set<string>() : undefined
-    const fits = keys && checkedAhead(buffersFit)
-    let heldBytes = 0
+    const { ctx, options, budget } = this
+    const keys = new Set<string>()
+    let leftBytes = deliveredBytesMax(ctx)
+    const shareBytes = shareOf(options, targets, leftBytes)
     for (const target of targets) {
       if (budget?.spent === true) return
+      if (leftBytes <= 0 && !isHistory(target)) continue
       // A stream that is named again is read as its earlier plan leaves it.
-      if (keys?.has(target.key) === true) this.#commitPlans()
-      keys?.add(target.key)
-      const { covered } = target
-      if (covered !== undefined) {
-        this.#plans.push(() => coveredReply(options, target, covered))
-        continue
-      }
-      // When memory is short, the new entries of the remaining streams wait for the next read.
-      if (target.id === ID_NEW && fits?.(heldBytes) === false) continue
+      if (keys.has(target.key)) this.#commitPlans()
+      keys.add(target.key)
       budget?.begin(target.key, ctx.reply.protocol)
       try {
-        const plan = planRead(ctx, options, target, budget)
+        const plan = planRead(ctx, options, target, budget, Math.min(shareBytes, leftBytes))
         this.#plans.push(plan)
+        const { runs, unread, claims } = plan
         const last = plan.next !== undefined || plan.writesElsewhere ? this.#commitPlans() : heldReplyOf(plan)[0]
-        if (keys !== undefined) for (const { from, to } of last?.slices ?? []) heldBytes += to - from
+        if (isHistory(target)) continue
+        leftBytes -= bytesIn(last?.slices ?? runs) + (unread + claims.length) * recordBytesOf(options)
       } catch (error) {
         this.#leaveOut(error)
       }
@@ -161,7 +141,9 @@ class GroupRead {
     const plans = this.#plans.reverse()
     for (let plan; (plan = plans.pop()) !== undefined;) {
       try {
-        reply = this.#commit(plan)
+        const last = commitAll(this.ctx, plan)
+        this.#hasDelivered ||= last.reply !== undefined && !last.isHistory
+        reply = last.takeReply()
         if (reply !== undefined) this.#replies.push(reply)
       } catch (error) {
         reply = void closeReplies(heldReplyOf(plan))
@@ -171,23 +153,11 @@ class GroupRead {
     return reply
   }
 
-  #commit(planned: Planned): StreamReply | undefined {
-    const { ctx } = this
-    if (typeof planned === 'function') {
-      // A retry would leak the reply's snapshot.
-      ctx.keyspace.rows.misses.disarm()
-      return planned()
-    }
-    const { reply, isHistory } = commitAll(ctx, planned)
-    this.#hasDelivered ||= reply !== undefined && !isHistory
-    return typeof reply === 'function' ? reply() : reply
-  }
-
   #leaveOut(error: unknown): void {
-    if (!this.#hasDelivered || !isRefusal(error)) throw error
+    if (!this.#hasDelivered || !(error instanceof CorruptionError || error instanceof ReplyError)) throw error
   }
 }
 
-function heldReplyOf(plan: Planned): StreamReply[] {
-  return typeof plan === 'object' && typeof plan.reply === 'object' ? [plan.reply] : []
+function heldReplyOf({ reply }: DeliveryPlan): StreamReply[] {
+  return typeof reply === 'object' ? [reply] : []
 }

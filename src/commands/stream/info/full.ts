@@ -3,6 +3,7 @@
 // comes, with its pending entries of that moment. A group that was dropped meanwhile has its figures, and neither
 // consumers nor pending entries.
 
+import { WorkingMemory } from '../../../base/working-memory.js'
 import { assert } from '../../../base/assert.js'
 import { ID_MAX, ID_MIN } from '../../../base/stream-id.js'
 import type { Reply } from '../../../resp/reply.js'
@@ -13,7 +14,6 @@ import type { CommandContext } from '../../table/context.js'
 import { JoinedReply, ReadReply, ShortReply, SteppedReply } from '../../shared/long-reply.js'
 import type { LongReply, WritePart } from '../../shared/long-reply.js'
 import { entriesReply, writeEntries } from '../read/replies.js'
-import { requireItemsFit } from '../steps.js'
 import { factsOf, NEVER, writeProgress } from './progress.js'
 import type { InfoFacts } from './progress.js'
 import { isLong } from '../read/read.js'
@@ -74,10 +74,9 @@ export function writeInFull(
   }
   const inChunks = rest.length > 0 || (ctx.mayStream && stream.record === undefined && isMany(groups, count))
   if (!inChunks)
-    requireItemsFit(
-      ctx,
-      groups.reduce((rows, group) => rows + listedRows(group, count), 0),
+    new WorkingMemory().charge(
       LISTED_ROW_BYTES,
+      groups.reduce((rows, group) => rows + listedRows(group, count), 0),
     )
   const parts = partsOf(groups, factsOf(ctx), count, inChunks)
   if (inChunks) {

@@ -21,6 +21,14 @@ export class ReadBudget {
     this.#entriesLeft = entriesMax
   }
 
+  copy(): ReadBudget {
+    const copy = new ReadBudget(this.#entriesLeft, this.bytesMax)
+    copy.#used = this.#used
+    copy.#any = this.#any
+    copy.#headBytes = this.#headBytes
+    return copy
+  }
+
   /** Nothing more may be added. */
   get spent(): boolean {
     return this.#entriesLeft <= 0 || (this.#any && this.#used >= this.bytesMax)

@@ -2,6 +2,7 @@
 // takes them, so that the command holds no entry.
 
 import { ReplyError, replyErrors } from '../../../base/errors.js'
+import { formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { buffersFit, UNCHECKED_BYTES } from '../../../base/working-memory.js'
 import type { Reply } from '../../../resp/reply.js'
@@ -20,8 +21,8 @@ export function isStreamable({ stream, group }: FoundGroup): boolean {
   return stream instanceof Stream && group.extension?.hasPayloads !== true
 }
 
-/** A command plans again after each batch of pages, which takes too long for more IDs than this. */
-const YIELDING_IDS_MAX = 32_768
+/** A command plans again in each step, which takes too long for more IDs than this. */
+const STEPPED_IDS_MAX = 32_768
 
 /**
  * What a command needs of its entries: only to know that they exist; to have them verified, for a later step to send;
@@ -38,7 +39,24 @@ export function findEntries(
   found: FoundGroup,
   ids: readonly StreamId[],
   use: EntryUse,
+  findings?: Findings,
 ): readonly FoundEntry[] {
+  let entries: readonly FoundEntry[] | undefined
+  while (entries === undefined) entries = findEntriesInSteps(ctx, found, ids, use, findings)
+  return entries
+}
+
+/**
+ * As findEntries(), but undefined if the pages are too many for one step. The next step calls it again.
+ * @param findings what the steps have found so far
+ */
+export function findEntriesInSteps(
+  ctx: CommandContext,
+  found: FoundGroup,
+  ids: readonly StreamId[],
+  use: EntryUse,
+  findings: Findings | undefined,
+): readonly FoundEntry[] | undefined {
   const { stream, group } = found
   if (ids.length === 0) return []
   if (!(stream instanceof Stream)) {
@@ -46,10 +64,14 @@ export function findEntries(
     return ids.map(id => (use === 'probe' ? group.hasEntry(id) || undefined : group.entry(id)))
   }
   const list = stream.entries.list(ids)
-  const entries =
-    use === 'probe' || use === 'verify' || isStreamed(ctx, found, list, use) ? probe(ctx, list, use) : list.read()
+  const isHeld = use !== 'probe' && use !== 'verify' && !isStreamed(ctx, found, list, use)
+  const entries = isHeld
+    ? list.read()
+    : list.exist(use !== 'probe', ids.length <= STEPPED_IDS_MAX ? findings : undefined)
   const { extension } = group
-  return extension?.hasPayloads === true ? ids.map((id, i) => extension.payloadOf(id) ?? entries[i]) : entries
+  return entries && extension?.hasPayloads === true
+    ? ids.map((id, i) => extension.payloadOf(id) ?? entries[i])
+    : entries
 }
 
 /** @throws ReplyError OOM if the entries must be held, and do not fit */
@@ -62,21 +84,24 @@ function isStreamed(ctx: CommandContext, found: FoundGroup, list: EntryList, use
   return false
 }
 
-function probe(ctx: CommandContext, list: EntryList, use: EntryUse): FoundEntry[] {
-  const { attempt } = ctx.keyspace.rows
-  const mayYield = attempt.armed && ctx.mayContinue && list.ids.length <= YIELDING_IDS_MAX
-  return list.exist(use !== 'probe', mayYield ? ((attempt.kept ??= new Map()) as Findings) : undefined)
-}
-
 /** Whether writeAllFound() can send them. Otherwise streamedEntries() must. */
 export function areHeld(entries: readonly FoundEntry[]): entries is readonly (WireSlice | undefined)[] {
   return !entries.includes(true)
 }
 
-/** As writeAllFound(). Nothing that may fail must follow, or the snapshot would stay open. */
-export function streamedEntries({ stream }: FoundGroup, ids: IdSource): LongReply {
+/**
+ * As writeAllFound(). Nothing that may fail must follow, or the snapshot would stay open.
+ * @param copies by ID, entries to send in place of the stream's
+ */
+export function streamedEntries(
+  { stream }: FoundGroup,
+  ids: IdSource,
+  copies?: ReadonlyMap<string, Buffer>,
+): LongReply {
   return new ReadReply((stream as Stream).entries.longReadOf(ids), reply => (id, bytes, from, to) => {
-    if (bytes === undefined) writeDeleted(reply, id)
+    const copy = copies?.size ? copies.get(formatId(id)) : undefined
+    if (copy !== undefined) reply.wire(copy, 0, copy.length)
+    else if (bytes === undefined) writeDeleted(reply, id)
     else reply.wire(bytes, from, to)
   })
 }

@@ -5,6 +5,7 @@ import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
 import { ID_MIN, previousId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import type { Findings } from '../../../types/stream/entries/entry-list.js'
 import { firstIdOf } from '../../../types/stream/entries/entry-run.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
@@ -50,6 +51,8 @@ export interface ReadOptions {
   keys: string[]
   /** One per key: an ID after which is read, or a stand-in. */
   ids: StreamId[]
+  /** The pages of histories that earlier steps have verified. */
+  findings?: Findings
 }
 
 export function defaultReadOptions(group: string, consumer: string): ReadOptions {

@@ -116,6 +116,13 @@ export function writeStreamReplies(ctx: CommandContext, replies: readonly Stream
   if (rest.length > 0) ctx.stream(new JoinedReply(rest))
 }
 
+/** As writeStreamReplies(), for one stream. */
+export function writeOnlyReply(ctx: CommandContext, one: StreamReply): void {
+  writeStreamCount(ctx.reply, 1)
+  writeStreamReply(ctx.reply, one)
+  if (one.rest !== undefined) ctx.stream(one.rest)
+}
+
 export function writeStreamCount(reply: Reply, count: number): void {
   if (reply.protocol === 2) reply.array(count)
   else reply.map(count)

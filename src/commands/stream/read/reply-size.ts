@@ -21,8 +21,6 @@ const ENTRY_BYTES_MIN = 20
 const SLICE_BYTES = 96
 /** A read of such a stream is charged all of it, which is cheaper than measuring. */
 const SMALL_STREAM_BYTES = 256 << 10
-/** What a read with CLAIM takes if all that it asks for would not fit. */
-const CLAIMED_ENTRIES = 10_000
 
 /** The share of the replies' bound, and of the longest range in windows, up to which longer ranges are read at once. */
 const AT_ONCE_SHARE = 1 / 4
@@ -65,37 +63,17 @@ export function requireReadFits(ctx: CommandContext, options: ReadOptions, sourc
   if (!readFits(ctx, options, sources)) throw new ReplyError(replyErrors.noMemory)
 }
 
-/**
- * As requireReadFits(), but a read with CLAIM gets a smaller count instead. Such a read is ordered by idle time, and
- * cannot be streamed. The next read gets what this one leaves.
- */
-export function fittingRead(ctx: CommandContext, options: ReadOptions, sources: readonly ChosenTarget[]): ReadOptions {
-  if (readFits(ctx, options, sources)) return options
-  if (options.claimIdleMs === undefined || !ctx.isTopLevel) throw new ReplyError(replyErrors.noMemory)
-  let count = Math.min(options.count, CLAIMED_ENTRIES)
-  for (const { stream, group } of sources) {
-    const share = UNCHECKED_BYTES / sources.length
-    count = Math.min(count, Math.floor(share / (meanBytes(stream) + CHANGED_ROW_BYTES)))
-    // The count that fits includes the entry that exceeds the share.
-    count = stream.countFitting(nextId(group.lastDeliveredId) ?? ID_MAX, count + 1, share) - 1
-  }
-  const shorter = { ...options, count: Math.max(count, 1) }
-  // When memory is short, the read leaves its remaining streams to the next one.
-  for (const source of sources) requireReadFits(ctx, shorter, [source])
-  return shorter
-}
-
 function readFits(ctx: CommandContext, options: ReadOptions, sources: readonly Source[]): boolean {
   const { countMax = Infinity, sizeMax = Infinity, claimIdleMs } = options
   if (ctx.replaying) return true
   const mayStream = ctx.mayStream && (options.countMax ?? options.sizeMax ?? claimIdleMs) === undefined
-  const hasSteps = mayStream && ctx.mayContinue && sources.every(isStreamed)
-  if (hasSteps && sources.length * LONG_REPLY_BYTES <= UNCHECKED_BYTES) return true
+  // A long history takes steps, so a read that may stream changes few pending entries in one run.
+  if (mayStream && sources.every(isStreamed) && sources.length * LONG_REPLY_BYTES <= UNCHECKED_BYTES) return true
   const count = Math.min(options.count, countMax, Math.ceil(sizeMax / ENTRY_BYTES_MIN))
   let [bytes, heapBytes] = [0, 0]
   for (const source of sources) {
     bytes += bytesBound(source, options, count)
-    if ('group' in source && !hasSteps)
+    if ('group' in source)
       heapBytes += Math.min(count, source.stream.length + source.group.pendingCount) * CHANGED_ROW_BYTES
   }
   // Counting may read pages, so the upper bound comes first.
@@ -108,14 +86,14 @@ function readFits(ctx: CommandContext, options: ReadOptions, sources: readonly S
   const delivered = new Map<StreamGroup, number>()
   for (const source of sources) {
     // An extension bounds what it delivers of one stream.
-    if ('group' in source && (source.covered !== undefined || source.plan !== undefined)) continue
+    if ('group' in source && source.plan !== undefined) continue
     const group = 'group' in source && source.id === ID_NEW && claimIdleMs === undefined ? source.group : undefined
     const before = (group && delivered.get(group)) ?? 0
     const entries = countOf(source, options, ctx.nowMs, before + Math.min(count, left), idleMax) - before
     if (group !== undefined) delivered.set(group, before + entries)
     if (group !== undefined) heapBytes += options.noAck ? 0 : entries * PAGED_ROW_BYTES
     else if ('group' in source) heapBytes += entries * CHANGED_ROW_BYTES
-    if (!hasSteps && !heapFits(heapBytes)) return false
+    if (!heapFits(heapBytes)) return false
     left -= entries
     // Only the short replies of the streams are held together.
     const heldMax = mayStream && isStreamed(source) ? LONG_REPLY_BYTES : Infinity

@@ -1,5 +1,6 @@
 // XADD. It never looks at an entry's fields: their bytes go from the request to the stream's last page.
 
+import { untilDone } from '../../../base/steps.js'
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
 import {
@@ -127,26 +128,38 @@ function roomFor({ starts, to, argc }: Request, { idIndex, idempotence }: AddOpt
   return bytes
 }
 
-/** Checks, appends, and then journals and notifies. Nothing is changed before the append, except by a trim's steps. */
-function runAdd(ctx: CommandContext, options: AddOptions): void {
+/**
+ * Checks, appends, and then journals and notifies. Nothing is changed before the append, except by a trim's steps.
+ * False after such a step.
+ */
+function runAdd(ctx: CommandContext, options: AddOptions): boolean {
   const { key, idIndex, idempotence } = options
   const { request } = ctx
   if (idempotence !== undefined && options.id !== undefined && !ctx.replaying)
     throw new ReplyError(streamErrors.idempotenceNeedsStar)
   let stream = streamToWrite(ctx, key)
   if (stream?.record !== undefined) stream = withRoom(ctx, key, stream, roomFor(request, options))
-  if (stream === undefined && !options.makeStream) return ctx.reply.nullBulk()
+  if (stream === undefined && !options.makeStream) {
+    ctx.reply.nullBulk()
+    return true
+  }
   const digest = idempotence && digestOfAdd(idempotence, request, idIndex + 1)
-  if (digest !== undefined && answersDuplicate(ctx, options, stream, digest)) return
+  if (digest !== undefined && answersDuplicate(ctx, options, stream, digest)) return true
   const addition = extensionToAdd(key, stream)?.beforeAdd(ctx, key, stream!, idIndex + 1)
-  if (addition?.duplicateId !== undefined) return ctx.reply.streamId(addition.duplicateId)
+  if (addition?.duplicateId !== undefined) {
+    ctx.reply.streamId(addition.duplicateId)
+    return true
+  }
   const id = newId(options, stream, ctx.nowMs)
   const trim = options.trim && new PlannedTrim(ctx, key, options.trim, stream, 1)
   const fields = request.encoded(idIndex + 1)
   if (fields.to - fields.from > FIELD_BYTES_MAX) throw new ReplyError(streamErrors.tooLarge)
-  if (addition !== undefined && ctx.progress === undefined) addition.admit()
+  if (addition !== undefined && options.trim?.searchFrom === undefined) addition.admit()
   // The entry comes with the last step, so a command that is cut off has added nothing.
-  if (trim?.isStep === true) return trim.takeStep(stream!)
+  if (trim?.isStep === true) {
+    trim.takeStep(stream!)
+    return false
+  }
   const record = addition?.prepare(id)
 
   stream ??= putStream(ctx, key, roomFor(request, options))
@@ -164,6 +177,7 @@ function runAdd(ctx: CommandContext, options: AddOptions): void {
   ctx.notify('t', 'xadd', key)
   trim?.finish()
   addition?.finish()
+  return true
 }
 
 function journalTrimmedAdd(ctx: CommandContext, options: AddOptions, id: StreamId, trim: PlannedTrim): void {
@@ -205,5 +219,5 @@ export const xadd = defineStreamCommand<AddOptions>({
   complexity: 'O(1) to add; to trim, O(N) in the entries removed',
   tips: ['nondeterministic_output'],
   parse: parseAdd,
-  run: runAdd,
+  run: (ctx, options) => untilDone(runAdd, ctx, options),
 })

@@ -24,6 +24,8 @@ const LIMIT_ABSENT = -1
 export class TrimClause {
   /** Earlier steps have removed so many entries, which count towards LIMIT. */
   removedEarlier = 0
+  /** Where the next step goes on searching; undefined before the first one has ended. */
+  searchFrom: StreamId | undefined = undefined
   #by: 'none' | 'maxlen' | 'minid' = 'none'
   #length = 0
   #id: StreamId = ID_MIN

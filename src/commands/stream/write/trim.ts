@@ -2,10 +2,9 @@
 // no search: an exact MAXLEN for the entries at the front, and an XDEL for the others that ACKED removed.
 
 import type { BulkValue } from '../../../base/bulk.js'
-import { ReplyError, replyErrors } from '../../../base/errors.js'
+import { untilDone } from '../../../base/steps.js'
 import { compareIds, formatId, ID_MIN, STREAM_ID_TEXT_BYTES_MAX } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { itemsThatFit } from '../../../base/working-memory.js'
 import { GROUPS_AT_ONCE } from '../../../types/stream/groups/references.js'
 import { mayBeCold, preloadTrimWithReferences } from '../../../types/stream/preload.js'
 import { trimWithReferences } from '../../../types/stream/stream-api.js'
@@ -18,31 +17,17 @@ import type { RemovalObserver } from '../extension.js'
 import { noteRemoval } from '../forms.js'
 import { streamToWrite } from '../lookup.js'
 import { nodeLimits } from './node-limits.js'
-import { PAGED_ROW_BYTES, prefersSteps, STEP_ENTRIES_DEFAULT, stepEntries, takesSteps } from '../steps.js'
+import { PAGED_ROW_BYTES, stepEntries, stepRows } from '../steps.js'
 import { TrimClause } from './trim-clause.js'
 
 const ID_ARGUMENT_BYTES_MAX = STREAM_ID_TEXT_BYTES_MAX + '$41\r\n\r\n'.length
 /** The pages that one step of an ACKED trim may rewrite, and the most that one hole leaves of its page. */
 const STEP_BYTES = 16 << 20
 const PAGE_SHARE_BYTES = 8 << 10
-/** What a search holds for an entry that it has looked at, and a trim for an entry that it deletes. */
-const SEEN_BYTES = 64
+/** What a trim holds for an entry that it deletes. */
 const HOLE_BYTES = 256
+const SAMPLED_ENTRIES = 1024
 const NO_HOLES: readonly StreamId[] = []
-
-/** What the steps of a trim have done. */
-interface Progress {
-  readonly removed: number
-  /** Where an ACKED trim goes on searching. */
-  readonly from: StreamId
-}
-
-const NO_PROGRESS: Progress = { removed: 0, from: ID_MIN }
-
-/** How many entries the earlier steps of the running trim have removed. */
-function removedEarlier(ctx: CommandContext): number {
-  return ((ctx.progress ?? NO_PROGRESS) as Progress).removed
-}
 
 /**
  * Before any change: reads what the trim needs once `added` entries are added. Of an ACKED trim, it searches what may
@@ -51,18 +36,22 @@ function removedEarlier(ctx: CommandContext): number {
  */
 function planTrim(ctx: CommandContext, trim: TrimClause, stream: StreamValue, added: number): Trimmable | undefined {
   const limits = nodeLimits(ctx)
-  const { removed, from: searchFrom } = (ctx.progress ?? NO_PROGRESS) as Progress
-  trim.removedEarlier = removed
   if (trim.policy === 'drop') {
     const step = stepEntries(ctx)
     const count = trim.droppedCount(stream, limits, added)
-    if (count > step + added && takesSteps(ctx, referencesTo(stream, count) * PAGED_ROW_BYTES))
+    if (count > step + added) {
+      ctx.reserveMemory(referencesTo(stream, count) * PAGED_ROW_BYTES)
       return { leading: step, free: NO_HOLES, removable: 0, end: undefined, next: ID_MIN }
+    }
   }
   trim.prepare(stream, limits, added)
-  const plan = trim.policy === 'acked' ? trim.find(stream, limits, added, rangeOf(ctx, stream, searchFrom)) : undefined
+  const plan =
+    trim.policy === 'acked'
+      ? trim.find(stream, limits, added, rangeOf(ctx, stream, trim.searchFrom ?? ID_MIN))
+      : undefined
   if (plan === undefined) return undefined
-  if (plan.next !== undefined && !ctx.mayContinue) throw new ReplyError(replyErrors.noMemory)
+  if (plan.next !== undefined && trim.searchFrom === undefined)
+    ctx.reserveMemory(holesOf(stream, plan) * holeBytes(stream, plan.next))
   const { from, to, lengths } = ctx.request
   ctx.reserveEffects(to - from + lengths[1] + plan.free.length * ID_ARGUMENT_BYTES_MAX)
   // `end` asks for a second search, of the added entry.
@@ -78,20 +67,23 @@ function referencesTo(stream: StreamValue, count: number): number {
   return references
 }
 
-/** An ACKED trim searches for as long as the outcome fits in memory. If that ends it, it gives the first step. */
+/** At most so many holes are made by an ACKED trim that begins with this step. */
+function holesOf(stream: StreamValue, { leading, removable, end }: Trimmable): number {
+  const groups = stream.groupCount > GROUPS_AT_ONCE ? [] : stream.groups()
+  const pending = groups.reduce((max, group) => Math.max(max, group.countPending(stream.firstId, end!)), 0)
+  return Math.min(removable, stream.length - stream.countAfter(end!) - leading - pending)
+}
+
+/** A hole makes its page dirty, unless the entry fills that page. */
+function holeBytes(stream: StreamValue, from: StreamId): number {
+  const sample = Math.min(SAMPLED_ENTRIES, stream.length + 1)
+  return HOLE_BYTES + Math.min(stream.bytesFrom(from, sample) / sample, PAGE_SHARE_BYTES)
+}
+
+/** One step of an ACKED trim. Passing an entry costs much less than removing it. */
 function rangeOf(ctx: CommandContext, stream: StreamValue, from: StreamId): SearchRange {
-  if (ctx.replaying) return { from }
-  const sample = Math.min(ctx.mayContinue ? stepEntries(ctx) : STEP_ENTRIES_DEFAULT, stream.length + 1)
-  // A hole makes its page dirty, unless the entry fills that page.
-  const holeBytes = HOLE_BYTES + Math.min(stream.bytesFrom(from, sample) / sample, PAGE_SHARE_BYTES)
-  const seenMax = Math.min(sample, Math.ceil(STEP_BYTES / holeBytes))
-  if (prefersSteps(ctx)) return { from, seenMax }
-  let bytesMax: number | undefined
-  return {
-    from,
-    seenMax,
-    mayHold: (seen, free) => seen * SEEN_BYTES + free * holeBytes <= (bytesMax ??= itemsThatFit(1)),
-  }
+  const seenMax = Math.min(stepRows(ctx), Math.ceil(STEP_BYTES / holeBytes(stream, from)))
+  return { from, seenMax, mayHold: (seen, free) => seen < stepEntries(ctx) && free < seenMax }
 }
 
 export class PlannedTrim {
@@ -115,7 +107,7 @@ export class PlannedTrim {
     this.#observer = extensionOf(stream)?.beforeRemoval(ctx, key, stream!)
   }
 
-  /** Whether the trim is too long for this run. The command then calls takeStep(), and returns. */
+  /** Whether the trim is too long for this run. The command then calls takeStep(), and runs again. */
   get isStep(): boolean {
     return this.#plan?.next !== undefined
   }
@@ -129,7 +121,8 @@ export class PlannedTrim {
     if (clause.policy === 'drop') this.removed = trimWithReferences(stream, front)
     else this.apply(stream)
     this.journal(stream, true)
-    ctx.continueWith({ removed: removedEarlier(ctx) + this.removed, from: this.#plan!.next! } satisfies Progress)
+    clause.removedEarlier += this.removed
+    clause.searchFrom = this.#plan!.next
   }
 
   apply(stream: StreamValue): void {
@@ -170,6 +163,27 @@ export class PlannedTrim {
   }
 }
 
+/** False if the trim needs a further step. */
+function trimSome(ctx: CommandContext, { key, trim }: { readonly key: string; readonly trim: TrimClause }): boolean {
+  const stream = streamToWrite(ctx, key)
+  if (stream === undefined) {
+    ctx.reply.integer(trim.removedEarlier)
+    return true
+  }
+  const planned = new PlannedTrim(ctx, key, trim, stream, 0)
+  if (planned.isStep) {
+    planned.takeStep(stream)
+    return false
+  }
+  const { changes } = ctx.keyspace.rows.attempt
+  const hadChanged = changes.hasUnjournaled
+  planned.apply(stream)
+  if (planned.removed === 0 && !hadChanged) changes.exempted('empty-nodes')
+  ctx.reply.integer(trim.removedEarlier + planned.removed)
+  planned.journal(stream, trim.needsOutcome)
+  return true
+}
+
 export const xtrim = defineStreamCommand({
   name: 'xtrim',
   arity: -4,
@@ -185,16 +199,5 @@ export const xtrim = defineStreamCommand({
     trim.check(true)
     return { key, trim }
   },
-  run(ctx, { key, trim }) {
-    const stream = streamToWrite(ctx, key)
-    if (stream === undefined) return ctx.reply.integer(removedEarlier(ctx))
-    const planned = new PlannedTrim(ctx, key, trim, stream, 0)
-    if (planned.isStep) return planned.takeStep(stream)
-    const { changes } = ctx.keyspace.rows.attempt
-    const hadChanged = changes.hasUnjournaled
-    planned.apply(stream)
-    if (planned.removed === 0 && !hadChanged) changes.exempted('empty-nodes')
-    ctx.reply.integer(removedEarlier(ctx) + planned.removed)
-    planned.journal(stream, trim.needsOutcome)
-  },
+  run: (ctx, options) => untilDone(trimSome, ctx, options),
 })

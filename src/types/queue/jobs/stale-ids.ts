@@ -4,9 +4,8 @@
 // Invariant: an item that expiry has left has a location up to STALE_IDS.TO. Few records remain there, so the sweep's
 // lookups stay within a few pages.
 
-import type { Attempt } from '../../../storage/cache/attempt.js'
-import { attempted } from '../../../storage/cache/retry.js'
-import type { Steps } from '../../../storage/cache/retry.js'
+import { step } from '../../../base/steps.js'
+import type { Steps } from '../../../base/steps.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
 import { keyOf } from '../scheduler/keys.js'
 import { JOB_TREE } from './job-indexes.js'
@@ -53,10 +52,10 @@ export function needsSweep(policy: PolicyRecord, records: number): boolean {
 }
 
 /** Ends the running pass and makes a whole one, on this server alone. */
-export function* sweepAllIds(policy: PolicyRecord, attempt: Attempt): Steps {
+export function* sweepAllIds(policy: PolicyRecord): Steps {
   const hasStale = (): boolean => policy.value(STALE_IDS.TO) !== undefined
   for (let ends = 0; ends < 2 && hasStale(); ends += Number(policy.value(STALE_IDS.FROM) === undefined)) {
-    yield* attempted(attempt, () => hasStale() && sweepIds(policy, SWEEP_BATCH))
+    yield* step(() => hasStale() && sweepIds(policy, SWEEP_BATCH))
   }
 }
 

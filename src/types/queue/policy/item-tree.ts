@@ -8,7 +8,7 @@ import type { PageNode, Position } from '../../../storage/btree/ordered-pages.js
 import { checkTree } from '../../../storage/btree/tree-check.js'
 import { intactPages } from '../../../storage/btree/intact-pages.js'
 import { purgeTree } from '../../../storage/btree/tree-purge.js'
-import type { Steps } from '../../../storage/cache/retry.js'
+import type { Steps } from '../../../base/steps.js'
 import type { Requests } from '../../../storage/cache/requests.js'
 import { itemCodec } from '../../../storage/pages/item-page.js'
 import type { Content } from '../../../storage/pages/item-bytes.js'
@@ -361,7 +361,7 @@ export class ItemTree {
 
   /** As KeyValue.purge(). */
   purge(): Steps {
-    return purgeTree(this.rows, () => {
+    return purgeTree(() => {
       this.buffer?.writeBack()
       return this.#pages
     })

@@ -10,8 +10,8 @@
 import { assert } from '../../../base/assert.js'
 import { CorruptionError, unlessCorrupt } from '../../../base/errors.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
-import { attempted } from '../../../storage/cache/retry.js'
-import type { Steps } from '../../../storage/cache/retry.js'
+import { step } from '../../../base/steps.js'
+import type { Steps } from '../../../base/steps.js'
 import { verifiesCheckpoints } from '../../../storage/checkpoint/snapshot-verifier.js'
 import { getU48, idKey, putU48, Row, StoreObject, Table } from '../../../storage/row.js'
 import type { Rows } from '../../../storage/rows.js'
@@ -304,7 +304,7 @@ export class TimerIndex extends Row {
     }
     this.#spill(Infinity)
     for (let from: Buffer | undefined = Buffer.alloc(0); from !== undefined;) {
-      from = yield* attempted(this.rows.attempt, (): Buffer | undefined => deleteSome(from!))
+      from = yield* step((): Buffer | undefined => deleteSome(from!))
     }
     for (const tree of [this.#timers, this.#locations]) yield* tree.purge()
   }

@@ -4,7 +4,7 @@
 
 import { assert } from '../../../base/assert.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
-import type { Steps } from '../../../storage/cache/retry.js'
+import type { Steps } from '../../../base/steps.js'
 import { getU48, putU48 } from '../../../storage/row.js'
 import { ItemTree } from '../policy/item-tree.js'
 import type { ItemCursor, TreeOwner } from '../policy/item-tree.js'

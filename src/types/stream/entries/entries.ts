@@ -297,8 +297,8 @@ export class Entries implements LiveEntries {
   }
 
   /** See sizeOfRange(). */
-  sizeFrom(start: StreamId, max: number, bytesMax: number, backwards: boolean): RangeSize {
-    return sizeOfRange(this.#tree, start, max, bytesMax, backwards)
+  sizeFrom(start: StreamId, max: number, bytesMax: number, backwards: boolean, extraBytes = 0): RangeSize {
+    return sizeOfRange(this.#tree, start, max, bytesMax, backwards, extraBytes)
   }
 
   /** The last page, if it is in memory and no other has an ID >= `id`. Readers that keep up need no tree search. */

@@ -26,7 +26,7 @@ interface Part {
 /** In place of an entry that is not held. */
 type Exists = true | undefined
 
-/** What earlier runs of a command have found in the pages that they read, by the name of the part. */
+/** What earlier steps of a command have found in the pages that they read, by the name of the part. */
 export type Findings = Map<string, { readonly ids: readonly StreamId[]; readonly exist: readonly Exists[] }>
 
 export class EntryList {
@@ -58,14 +58,20 @@ export class EntryList {
   }
 
   /** How many of the IDs it takes for their entries to exceed `bytesMax`; all of them if they do not. */
-  countFitting(bytesMax: number): number {
+  countFitting(bytesMax: number, extraBytes = 0): number {
     let left = bytesMax
     for (const { node, from, to } of this.#parts) {
-      const each = node.bodyBytes / node.count
+      const each = node.bodyBytes / node.count + extraBytes
       if ((to - from) * each > left) return from + Math.floor(left / each) + 1
       left -= (to - from) * each
     }
     return this.ids.length
+  }
+
+  /** How many of the IDs have their cold pages read together. */
+  get countInBatch(): number {
+    const batch = this.#batch(this.#parts, 0)
+    return batch.length === this.#parts.length ? this.ids.length : batch.at(-1)!.to
   }
 
   /** Has as many cold pages read as the windows hold. Returns what a command must wait for. */
@@ -100,10 +106,11 @@ export class EntryList {
   /**
    * Whether each entry exists. It holds one batch of pages at a time.
    * @param verifies whether large entries are read too, although their IDs are known
-   * @param findings lets the command yield after each batch; without it, the batches after the first block the server
+   * @param findings of earlier calls. With them, it reads one batch, and gives undefined if more are left. Without
+   * them, the batches after the first block the server.
    * @throws PageMiss, CorruptionError
    */
-  exist(verifies: boolean, findings?: Findings): Exists[] {
+  exist(verifies: boolean, findings?: Findings): Exists[] | undefined {
     const { ids, tree } = this
     const { misses, windows } = tree.rows
     const exist = ids.map((): Exists => undefined)
@@ -113,13 +120,13 @@ export class EntryList {
       const visit = (): void => this.#visit(batch, at => (exist[at] = true))
       const visitBriefly = (): void => (windows === undefined ? visit() : windows.briefly(visit))
       if (batch.length === unknown.length) visit()
-      else if (at === 0 || findings !== undefined) visitBriefly()
+      else if (at === 0) visitBriefly()
       else misses.blocking(visitBriefly)
       at += batch.length
-      if (findings === undefined || at === unknown.length) continue
+      if (findings === undefined) continue
       for (const part of batch)
         findings.set(this.#nameOf(part), { ids: ids.slice(part.from, part.to), exist: exist.slice(part.from, part.to) })
-      misses.yield()
+      if (at < unknown.length) return undefined
     }
     return exist
   }

@@ -19,9 +19,17 @@ const scratch: Descriptor = { pageNo: 0, count: 0, bodyBytes: 0, summary: 0, del
 /**
  * Measures at most `max` entries from `start` on, and stops behind the entry that exceeds `bytesMax`. A corrupt index
  * block ends the range, because the read cannot pass it either.
+ * @param extraBytes what each entry counts beside its own bytes
  * @throws PageMiss
  */
-export function sizeOfRange(tree: Tree, start: StreamId, max: number, bytesMax: number, backwards: boolean): RangeSize {
+export function sizeOfRange(
+  tree: Tree,
+  start: StreamId,
+  max: number,
+  bytesMax: number,
+  backwards: boolean,
+  extraBytes: number,
+): RangeSize {
   const size = { entries: 0, bytes: 0 }
   const { blocks } = tree
   const step = backwards ? -1 : 1
@@ -29,9 +37,10 @@ export function sizeOfRange(tree: Tree, start: StreamId, max: number, bytesMax: 
   const goesOn = (): boolean => size.entries < max && size.bytes <= bytesMax
   for (let at = first; at >= 0 && at < blocks.length && goesOn(); at += step) {
     const block = blocks[at]
-    if (at !== first && size.entries + block.count <= max && size.bytes + block.bodyBytes <= bytesMax) {
+    const blockBytes = block.bodyBytes + block.count * extraBytes
+    if (at !== first && size.entries + block.count <= max && size.bytes + blockBytes <= bytesMax) {
       size.entries += block.count
-      size.bytes += block.bodyBytes
+      size.bytes += blockBytes
       continue
     }
     const body = unlessCorrupt(() => tree.descriptorsOf(block), undefined)
@@ -40,7 +49,7 @@ export function sizeOfRange(tree: Tree, start: StreamId, max: number, bytesMax: 
     for (let i = from; i >= 0 && i < body.length && goesOn(); i += step) {
       const { count, bodyBytes } = body.describe(i, scratch)
       const inRange = at === first && i === from ? entriesFrom(body.nodeIfAny(i)?.resident, start, backwards) : count
-      const each = bodyBytes / count
+      const each = bodyBytes / count + extraBytes
       const entries = Math.min(inRange, max - size.entries, Math.floor((bytesMax - size.bytes) / each) + 1)
       size.entries += entries
       size.bytes += entries * each

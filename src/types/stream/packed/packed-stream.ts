@@ -307,13 +307,13 @@ export class PackedStream implements StreamValue, GroupsParent {
   }
 
   /** All its entries together are small, so their mean is good enough. */
-  countFitting(_start: StreamId, max: number, bytesMax: number): number {
-    const { entryBytes } = this
+  countFitting(_start: StreamId, max: number, bytesMax: number, _backwards = false, extraBytes = 0): number {
+    const entryBytes = this.entryBytes + this.length * extraBytes
     return entryBytes <= bytesMax ? max : Math.min(max, Math.floor((bytesMax * this.length) / entryBytes) + 1)
   }
 
-  countFittingAmong(ids: readonly StreamId[], bytesMax: number): number {
-    return this.countFitting(ID_MIN, ids.length, bytesMax)
+  countFittingAmong(ids: readonly StreamId[], bytesMax: number, extraBytes = 0): number {
+    return this.countFitting(ID_MIN, ids.length, bytesMax, false, extraBytes)
   }
 
   countRange(start: StreamId, end: StreamId): number {

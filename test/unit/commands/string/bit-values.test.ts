@@ -9,6 +9,10 @@ import { SLOW } from '../../../support/slow.js'
 
 const OPERATIONS = ['and', 'or', 'xor', 'not'] as const
 
+function inSteps(work, ...args) {
+  for (let done = [], result; ;) if ((result = work(done, ...args)) !== undefined) return result
+}
+
 t.test('strings in pieces are counted, searched and combined as whole ones are', SLOW, async t => {
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
@@ -23,8 +27,9 @@ t.test('strings in pieces are counted, searched and combined as whole ones are',
     const value = valueOf(bytes)
     const from = random.below(length * 8)
     const to = random.between(from, length * 8)
-    t.equal(countIn(value, from, to), countBits(bytes, from, to))
-    for (const bit of [0, 1]) t.equal(findIn(value, bit, from, to), from < to ? findBit(bytes, bit, from, to) : -1)
+    t.equal(inSteps(countIn, value, from, to), countBits(bytes, from, to))
+    for (const bit of [0, 1])
+      t.equal(inSteps(findIn, value, bit, from, to), from < to ? findBit(bytes, bit, from, to) : -1)
     const at = random.below(length + 5)
     t.equal(value.byteAt(at), bytes[at] ?? 0)
 
@@ -33,8 +38,12 @@ t.test('strings in pieces are counted, searched and combined as whole ones are',
       random.bytes(random.between(1, 200)),
     )
     const expected = combineBits(operation, operands)
-    const pieces = combinedChunks(operation, operands.map(valueOf), expected.length, random.pick([8, 64, 72]))
+    const pieces = inSteps(combinedChunks, operation, operands.map(valueOf), expected.length, random.pick([8, 64, 72]))
     t.ok(Buffer.concat(pieces).equals(expected), operation)
   }
-  t.ok(Buffer.concat(combinedChunks('or', [undefined, valueOf(Buffer.from('abc'))], 3, 8)).equals(Buffer.from('abc')))
+  t.ok(
+    Buffer.concat(inSteps(combinedChunks, 'or', [undefined, valueOf(Buffer.from('abc'))], 3, 8)).equals(
+      Buffer.from('abc'),
+    ),
+  )
 })

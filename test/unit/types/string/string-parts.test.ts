@@ -1,7 +1,6 @@
 import t from 'tap'
 import { combinedChunks, countIn, findIn } from '../../../../src/commands/string/bit-values.js'
 import { MemoryRows } from '../../../support/memory-rows.js'
-import { PageMiss } from '../../../../src/storage/cache/page-misses.js'
 import { combineBits, countBits, findBit } from '../../../../src/types/string/bits.js'
 import { ChunkedString } from '../../../../src/types/string/chunked-string.js'
 import { CHUNKS_PER_PART } from '../../../../src/types/string/string-parts.js'
@@ -12,28 +11,30 @@ const PARTS = 10
 const BYTES = PARTS * CHUNKS_PER_PART * PIECE
 
 /** Each in parts, and of the bytes as a whole. */
-const WORKS: Record<string, [(value: ChunkedString) => unknown, (bytes: Buffer) => unknown]> = {
-  BITCOUNT: [value => countIn(value, 3, value.length * 8 - 2), bytes => countBits(bytes, 3, bytes.length * 8 - 2)],
-  BITPOS: [value => findIn(value, 1, 3, value.length * 8), bytes => findBit(bytes, 1, 3, bytes.length * 8)],
+const WORKS: Record<string, [(value: ChunkedString, done: never[]) => unknown, (bytes: Buffer) => unknown]> = {
+  BITCOUNT: [
+    (value, done) => countIn(done, value, 3, value.length * 8 - 2),
+    bytes => countBits(bytes, 3, bytes.length * 8 - 2),
+  ],
+  BITPOS: [
+    (value, done) => findIn(done, value, 1, 3, value.length * 8),
+    bytes => findBit(bytes, 1, 3, bytes.length * 8),
+  ],
   BITOP: [
-    value => Buffer.concat(combinedChunks('not', [value], value.length, PIECE)),
+    (value, done) => {
+      const chunks = combinedChunks(done, 'not', [value], value.length, PIECE)
+      return chunks && Buffer.concat(chunks)
+    },
     bytes => combineBits('not', [bytes]),
   ],
-  COPY: [value => value.copy().bytes(), bytes => bytes],
+  COPY: [(value, done) => value.copyInParts(done)?.bytes(), bytes => bytes],
 }
 
-/** Runs `command` again and again as the executor does, `others` between two runs. */
-function comingBack({ attempt, misses }: MemoryRows, command: () => unknown, others: () => void): unknown {
-  for (let kept: unknown; ; others()) {
-    attempt.arm(undefined, kept)
-    try {
-      return command()
-    } catch (error) {
-      if (!(error instanceof PageMiss)) throw error
-      kept = attempt.kept
-    } finally {
-      misses.disarm()
-    }
+/** Takes the steps of `command`, and runs `others` between two of them. */
+function comingBack(command: (done: never[]) => unknown, others: () => void): unknown {
+  for (const done = []; ; others()) {
+    const result = command(done)
+    if (result !== undefined) return result
   }
 }
 
@@ -45,8 +46,7 @@ for (const [name, [inParts, whole]] of Object.entries(WORKS)) {
     let value = ChunkedString.zeros(rows, BYTES, PIECE)
     let rests = 0
     comingBack(
-      rows,
-      () => inParts(value),
+      done => inParts(value, done),
       () => rests++,
     )
     t.equal(rests, PARTS - 1)
@@ -60,8 +60,7 @@ for (const [name, [inParts, whole]] of Object.entries(WORKS)) {
       value = ChunkedString.zeros(rows, BYTES, PIECE)
       t.same(
         comingBack(
-          rows,
-          () => inParts(value),
+          done => inParts(value, done),
           () => random.pick(changes)(),
         ),
         whole(value.bytes()),
