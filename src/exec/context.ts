@@ -55,7 +55,8 @@ export class ExecContext implements CommandContext {
   /** How deeply the running command is nested: 1 inside EXEC. */
   #depth = 0
   #commandDirty = 0
-  #hasChangedSession = false
+  /** To a session, or by the earlier steps of a command that does not pause. */
+  #hasOtherChanges = false
   #explicitEffects = 0
   /** Journal space promised to the running command, which side effects must leave to it. */
   #reservedBytes = 0
@@ -82,13 +83,22 @@ export class ExecContext implements CommandContext {
   /** Before a command. `this.request` and the like are set by the caller. */
   begin(): void {
     if (this.#members.length > 0) this.#members.length = 0
-    this.#hasChangedSession = false
+    this.#hasOtherChanges = false
     this.#commandDirty = 0
     this.#explicitEffects = 0
     if (this.output.isUsed) this.output.begin()
     this.#reservedBytes = 0
     this.#changes.journaled()
     if (this.#verifies) this.keyspace.rows.packed?.bound.beginCommand()
+  }
+
+  /** Between two steps of a command that does not pause. Each step is journaled as if it were a command. */
+  nextStep(): void {
+    const { hasChanged } = this
+    this.settle(false)
+    this.begin()
+    this.#hasOtherChanges = hasChanged
+    if (hasChanged) this.reserveRequest()
   }
 
   /** Commands that follow belong to the running one, until leaveGroup(). */
@@ -188,12 +198,12 @@ export class ExecContext implements CommandContext {
   }
 
   changedSession(): void {
-    this.#hasChangedSession = true
+    this.#hasOtherChanges = true
   }
 
   /** Whether the running command, or its running step, has changed something. */
   get hasChanged(): boolean {
-    return this.#commandDirty > 0 || this.#hasChangedSession
+    return this.#commandDirty > 0 || this.#hasOtherChanges
   }
 
   effect(...args: (EffectArgument | LargeArgument)[]): void {

@@ -311,6 +311,15 @@ t.test('a transaction runs such commands in one run', async t => {
     .call('XTRIM', 's', 'MAXLEN', 0, 'DELREF')
     .exec()
   t.same([ids((replies![0][1] as any)[0][1]), replies![1][1]], [range(1, 50), 50])
+  await f.replay()
+})
+
+t.test('in a script, the last step is journaled as well as the earlier ones', async t => {
+  const f = await filled(t, 50)
+  await f.run('XREADGROUP GROUP g ann COUNT 25 STREAMS s >; XREADGROUP GROUP g bob STREAMS s >; SAVE')
+  const calls = [`'XGROUP', 'DELCONSUMER', 's', 'g', 'ann'`, `'XADD', 's', 'MAXLEN', 5, 'DELREF', '99-0', 'f', 'v'`]
+  t.same(await f.client.eval(`return {${calls.map(args => `redis.call(${args})`).join()}}`, 0), [25, '99-0'])
+  await f.replay()
 })
 
 t.test('XPENDING streams more idle entries than a step, as they were when it began', async t => {

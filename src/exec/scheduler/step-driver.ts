@@ -28,8 +28,12 @@ export class LongCommand extends StepRun {
 
   /** The reply for an error that ends the command. */
   errorText(reason: string): string {
-    return this.hasChanged ? `UNCONFIRMED The command has made only part of its changes: ${reason}` : reason
+    return this.hasChanged ? cutOffText(reason) : reason
   }
+}
+
+function cutOffText(reason: string): string {
+  return `UNCONFIRMED The command has made only part of its changes: ${reason}`
 }
 
 /** See CommandContext.reserveMemory(). @throws ReplyError OOM */
@@ -47,10 +51,10 @@ export class StepDriver {
 
   /** Runs the first step of the running command. True if the command has paused. @throws PageMiss, and its errors */
   begin(session: ClientSession, steps: Steps): boolean {
-    const { context, keyspace } = this.#host
+    const { context } = this.#host
     // A session that applies a primary's commands goes on during a wait, and its replies are discarded.
     if (!context.isTopLevel || session.wait !== undefined) {
-      runToEnd(steps, keyspace.rows.attempt)
+      this.#runToEnd(steps)
       return false
     }
     const command = (session.longCommand = new LongCommand(steps, context))
@@ -77,6 +81,19 @@ export class StepDriver {
     const command = session.longCommand
     session.longCommand = undefined
     command?.[Symbol.dispose]()
+  }
+
+  #runToEnd(steps: Steps): void {
+    const { context, keyspace } = this.#host
+    let hasChanged = false
+    try {
+      runToEnd(steps, keyspace.rows.attempt, () => {
+        hasChanged = context.hasChanged
+        context.nextStep()
+      })
+    } catch (error) {
+      throw hasChanged && error instanceof ReplyError ? new ReplyError(cutOffText(error.message)) : error
+    }
   }
 
   #pauses(session: ClientSession, command: LongCommand, wait: Wait): boolean {

@@ -96,12 +96,14 @@ export class StepRun<T = void> implements Disposable {
 
 /**
  * For work that must be atomic. Only its first step can miss a page, and only if the caller has armed the attempt.
+ * @param atPause is called in place of each pause
  * @throws PageMiss
  */
-export function runToEnd<T>(steps: Steps<T>, attempt: Attempt): T {
+export function runToEnd<T>(steps: Steps<T>, attempt: Attempt, atPause?: () => void): T {
   using run = new StepRun(steps, attempt)
   for (let wait = run.begin(); !run.isDone; wait = run.advance()) {
     if (wait instanceof Promise) wait.catch(() => undefined)
+    else atPause?.()
   }
   return run.result as T
 }
