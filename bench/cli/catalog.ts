@@ -27,5 +27,6 @@ export const BENCHMARKS: Readonly<Record<string, Entry>> = {
     summary: 'delays caused by very large values',
     load: () => import('../commands/long-commands.js'),
   },
+  pauses: { summary: 'the CPU time for which each command delays others', load: () => import('../commands/pauses.js') },
   worker: { summary: 'millrace-client/worker, end to end', load: () => import('../libraries/worker.js') },
 }

@@ -26,7 +26,12 @@ export interface Work {
 }
 
 /** Replaces a method until the test ends. */
-function watch(t: Test, owner: any, name: string, around: (self: any, args: any[], call: () => any) => any): void {
+export function watch(
+  t: Test,
+  owner: any,
+  name: string,
+  around: (self: any, args: any[], call: () => any) => any,
+): void {
   const original = owner[name]
   owner[name] = function (...args: any[]) {
     return around(this, args, () => original.apply(this, args))

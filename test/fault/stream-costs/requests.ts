@@ -3,6 +3,7 @@
 
 import { queueCommands } from '../../../src/commands/queue/commands.js'
 import { streamCommands } from '../../../src/commands/stream/commands.js'
+import type { CommandMetadata } from '../../../src/commands/table/metadata.js'
 import { syntaxOf } from '../../../src/commands/table/redis-syntax.js'
 import { parseSyntax } from '../../../src/commands/table/syntax.js'
 import type { SyntaxArgument } from '../../../src/commands/table/syntax.js'
@@ -126,25 +127,33 @@ function descendants(argument: SyntaxArgument): SyntaxArgument[] {
   return [argument, ...(argument.children ?? []).flatMap(descendants)]
 }
 
+/** The command once with no option, and once for each option and alternative of its syntax. */
+export function variantsOf(command: CommandMetadata, valueOf: (one: SyntaxArgument) => string): string[][] {
+  const syntax = parseSyntax(syntaxOf(command), command.keys.length)
+  const variants = [undefined, ...syntax.flatMap(descendants)].map(chosen => [
+    ...command.name.toUpperCase().split('|'),
+    ...syntax.flatMap(argument => wordsOf(argument, chosen, valueOf)),
+  ])
+  return [...new Map(variants.map(words => [words.join(' '), words])).values()]
+}
+
 function syntaxRequests(length: number): string[] {
   const values = valuesFor(length)
   const commands = [...streamCommands, ...queueCommands].flatMap(command => command.subcommands ?? [command])
   return commands.flatMap(command => {
-    const syntax = parseSyntax(syntaxOf(command), command.keys.length)
     const valueOf = ({ name, type }: SyntaxArgument): string =>
       String(
         values[`${command.name} ${name}`] ??
           values[name] ??
           (name.endsWith('-id') && !/job|producer|idem/.test(name) ? '1-0' : type === 'string' ? name : 1),
       )
-    const requests = [undefined, ...syntax.flatMap(descendants)].map(chosen => {
-      const words = syntax.flatMap(argument => wordsOf(argument, chosen, valueOf))
+    const requests = variantsOf(command, valueOf).map(words => {
       const threshold = words.indexOf('threshold')
       if (threshold >= 0) words[threshold] = words.includes('MINID') ? '11-0' : String(Math.max(length - 10, 0))
       if (words.includes('LIMIT') && !words.includes('~')) words.splice(threshold, 0, '~')
-      return [...command.name.toUpperCase().split('|'), ...words].join(' ')
+      return words.join(' ')
     })
-    return requests.filter((request, i) => requests.indexOf(request) === i)
+    return [...new Set(requests)]
   })
 }
 

@@ -4,8 +4,8 @@ import type { RespClient } from '../../support/resp-client.js'
 
 export interface Shape {
   readonly name: string
-  /** The smaller of its two sizes in CI, and its size in a run at scale. */
-  readonly sizes: readonly [small: number, atScale: number]
+  /** The smaller of its two sizes. */
+  readonly size: number
   /** The number of entries that were added. */
   length(size: number): number
   fill(client: RespClient, size: number): Promise<void>
@@ -18,7 +18,7 @@ const FEW = 100
 const SMALL_PER_LARGE = 20
 
 /** Runs a line of Lua for each i from 1 to `count`. */
-async function repeat(client: RespClient, count: number, line: string, batch = BATCH): Promise<void> {
+export async function repeat(client: RespClient, count: number, line: string, batch = BATCH): Promise<void> {
   const script = `local call = redis.call for i = tonumber(ARGV[1]), tonumber(ARGV[2]) do ${line} end`
   for (let from = 1; from <= count; from += batch)
     await must(client.text('EVAL', script, 0, from, Math.min(count, from + batch - 1)))
@@ -47,13 +47,13 @@ function deliver(client: RespClient, count: number): Promise<void> {
 export const SHAPES: readonly Shape[] = [
   {
     name: 'unread entries',
-    sizes: [500, 10_000_000],
+    size: 500,
     length: size => size,
     fill: (client, size) => add(client, size),
   },
   {
     name: 'acknowledged entries behind a pending one',
-    sizes: [500, 10_000_000],
+    size: 500,
     length: size => size,
     async fill(client, size) {
       await add(client, size)
@@ -63,7 +63,7 @@ export const SHAPES: readonly Shape[] = [
   },
   {
     name: 'pending entries',
-    sizes: [500, 10_000_000],
+    size: 500,
     length: size => size,
     async fill(client, size) {
       await add(client, size)
@@ -72,7 +72,7 @@ export const SHAPES: readonly Shape[] = [
   },
   {
     name: 'pending entries that were trimmed',
-    sizes: [500, 10_000_000],
+    size: 500,
     length: size => size,
     async fill(client, size) {
       await add(client, size)
@@ -82,26 +82,26 @@ export const SHAPES: readonly Shape[] = [
   },
   {
     name: 'large entries',
-    sizes: [60, 10_000],
+    size: 60,
     length: size => size,
     async fill(client, size) {
-      await add(client, size, size > 1000 ? 100_000 : 9000)
+      await add(client, size, 9000)
       await deliver(client, (size * 2) / 3 - (((size * 2) / 3) % 10))
     },
   },
   {
     name: 'large entries before many small ones',
-    sizes: [30, 10_000],
+    size: 30,
     length: size => size * (1 + SMALL_PER_LARGE),
     async fill(client, size) {
-      await add(client, size, size > 1000 ? 100_000 : 9000)
+      await add(client, size, 9000)
       await repeat(client, size * SMALL_PER_LARGE, `call('XADD', 's', (${size} + i) .. '-0', 'f', 'v')`)
       await deliver(client, (size * 2) / 3 - (((size * 2) / 3) % 10))
     },
   },
   {
     name: 'consumers and producers',
-    sizes: [120, 300_000],
+    size: 120,
     length: () => FEW,
     async fill(client, size) {
       await client.lines(['XADD s 0-1 f v', 'XCFGSET s IDMP-DURATION 86400'])
@@ -114,7 +114,7 @@ export const SHAPES: readonly Shape[] = [
   },
   {
     name: 'groups',
-    sizes: [70, 100_000],
+    size: 70,
     length: () => FEW,
     async fill(client, size) {
       await add(client, FEW)
@@ -124,7 +124,7 @@ export const SHAPES: readonly Shape[] = [
   },
   {
     name: 'jobs of tenants',
-    sizes: [300, 1_000_000],
+    size: 300,
     length: size => size,
     async fill(client, size) {
       await must(client.text('XGROUP', 'CREATE', 's', 'g', 0, 'MKSTREAM'))
@@ -137,7 +137,7 @@ export const SHAPES: readonly Shape[] = [
   },
   {
     name: 'waiting readers',
-    sizes: [5, 2000],
+    size: 5,
     length: () => FEW,
     async fill(client) {
       await add(client, FEW)

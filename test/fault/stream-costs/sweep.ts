@@ -36,8 +36,9 @@ const GROWING: readonly [RegExp, RegExp, string][] = [
   ],
 ]
 
-/** These take a batch of a fixed size, which is above that of the streams here. at-scale.ts covers longer streams. */
+/** These take a batch of a fixed size, which is above that of the streams here. ../bounded-work/ has longer ones. */
 const BATCHED: readonly [RegExp, RegExp][] = [
+  [/^XREADGROUP GROUP g ann (?!COUNT)(?!.* 0\b).*>|^XAUTOCLAIM s g bob 0 0 COUNT/, /./],
   [/^XCFGSET s (QUEUE|GROUP g (FAIRBY|PRIORITYBY|FILTER|ORDERBY))/, /./],
   [
     /^XGROUP (DESTROY|SETID)|^XJOB[A-Z]+ s (ONCE token )?0 STATE|^XTENANT|^XREADGROUP GROUP g ann (?!COUNT).*>/,
@@ -132,7 +133,7 @@ export function sweepShapes(t: Test, shapes: readonly Shape[], isCold: boolean):
   for (const shape of shapes) {
     t.test(shape.name, async t => {
       const meter = new Meter(t)
-      const [size] = shape.sizes
+      const { size } = shape
       const small = await sweep(t, meter, shape, size, isCold)
       const large = await sweep(t, meter, shape, 10 * size, isCold)
       t.equal(small.length, large.length)
