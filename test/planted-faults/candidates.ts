@@ -1,10 +1,13 @@
 // Which test files may catch a fault, in which order to try them, and which of them need a build.
 
 import { basename, dirname, join } from 'node:path'
-import { filesIn, textOf } from '../support/sources.js'
+import { filesIn, ROOT, textOf } from '../support/sources.js'
 import type { Fault } from './faults.js'
+import type { TestRun } from './processes.js'
 
-const { isForRelease } = await import(new URL('../../scripts/test-files.mjs', import.meta.url).href)
+const { hasSlowCases, hasSlowSetup, isForRelease } = await import(
+  new URL('../../scripts/test-files.mjs', import.meta.url).href
+)
 
 const RELATIVE_IMPORT = /(?:from |import ?\(?)'(\.[^']*)\.js'/g
 const BUILT_CLIENT = /from 'millrace(-client)?(\/\w+)?'|\bexamples\/|\bclient\/dist\b/
@@ -35,6 +38,12 @@ export function byNearness(fault: Pick<Fault, 'near' | 'file'>, files: readonly 
   ]
   const ranked = Map.groupBy(files, file => signs.findIndex(holds => holds(file)))
   return [...new Set([...near, ...[...signs.keys(), -1].flatMap(rank => ranked.get(rank) ?? [])])]
+}
+
+/** CI runs a file's quick cases and its slow ones in separate processes. */
+export function runsOf(file: string): TestRun[] {
+  const hasCases = { quick: !hasSlowSetup(ROOT, file), slow: hasSlowCases(ROOT, file) }
+  return (['quick', 'slow'] as const).filter(cases => hasCases[cases]).map(cases => ({ file, cases }))
 }
 
 /** Whether `test` or one of its helpers runs a built program that contains `source`. Other code runs from source. */

@@ -7,11 +7,11 @@ import { constants, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { ROOT } from '../support/sources.js'
-import { byNearness, candidateFiles, nearFiles, needsBuild } from './candidates.js'
+import { byNearness, candidateFiles, nearFiles, needsBuild, runsOf } from './candidates.js'
 import { Copy } from './copy.js'
 import { readFaults, type Fault } from './faults.js'
 import { endAllGroups, runTestFile, type FileResult } from './processes.js'
-import { FULL_LIMIT_MS, judge } from './verdict.js'
+import { judge } from './verdict.js'
 
 const { inLanes } = await import(new URL('../../scripts/lanes.mjs', import.meta.url).href)
 const { programTarget } = await import(new URL('../../scripts/install/program.mjs', import.meta.url).href)
@@ -51,11 +51,12 @@ const intactResults = new Map<string, Promise<FileResult>>()
 
 /** The failure of the first file that catches the fault. */
 async function firstCatch(copy: Copy, fault: Fault): Promise<string | undefined> {
-  for (const file of (isNearOnly ? nearFiles : byNearness)(fault, candidates)) {
-    if (needsBuild(file, fault.file)) await copy.build()
+  for (const run of (isNearOnly ? nearFiles : byNearness)(fault, candidates).flatMap(runsOf)) {
+    if (needsBuild(run.file, fault.file)) await copy.build()
     const verdict = await judge(
-      timeoutMs => runTestFile(copy.root, file, timeoutMs),
-      () => intactResults.getOrInsertComputed(file, () => runTestFile(intact.root, file, FULL_LIMIT_MS)),
+      run.file,
+      signal => runTestFile(copy.root, run, signal),
+      () => intactResults.getOrInsertComputed(JSON.stringify(run), () => runTestFile(intact.root, run)),
     )
     if (verdict.kind === 'caught') return verdict.failure
     if (verdict.kind === 'broken') console.log(`fails without a fault, and does not count: ${verdict.failure}`)

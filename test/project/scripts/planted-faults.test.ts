@@ -1,11 +1,12 @@
 // The planted faults still fit the sources and the tests, and their runner chooses and judges test files rightly.
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
-import { byNearness, candidateFiles, nearFiles, needsBuild } from '../../planted-faults/candidates.js'
+import { byNearness, candidateFiles, nearFiles, needsBuild, runsOf } from '../../planted-faults/candidates.js'
 import { gitApply } from '../../planted-faults/copy.js'
 import { parseFault, readFaults } from '../../planted-faults/faults.js'
 import { testVariables, type FileResult } from '../../planted-faults/processes.js'
-import { judge, SHORT_LIMIT_MS } from '../../planted-faults/verdict.js'
+import { judge } from '../../planted-faults/verdict.js'
 import { ROOT } from '../../support/sources.js'
 
 const candidates = candidateFiles()
@@ -62,6 +63,11 @@ t.test('the Near tests come first, then those that import the file, then neighbo
   t.same(byNearness(fault, ordered.toSorted()), ordered)
 })
 
+t.test('a file gets a quick run, a slow one or both, as in CI', async t => {
+  const kinds = (name: string) => runsOf(`test/project/scripts/samples/${name}.ts`).map(({ cases }) => cases)
+  t.same(['comparisons', 'marked', 'costly'].map(kinds), [['quick'], ['quick', 'slow'], ['slow']])
+})
+
 t.test('only a test that runs the patched code as a built program needs a build', async t => {
   const [server, library] = ['src/storage/store.ts', 'client/lua/worker/renew.lua']
   t.notOk(needsBuild('test/unit/base/glob.test.ts', server))
@@ -73,23 +79,21 @@ t.test('only a test that runs the patched code as a built program needs a build'
 t.test('a test gets the reference servers, but no seed and no size', async t => {
   const given = { PATH: '/bin', REDIS8_SERVER: 'redis', SEED: '1', CRASH_ROUNDS: '50', LONG: '1', TEST_CASES: 'quick' }
   const { PATH, REDIS8_SERVER } = given
-  t.same(testVariables(given), { PATH, REDIS8_SERVER, MILLRACE_VERIFY_CHECKPOINTS: '1', TEST_CASES: 'all' })
+  t.same(testVariables(given, 'slow'), { PATH, REDIS8_SERVER, MILLRACE_VERIFY_CHECKPOINTS: '1', TEST_CASES: 'slow' })
 })
 
-t.test('a failure is a catch only if the file passes without the fault, and a time-out only if it hangs', async t => {
-  const passes = { isTimeout: false, ms: 1000 }
-  const slowly = { ...passes, ms: SHORT_LIMIT_MS - 1 }
-  const fails = { ...passes, failure: 'wrong' }
-  const late = { failure: 'not done', isTimeout: true, ms: SHORT_LIMIT_MS }
-  const verdictOf = (faulty: FileResult[], intact: FileResult) =>
+t.test('a failure is a catch only if the file passes without the fault, and a long run only if it hangs', async t => {
+  const [passes, fails] = [{ ms: 1 }, { ms: 1, failure: 'wrong' }]
+  const verdictOf = (faulty: FileResult, afterMs: number, intact: FileResult) =>
     judge(
-      async () => faulty.shift()!,
+      'file',
+      signal => sleep(afterMs, faulty, { signal }),
       async () => intact,
+      10,
     )
-  t.same(await verdictOf([passes], fails), { kind: 'missed' })
-  t.same(await verdictOf([fails], passes), { kind: 'caught', failure: 'wrong' })
-  t.same(await verdictOf([fails], fails), { kind: 'broken', failure: 'wrong' })
-  t.same(await verdictOf([late], passes), { kind: 'caught', failure: 'not done' })
-  t.same(await verdictOf([late, passes], slowly), { kind: 'missed' })
-  t.same(await verdictOf([late, late], slowly), { kind: 'caught', failure: 'not done' })
+  t.same(await verdictOf(passes, 0, { ms: 60_000 }), { kind: 'missed' })
+  t.same(await verdictOf(fails, 0, { ms: 60_000 }), { kind: 'caught', failure: 'wrong' })
+  t.same(await verdictOf(fails, 0, fails), { kind: 'broken', failure: 'wrong' })
+  t.same(await verdictOf(passes, 600_000, passes), { kind: 'caught', failure: 'file > hangs' })
+  t.same(await verdictOf(passes, 30, { ms: 60_000 }), { kind: 'missed' })
 })
