@@ -17,6 +17,7 @@ import { Table } from '../../../src/storage/row.js'
 import { TimerFixture } from '../../server/delivery/timer-fixture.js'
 import { PrefixFixture } from '../../server/prefix/prefix-fixture.js'
 import { startInProcess } from '../../support/in-process.js'
+import { sized } from '../../support/seeded.js'
 import '../../support/slow-setup.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unpack } from './archive.js'
@@ -41,8 +42,14 @@ const FORMAT = `millrace data folder, version ${DATA_FORMAT_VERSION}\n`
 
 const { FORMAT_VERSION } = process.env
 const [FIRST, LAST] = [Number(FORMAT_VERSION ?? 1), Number(FORMAT_VERSION ?? DATA_FORMAT_VERSION)]
+/**
+ * These have every version of the journal and of the stream file. Of the others, a short run opens the directory
+ * 'journal', which has the data of 'store' and 'backup', and the directories of the features.
+ */
+const MILESTONES = [1, 2, 3, LAST]
 
 for (let version = FIRST; version <= LAST; version++) {
+  const isThorough = sized(MILESTONES.includes(version), true)
   const root = tempDir(t)
   unpack(`version-${version}.tar.br`, root)
   const expected = JSON.parse(readFileSync(join(root, 'expected.json'), 'utf8'))
@@ -71,7 +78,7 @@ for (let version = FIRST; version <= LAST; version++) {
     )
   }
 
-  for (const name of ['store', 'journal', 'backup', 'limits']) {
+  for (const name of isThorough ? ['store', 'journal', 'backup', 'limits'] : ['journal']) {
     t.test(`version ${version}: ${name} opens at every stage of the upgrade`, async t => {
       const dir = name === 'backup' ? join(tempDir(t), 'restored') : copyOf(t, name)
       if (name === 'backup') t.equal(await restoreTool([join(root, name), dir], QUIET), 0)
@@ -92,33 +99,35 @@ for (let version = FIRST; version <= LAST; version++) {
     })
   }
 
-  t.test(`version ${version}: after a crash just behind the FORMAT upgrade, duplicates are still known`, async t => {
-    const dir = copyOf(t, 'journal')
-    writeFileSync(join(dir, 'FORMAT'), FORMAT)
-    await session(t, dir, async client => {
-      const again = ['IDMP producer id1', 'IDMP producer id2', 'IDMPAUTO other'].map(
-        as => `XADD idempotent ${as} * n 1`,
-      )
-      t.equal(await run(client, ...again, 'XLEN idempotent'), 4)
+  if (isThorough) {
+    t.test(`version ${version}: after a crash just behind the FORMAT upgrade, duplicates are still known`, async t => {
+      const dir = copyOf(t, 'journal')
+      writeFileSync(join(dir, 'FORMAT'), FORMAT)
+      await session(t, dir, async client => {
+        const again = ['IDMP producer id1', 'IDMP producer id2', 'IDMPAUTO other'].map(
+          as => `XADD idempotent ${as} * n 1`,
+        )
+        t.equal(await run(client, ...again, 'XLEN idempotent'), 4)
+      })
     })
-  })
 
-  t.test(`version ${version}: the stream file loads`, t =>
-    session(t, tempDir(t), async client => {
-      t.equal(await loadStreamTool([join(root, 'stream-file'), '--port', String(client.options.port)], QUIET), 0)
-      t.same(await streamOf(client, 'stream'), expected.stream)
-      if (version > 1) t.match(String(await run(client, 'XINFO GROUPS stream')), 'entries-read,1056')
-    }),
-  )
+    t.test(`version ${version}: the stream file loads`, t =>
+      session(t, tempDir(t), async client => {
+        t.equal(await loadStreamTool([join(root, 'stream-file'), '--port', String(client.options.port)], QUIET), 0)
+        t.same(await streamOf(client, 'stream'), expected.stream)
+        if (version > 1) t.match(String(await run(client, 'XINFO GROUPS stream')), 'entries-read,1056')
+      }),
+    )
 
-  t.test(`version ${version}: a write to database 256 does not prevent startup`, async t => {
-    const dir = copyOf(t, 'databases')
-    await session(t, dir, async client => {
-      t.equal(await client.get('other'), '1')
-      if (version === 1) t.match(readFileSync(join(dir, 'set-aside-0.resp'), 'latin1'), 'RPUSH')
-      else t.same(await run(client, 'SELECT 256', 'LRANGE k 0 -1'), ['a'])
+    t.test(`version ${version}: a write to database 256 does not prevent startup`, async t => {
+      const dir = copyOf(t, 'databases')
+      await session(t, dir, async client => {
+        t.equal(await client.get('other'), '1')
+        if (version === 1) t.match(readFileSync(join(dir, 'set-aside-0.resp'), 'latin1'), 'RPUSH')
+        else t.same(await run(client, 'SELECT 256', 'LRANGE k 0 -1'), ['a'])
+      })
     })
-  })
+  }
 
   if (version >= 5) {
     t.test(`version ${version}: pages open with their deltas`, async t => {
