@@ -2,11 +2,16 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Redis } from 'ioredis'
+import { sized } from '../../support/seeded.js'
 
 type Read = [key: string, entries: [id: string, fields: string[]][]][] | null
 type Step = (redis: Redis, round: number) => Promise<unknown>
 
-/** `history` has entries from 1-0 on. Its first tenth is pending for a consumer that has gone. */
+/** More than `millrace verify` reads at a time. */
+const PENDING = 300
+const PAUSE_MS = sized(20, 5)
+
+/** `history` has entries from 1-0 on. The first ones are pending for a consumer that has gone. */
 export function oldData(entries: number): string[] {
   const each = (count: number, words: string): string => `EVAL "for i = 1, ${count} do redis.call(${words}) end" 0`
   return [
@@ -14,7 +19,7 @@ export function oldData(entries: number): string[] {
     each(entries / 10, `'SET', 'user:' .. i, i`),
     each(600, `'HSET', 'profile', 'field' .. i, i`),
     'XGROUP CREATE history g 0',
-    `EVAL "redis.call('XREADGROUP', 'GROUP', 'g', 'gone', 'COUNT', ${entries / 10}, 'STREAMS', 'history', '>')" 0`,
+    `EVAL "redis.call('XREADGROUP', 'GROUP', 'g', 'gone', 'COUNT', ${PENDING}, 'STREAMS', 'history', '>')" 0`,
     'XGROUP SETID history g $',
     'XGROUP CREATE tasks g 0 MKSTREAM',
   ]
@@ -51,7 +56,7 @@ export function startApplication(port: number): { stop(): Promise<number> } {
   const loops = STEPS.map(async (step, i) => {
     let rounds = 0
     try {
-      for (; isRunning; rounds++) await step(clients[i], rounds).then(() => sleep(5))
+      for (; isRunning; rounds++) await step(clients[i], rounds).then(() => sleep(PAUSE_MS))
     } catch (error) {
       if (isRunning) throw error
     }

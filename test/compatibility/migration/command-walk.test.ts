@@ -4,13 +4,15 @@
 import { join } from 'node:path'
 import t from 'tap'
 import { info, until } from '../../server/replication/harness.js'
+import { sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { walkWriteCommands } from './command-walk.js'
-import { differences, imported, PRODUCTS, startMillrace, startRedis } from './peers.js'
+import { differences, imported, PRODUCTS, REDIS8, startMillrace, startRedis, VALKEY } from './peers.js'
 
 const IS_LONG = process.env.MIGRATION_ROUNDS !== undefined
 
-for (const product of PRODUCTS) {
+// Redis 8.8 has every write command of 7.0.
+for (const product of sized([REDIS8, VALKEY], PRODUCTS)) {
   t.test(product.name, { ...SLOW, skip: product.skip }, async t => {
     const flags = '--appendonly yes --aof-use-rdb-preamble no --repl-diskless-sync-delay 0'.split(' ')
     const [primary, replica] = await Promise.all([startRedis(t, product, flags), startMillrace(t)])

@@ -9,7 +9,7 @@ import { exportTool } from '../../../src/cli/admin/export.js'
 import { dumpStreamTool } from '../../../src/cli/admin/stream-dump.js'
 import { loadStreamTool } from '../../../src/cli/admin/stream-load.js'
 import { requestOf } from '../../../src/resp/request.js'
-import { SEED, Seeded, seeded } from '../../support/seeded.js'
+import { SEED, Seeded, seeded, sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import {
@@ -51,7 +51,7 @@ for (const [n, product] of PRODUCTS.entries()) {
       await redis.client.lines(SAMPLE)
       await rewrite(redis)
       const excluded = [...TIMED, ...NOT_PROPAGATED, ...(product === REDIS7 ? CRASHES_REDIS7 : [])]
-      for (let i = 0; i < 3; i++) await randomCommands(redis, rng, excluded)
+      for (let i = 0; i < sized(1, 3); i++) await randomCommands(redis, rng, excluded)
       await redis.client.lines(['SAVE', 'CONFIG SET appendonly no'])
       t.same(await differences(redis, await imported(t, join(redis.dir, 'appendonlydir'))), [], 'AOF')
       const millrace = await imported(t, join(redis.dir, 'dump.rdb'))

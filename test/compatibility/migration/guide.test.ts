@@ -6,13 +6,14 @@ import t from 'tap'
 import { verifyTool } from '../../../src/cli/admin/verify.js'
 import { info, until } from '../../server/replication/harness.js'
 import { blocksOf } from '../../support/document-program.js'
+import { sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { ROOT } from '../../support/sources.js'
 import { oldData, startApplication } from './application.js'
 import { differences, REDIS8, runTool, startMillrace, startRedis } from './peers.js'
 import type { Peer } from './peers.js'
 
-const ENTRIES = 3000
+const ENTRIES = sized(700, 3000)
 const NO_DELAY = ['--repl-diskless-sync-delay', '0']
 const FLAG = '--ignore-delivery-counts'
 
@@ -65,8 +66,8 @@ t.test('writes hide no difference', { ...SLOW, skip: REDIS8.skip }, async t => {
     t.match(out, /key "counter"/, 'as a difference, or as not compared')
 
     // The length gives this away only if the producer happens to stand still.
-    await millrace.client.lines(['XDEL history 2000'])
-    t.match((await report(millrace, redis)).out, /^key "history".*(entry 2000-0 is missing|length is)/m)
+    await millrace.client.lines(['XDEL history 600'])
+    t.match((await report(millrace, redis)).out, /^key "history".*(entry 600-0 is missing|length is)/m)
   } finally {
     await application.stop()
   }

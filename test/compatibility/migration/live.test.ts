@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { info, Proxy, until } from '../../server/replication/harness.js'
 import { RespClient } from '../../support/resp-client.js'
-import { SEED, Seeded, seeded } from '../../support/seeded.js'
+import { SEED, Seeded, seeded, sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
@@ -24,7 +24,7 @@ import {
 } from './peers.js'
 import type { Peer, Product } from './peers.js'
 
-const ROUNDS = Number(process.env.MIGRATION_ROUNDS ?? 0) + 3
+const RANDOM_ROUNDS = Number(process.env.MIGRATION_ROUNDS ?? 0)
 const FIELD_EXPIRY = /\bH(P?EXPIRE|[GS]ETEX)/
 /** Timers would go on changing the data during a comparison. */
 const TIMERS = /MAXAGE|XSCHEDULE \S+ (NAME \S+ )?(IN 2500|AT \d\d)/
@@ -82,8 +82,18 @@ function redis(t: Teardown, product: Product, rng: Seeded): Member {
   }
 }
 
+/** A short run has each fault in each direction. In it, relay.test.ts alone follows Valkey through random commands. */
+function firstFaults(product: Product, inbound: boolean): string[] {
+  const full = ['none', 'link', product === REDIS7 ? 'primary' : 'replica']
+  if (product === REDIS7) return sized(inbound ? ['primary'] : ['link', 'primary'], full)
+  if (product === REDIS8) return sized(inbound ? ['link', 'replica'] : ['link'], full)
+  return sized(inbound ? [] : ['replica'], full)
+}
+
 for (const [n, product] of PRODUCTS.entries()) {
   for (const inbound of [true, false]) {
+    const faults = firstFaults(product, inbound)
+    if (faults.length === 0) continue
     const title = inbound ? `Millrace follows ${product.name}` : `${product.name} follows Millrace`
     t.test(`${title} (SEED=${SEED})`, { ...SLOW, skip: product.skip }, async t => {
       const rng = new Seeded(SEED * 7919 + 2 * n + Number(inbound))
@@ -102,10 +112,10 @@ for (const [n, product] of PRODUCTS.entries()) {
       const proxy = await Proxy.start(t, primary.port)
       const follow = ['--replicaof', '127.0.0.1', String(proxy.port)]
       let replica = await target.start(follow)
-      for (let round = 0; round < ROUNDS; round++) {
-        const fault =
-          ['none', 'link', n === 0 ? 'primary' : 'replica'][round] ??
-          rng.pick(['none', 'none', 'link', 'link', 'replica', 'primary'])
+      for (let round = 0; round < faults.length + RANDOM_ROUNDS; round++) {
+        const fault = faults[round] ?? rng.pick(['none', 'none', 'link', 'link', 'replica', 'primary'])
+        if (fault === 'link')
+          await until('the link is up', async () => (await info(replica.client)).master_link_status === 'up')
         const before = await info(primary.client)
         await randomCommands(
           primary,

@@ -9,13 +9,13 @@ import { dumpOf } from '../../../src/rdb/dump-payload.js'
 import { FileLoader } from '../../../src/server/import/file-loader.js'
 import { openOffline } from '../../../src/server/import/import-files.js'
 import { ImportPacer } from '../../../src/server/import/import-pacer.js'
-import { seeded } from '../../support/seeded.js'
+import { seeded, sized } from '../../support/seeded.js'
 import '../../support/slow-setup.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { aofFile, MODULE_EXTRAS, MODULE_KEY, OLD_ENCODINGS, rdbFile } from './handmade.js'
 import { PRODUCTS, SAMPLE, startRedis } from './peers.js'
 
-const RUNS = Number(process.env.FUZZ_RUNS ?? 60)
+const RUNS = Number(process.env.FUZZ_RUNS ?? sized(30, 60))
 const rng = seeded()
 const path = join(tempDir(t), 'input.aof')
 const { server, executor, store } = await openOffline(tempDir(t))

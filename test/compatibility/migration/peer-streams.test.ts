@@ -34,7 +34,7 @@ async function settle(primary: Server, replica: Server): Promise<void> {
   await until('it has caught up', async () => words(await replica.client.text('GET', 'mark')) === mark)
 }
 
-async function startProcess(t: Teardown, args: string[] = []): Promise<Server> {
+async function startProcess(t: Teardown, args: string[]): Promise<Server> {
   const { port, kill9 } = await startServer({ dir: tempDir(t), args: ['--runtime-tuning', 'no', ...args] })
   t.teardown(kill9)
   return { port, client: await RespClient.connect(port) }
@@ -53,7 +53,7 @@ t.test('a replica with the same rename-command needs no further full sync', { ..
 })
 
 t.test('a command that fails again after a full sync halts the link', { ...SLOW, skip: REDIS7.skip }, async t => {
-  const [primary, replica] = await Promise.all([startRedis(t, REDIS7, [...EAGER, ...RENAMES]), startProcess(t)])
+  const [primary, replica] = await Promise.all([startRedis(t, REDIS7, [...EAGER, ...RENAMES]), startNode(t)])
   await follow(replica, primary)
   await primary.client.text('push', 'jobs', 'a')
   await settle(primary, replica)
@@ -71,7 +71,7 @@ t.test('a command that fails again after a full sync halts the link', { ...SLOW,
 
 for (const product of PRODUCTS) {
   t.test(`${product.name} is sent forms that it accepts`, { ...SLOW, skip: product.skip }, async t => {
-    const [primary, replica] = await Promise.all([startProcess(t), startRedis(t, product)])
+    const [primary, replica] = await Promise.all([startNode(t), startRedis(t, product)])
     const say = async (...lines: string[]): Promise<string> => words((await primary.client.lines(lines)).join(''))
     const library = (name: string): string =>
       `#!lua name=${name}\nserver.register_function('${name}', function() return server.call('PING') end)`
@@ -93,7 +93,7 @@ for (const product of PRODUCTS) {
 
 t.test('a RESTORE reaches each replica in its own form', { ...SLOW, skip: REDIS7.skip || REDIS8.skip }, async t => {
   const [primary, origin, recent, old] = await Promise.all([
-    startProcess(t),
+    startNode(t),
     startRedis(t, REDIS7),
     startRedis(t, REDIS8),
     startRedis(t, REDIS7),

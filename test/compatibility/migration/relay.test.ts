@@ -4,11 +4,8 @@ import t from 'tap'
 import { BufferedTransaction } from '../../../src/replication/buffered-transaction.js'
 import { requestOf } from '../../../src/resp/request.js'
 import { info, startNode, until } from '../../server/replication/harness.js'
-import { RespClient } from '../../support/resp-client.js'
 import { seeded } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
-import { startServer } from '../../support/start-server.js'
-import { tempDir } from '../../support/temp-dir.js'
 import { differences, NOT_PROPAGATED, randomCommands, REDIS7, REDIS8, startRedis, VALKEY } from './peers.js'
 
 /** A server rejects those that it lacks. */
@@ -29,9 +26,8 @@ for (const [source, target] of [
   t.test(`${source.name} is relayed to ${target.name}`, { ...SLOW, skip: source.skip || target.skip }, async t => {
     const follow = (port: number): string[] => ['--replicaof', '127.0.0.1', String(port)]
     const primary = await startRedis(t, source, ['--repl-diskless-sync-delay', '0'])
-    const args = ['--runtime-tuning', 'no', '--repl-allow-loss', 'yes', ...follow(primary.port)]
-    const relay = await startServer({ dir: tempDir(t), args })
-    t.teardown(relay.kill9)
+    const relay = await startNode(t, { replAllowLoss: true })
+    await relay.say(`REPLICAOF 127.0.0.1 ${primary.port}`)
     const replica = await startRedis(t, target, follow(relay.port))
     const compare = async (mark: string): Promise<void> => {
       await primary.client.text('SET', mark, 1)
@@ -46,7 +42,7 @@ for (const [source, target] of [
     const unsupported = lacksFieldExpiry ? /XNACK|\bH(P?EXPIRE|[GS]ETEX)/ : /XNACK/
     await randomCommands(primary, seeded(), [...NOT_PROPAGATED, unsupported])
     await compare('random commands')
-    t.equal((await info(await RespClient.connect(relay.port))).sync_full, '1')
+    t.equal((await info(relay.client)).sync_full, '1')
   })
 }
 

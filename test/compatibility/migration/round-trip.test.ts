@@ -15,7 +15,7 @@ import { Environment } from '../../../src/storage/lmdb/environment.js'
 import { ReadRows } from '../../../src/storage/read-rows.js'
 import type { StreamValue } from '../../../src/types/stream/stream-api.js'
 import { encodeCommand } from '../../support/resp-client.js'
-import { SEED, Seeded } from '../../support/seeded.js'
+import { SEED, Seeded, sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { aofFile } from './handmade.js'
@@ -24,6 +24,7 @@ import {
   imported,
   payloadOf,
   PRODUCTS,
+  REDIS7,
   REDIS8,
   redisWith,
   runTool,
@@ -125,7 +126,9 @@ function check(product: Product, seed: number): void {
   })
 }
 
-for (const product of PRODUCTS) for (let seed = SEED; seed < SEED + ROUNDS; seed++) check(product, seed)
+// Valkey loads these data as Redis 7 does.
+for (const product of sized([REDIS7, REDIS8], PRODUCTS))
+  for (let seed = SEED; seed < SEED + ROUNDS; seed++) check(product, seed)
 
 for (let seed = SEED; seed < SEED + ROUNDS; seed++) {
   t.test(`in parts, as cluster import copies a large stream (SEED=${seed})`, SLOW, async t => {

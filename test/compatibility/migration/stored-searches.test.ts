@@ -2,12 +2,12 @@
 
 import t from 'tap'
 import { words } from '../../server/replication/harness.js'
-import { SEED, seeded } from '../../support/seeded.js'
+import { SEED, seeded, sized } from '../../support/seeded.js'
 import type { Seeded } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { differences, PRODUCTS, startMillrace, startRedis } from './peers.js'
 
-const ROUNDS = 40 * Number(process.env.MIGRATION_ROUNDS ?? 1)
+const ROUNDS = sized(20, 40) * Number(process.env.MIGRATION_ROUNDS ?? 1)
 
 function searches(rng: Seeded, round: number, withPolygons: boolean): string[] {
   const [east, north, spread] = [rng.between(-170, 170), rng.between(-75, 75), rng.pick([0.001, 0.1, 9])]
