@@ -18,18 +18,20 @@ export interface Batch {
 /** In RESP2 a subscriber's PONG is an array around the text. */
 const MARK = /^(\*2\r\n\$4\r\npong\r\n)?\$\d+\r\n@@\d+@@\r\n$/
 
-/** A client that has not authenticated may leave 1 KiB unread; Redis closes it above that. */
-const IN_FLIGHT = 4
+const IN_FLIGHT = 64
 
 /** The replies to each batch, in order. */
-export async function runBatches(client: RespClient, batches: readonly Batch[]): Promise<Buffer[][]> {
+export async function runBatches(
+  client: RespClient,
+  batches: readonly Batch[],
+  inFlight = IN_FLIGHT,
+): Promise<Buffer[][]> {
   const results: Buffer[][] = []
-  for (let from = 0; from < batches.length; from += IN_FLIGHT) {
-    const some = batches.slice(from, from + IN_FLIGHT)
-    for (const { before, command, after } of some) {
-      const mark: Words = ['PING', `@@${from}@@`]
-      client.send(Buffer.concat([...before, command, ...after, mark].map(encodeCommand)))
-    }
+  for (let from = 0; from < batches.length; from += inFlight) {
+    const some = batches.slice(from, from + inFlight)
+    const mark: Words = ['PING', `@@${from}@@`]
+    const commands = some.flatMap(({ before, command, after }) => [...before, command, ...after, mark])
+    client.send(Buffer.concat(commands.map(encodeCommand)))
     for (let i = 0; i < some.length; i++) results.push(await repliesToMark(client))
   }
   return results

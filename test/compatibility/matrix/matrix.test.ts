@@ -3,22 +3,28 @@
 // the table.
 
 import t from 'tap'
+import type { Test } from 'tap'
+import { requestOfRow } from '../../support/row-request.js'
 import '../../support/slow-setup.js'
-import { compareRows, startPair } from './sides.js'
+import { compareRows, rows, startPair } from './sides.js'
 import { after, plain, plain3, queued, scripted, VALUES } from './states.js'
+import type { MakeBatch } from './states.js'
 
 t.setTimeout(300_000)
 
 const types = Object.keys(VALUES)
 const pair = await startPair(t)
 
+/** The other rows meet no value, so they answer alike for every type. FLUSHALL removes what the cells have left. */
+const withKeys = rows.filter(row => row.name === 'flushall' || requestOfRow(row, String).keys.length > 0)
+
 for (const type of types) {
-  t.test(`keys hold ${type}`, async t => compareRows(t, type, await pair.connect(t), plain(type)))
-  t.test(`keys hold ${type}, RESP3`, async t => compareRows(t, `${type} RESP3`, await pair.connect(t), plain3(type)))
-  t.test(`in MULTI, keys hold ${type}`, async t => compareRows(t, `MULTI ${type}`, await pair.connect(t), queued(type)))
-  t.test(`in a script, keys hold ${type}`, async t =>
-    compareRows(t, `script ${type}`, await pair.connect(t), scripted(type)),
-  )
+  const compare = (state: string, make: MakeBatch) => async (t: Test) =>
+    compareRows(t, state, await pair.connect(t), make, { some: type === 'nothing' ? rows : withKeys })
+  t.test(`keys hold ${type}`, compare(type, plain(type)))
+  t.test(`keys hold ${type}, RESP3`, compare(`${type} RESP3`, plain3(type)))
+  t.test(`in MULTI, keys hold ${type}`, compare(`MULTI ${type}`, queued(type)))
+  t.test(`in a script, keys hold ${type}`, compare(`script ${type}`, scripted(type)))
 }
 
 t.test('in subscribe mode of RESP2', async t =>

@@ -6,6 +6,7 @@ import type { Test } from 'tap'
 import { RespClient } from '../../support/resp-client.js'
 import { encodeCommand } from '../../support/resp-client.js'
 import { requestOfRow } from '../../support/row-request.js'
+import { sized } from '../../support/seeded.js'
 import '../../support/slow-setup.js'
 import { runBatches, splitReplies } from './batch.js'
 import type { Batch, Words } from './batch.js'
@@ -66,14 +67,13 @@ async function withWaiters(port: number, batches: readonly Batch[], kind: string
   const { before, wait } = WAITS[kind]
   const speaker = await RespClient.connect(port)
   await speaker.command('FLUSHALL')
-  for (const { name } of batches) for (const words of before(keyOf(name, 0))) await speaker.command(...words)
-  if (kind === 'stream')
-    for (const { name } of batches)
-      await speaker.command('XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', keyOf(name, 0), '>')
+  const keys = batches.map(({ name }) => keyOf(name, 0))
+  await speaker.lines(keys.flatMap(before).map(words => words.join(' ')))
+  if (kind === 'stream') await speaker.lines(keys.map(key => `XREADGROUP GROUP g c STREAMS ${key} >`))
   const waiters = await waitersOn(port, batches, wait)
   while (!(await speaker.text('INFO', 'clients')).includes(`blocked_clients:${waiters.length}\r\n`)) continue
   const replies = await runBatches(speaker, batches)
-  for (const { id } of waiters) await speaker.command('CLIENT', 'UNBLOCK', id)
+  await speaker.lines(waiters.map(({ id }) => `CLIENT UNBLOCK ${id}`))
   const woken: Buffer[][] = []
   for (const { client } of waiters) {
     client.send('PING\r\n')
@@ -87,24 +87,20 @@ async function withWaiters(port: number, batches: readonly Batch[], kind: string
 for (const kind of Object.keys(WAITS)) {
   t.test(`while a client waits for the key as a ${kind}`, async t => {
     const { asked, reference } = batchesOf(ownKeys(() => []))
-    const narrow = (batches: readonly Batch[]) => batches.filter((_, i) => !WIDE.has(rows[i].name))
+    const [theirs, ours] = [reference, asked].map(batches => batches.filter((_, i) => !WIDE.has(rows[i].name)))
     const [wanted, found] = await Promise.all([
-      withWaiters(pair.redisPort, narrow(reference), kind),
-      withWaiters(pair.ours.port, narrow(asked), kind),
+      withWaiters(pair.redisPort, theirs, kind),
+      withWaiters(pair.ours.port, ours, kind),
     ])
-    for (const [i, batch] of narrow(asked).entries()) {
-      const other = narrow(reference)[i]
-      compareCell(t, `beside ${kind}`, batch, other, wanted.replies[i], found.replies[i])
-      t.equal(
-        commonWakeUp(String(found.woken[i])),
-        commonWakeUp(String(wanted.woken[i])),
-        `${batch.name}: what the waiter got`,
-      )
-    }
+    for (const [i, batch] of ours.entries())
+      compareCell(t, `beside ${kind}`, batch, theirs[i], wanted.replies[i], found.replies[i])
+    const shown = ({ woken }: typeof found) =>
+      woken.map((replies, i) => `${ours[i].name}: ${commonWakeUp(String(replies))}`)
+    t.same(shown(found), shown(wanted), 'what the waiters got')
   })
 }
 
-for (const type of Object.keys(VALUES)) {
+for (const type of sized(['string', 'hash', 'stream'], Object.keys(VALUES))) {
   if (type === 'nothing') continue
   t.test(`on a key that was ${type} until its time came`, async t => {
     await pair.bothSay('FLUSHALL')
@@ -145,6 +141,7 @@ t.test('from a client that says QUIT behind it and goes on', async t => {
     const after = [['QUIT']]
     compareCell(t, 'closing', { ...asked[i], after }, { ...reference[i], after }, wanted[i], found[i])
   }
+  t.pass(`${asked.length} rows were compared`)
 })
 
 t.test('from a client that is gone before the answer', t => goneBeforeAnswer(t, pair))

@@ -20,7 +20,9 @@ const rows = sentRows(commandTable())
 t.test('before authentication', SLOW, async t => {
   const pair = await startPair(t)
   await pair.bothSay('CONFIG', 'SET', 'requirepass', 'secret')
-  await compareRows(t, 'no password', await pair.connect(t), after([], [['AUTH', 'default', 'secret']]))
+  // A client that has not authenticated may leave 1 KiB unread; Redis closes it above that.
+  const inFlight = 4
+  await compareRows(t, 'no password', await pair.connect(t), after([], [['AUTH', 'default', 'secret']]), { inFlight })
 })
 
 t.test('in MONITOR', SLOW, async t => {

@@ -50,20 +50,31 @@ const table = commandTable()
 export const rows = sentRows(table)
 
 /** The batches of a state for us, and for the reference with rows of 7.0 in the place of later ones. */
-export function batchesOf(make: MakeBatch): { asked: Batch[]; reference: Batch[] } {
+export function batchesOf(make: MakeBatch, some = rows): { asked: Batch[]; reference: Batch[] } {
   return {
-    asked: rows.map(make),
-    reference: rows.map(command => make(table.byName(LATER.get(command.name) ?? command.name)!)),
+    asked: some.map(make),
+    reference: some.map(command => make(table.byName(LATER.get(command.name) ?? command.name)!)),
   }
 }
 
-/** Runs all rows in one state on both and compares; one assertion per row. */
-export async function compareRows(t: Test, state: string, sides: Sides, make: MakeBatch): Promise<void> {
-  const { asked, reference } = batchesOf(make)
-  const [wanted, found] = await Promise.all([runBatches(sides.reference, reference), runBatches(sides.ours, asked)])
-  for (let i = 0; i < rows.length; i++) compareCell(t, state, asked[i], reference[i], wanted[i], found[i])
+/** Runs the rows in one state on both and compares. */
+export async function compareRows(
+  t: Test,
+  state: string,
+  sides: Sides,
+  make: MakeBatch,
+  { some = rows, inFlight }: { some?: typeof rows; inFlight?: number } = {},
+): Promise<void> {
+  const { asked, reference } = batchesOf(make, some)
+  const [wanted, found] = await Promise.all([
+    runBatches(sides.reference, reference, inFlight),
+    runBatches(sides.ours, asked, inFlight),
+  ])
+  for (let i = 0; i < some.length; i++) compareCell(t, state, asked[i], reference[i], wanted[i], found[i])
+  t.pass(`${some.length} rows were compared`)
 }
 
+/** Equal replies make no assertion, because thousands of those would cost more than the commands. */
 export function compareCell(
   t: Test,
   state: string,
@@ -77,6 +88,5 @@ export function compareCell(
   const actual = cellText(batch, found)
   const cell = CELLS.get(`${state.split(' ')[0]} ${name}`)
   if (cell !== undefined) t.match(actual, cell.ours, `${name}: ${cell.why}`)
-  else if (actual === expected) t.pass(name)
-  else t.fail(`${name}\nredis: ${JSON.stringify(expected)}\nours:  ${JSON.stringify(actual)}`)
+  else if (actual !== expected) t.fail(`${name}\nredis: ${JSON.stringify(expected)}\nours:  ${JSON.stringify(actual)}`)
 }
