@@ -8,15 +8,20 @@ import { createClient } from 'redis'
 import t from 'tap'
 import { Connection } from '../../../client/src/common/connection.js'
 import { connectTool } from '../../../src/cli/admin/tool-connection.js'
-import { SLOW } from '../../support/slow.js'
+import { RespClient } from '../../support/resp-client.js'
+import '../../support/slow-setup.js'
 import { startServer } from '../../support/start-server.js'
 
 const run = promisify(execFile)
 
+const server = await startServer()
+t.teardown(async () => void (await server.stop()))
+const admin = await RespClient.connect(server.port)
+t.teardown(() => admin.close())
+t.beforeEach(() => admin.lines(['FLUSHALL', 'CONFIG RESETSTAT']))
+
 for (const protocol of [2, 3] as const) {
-  t.test(`ioredis, RESP${protocol}`, SLOW, async t => {
-    const server = await startServer()
-    t.teardown(async () => void (await server.stop()))
+  t.test(`ioredis, RESP${protocol}`, async t => {
     const redis = new Redis({ port: server.port, host: '127.0.0.1', protocol, connectionName: 'tester' } as never)
     t.teardown(() => redis.disconnect())
     t.equal(await redis.ping(), 'PONG')
@@ -29,9 +34,7 @@ for (const protocol of [2, 3] as const) {
     t.match(await redis.info('server'), /redis_version:8\.8\.0[\s\S]*millrace_version:/)
   })
 
-  t.test(`node-redis, RESP${protocol}`, SLOW, async t => {
-    const server = await startServer()
-    t.teardown(async () => void (await server.stop()))
+  t.test(`node-redis, RESP${protocol}`, async t => {
     const client = createClient({
       RESP: protocol,
       name: 'tester',
@@ -48,9 +51,7 @@ for (const protocol of [2, 3] as const) {
     t.match(await client.sendCommand(['CLIENT', 'LIST']), /name=tester .*lib-name=node-redis/)
   })
 
-  t.test(`redis-cli, RESP${protocol}`, SLOW, async t => {
-    const server = await startServer()
-    t.teardown(async () => void (await server.stop()))
+  t.test(`redis-cli, RESP${protocol}`, async t => {
     const cli = async (...args: string[]) =>
       (await run('redis-cli', ['-p', String(server.port), ...(protocol === 3 ? ['-3'] : []), ...args])).stdout
     t.equal(await cli('XADD', 's', '1-1', 'f', 'v'), '1-1\n')
@@ -60,9 +61,7 @@ for (const protocol of [2, 3] as const) {
   })
 }
 
-t.test("the tools and libraries connect without an error, and ioredis' defaults with Redis' one", SLOW, async t => {
-  const server = await startServer()
-  t.teardown(async () => void (await server.stop()))
+t.test("the tools and libraries connect without an error, and ioredis' defaults with Redis' one", async t => {
   const address = { port: server.port, host: '127.0.0.1' }
   const tool = await connectTool({ ...address, label: 'the server' } as never)
   const errors = async () => (await tool.info('errorstats')).match(/errorstat_.*/g) ?? []
@@ -79,9 +78,7 @@ t.test("the tools and libraries connect without an error, and ioredis' defaults 
   t.same(await errors(), ['errorstat_ERR:count=1', 'errorstat_WRONGPASS:count=1'])
 })
 
-t.test('redis-benchmark runs its stream and string rows', SLOW, async t => {
-  const server = await startServer()
-  t.teardown(async () => void (await server.stop()))
+t.test('redis-benchmark runs its stream and string rows', async t => {
   const args = ['-p', String(server.port), '-n', '2000', '-c', '10', '-P', '4', '--csv']
   const { stdout } = await run('redis-benchmark', [...args, 'XADD', 's', '*', 'f', 'v'])
   t.match(stdout, /XADD s \* f v/)

@@ -5,13 +5,13 @@
 import t from 'tap'
 import { emptyKernelCache } from '../../support/cold-device.js'
 import { startInProcess } from '../../support/in-process.js'
-import { seeded, Seeded } from '../../support/seeded.js'
+import { seeded, Seeded, sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { Generator } from './generator.js'
 import { listing, Pair } from './pair.js'
 
-const COUNT = Number(process.env.DIFF_COUNT ?? 2500)
+const COUNT = Number(process.env.DIFF_COUNT ?? sized(1250, 2500))
 const RUN = 1250
 
 t.test('replies out of cold data equal those out of memory', SLOW, async t => {

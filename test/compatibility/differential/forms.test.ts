@@ -4,13 +4,13 @@
 import t from 'tap'
 import { startInProcess } from '../../support/in-process.js'
 import { boundSetter, randomBound } from '../../support/packed-bound.js'
-import { seeded } from '../../support/seeded.js'
+import { seeded, sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { listing, Pair, REDIS8 } from './pair.js'
 import { redis8Commands } from './redis8-generator.js'
 
-const COUNT = Number(process.env.REDIS8_COUNT ?? 10_000)
+const COUNT = Number(process.env.REDIS8_COUNT ?? sized(4000, 10_000))
 const RUN = 200
 
 for (const streamNodeMaxEntries of [3, 100]) {

@@ -4,7 +4,7 @@
 import t from 'tap'
 import { boundSetter, randomBound } from '../../support/packed-bound.js'
 import { startRedisServer } from '../../support/redis-server.js'
-import { seeded } from '../../support/seeded.js'
+import { seeded, sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import type { Command } from './generator.js'
@@ -28,7 +28,7 @@ function endsAtNode(command: Command): boolean {
 }
 
 for (const protocol of [2, 3] as const) {
-  for (const nodeEntries of [1, 4]) {
+  for (const nodeEntries of sized([protocol === 2 ? 4 : 1], [1, 4])) {
     t.test(
       `replies equal those of redis-server 8.8, RESP${protocol}, nodes of ${nodeEntries}`,
       { ...SLOW, skip },

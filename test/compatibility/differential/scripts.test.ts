@@ -1,16 +1,17 @@
 // The same random scripts to redis-server and to Millrace, in RESP2 and RESP3: equal replies, errors and their places
-// included, and equal data after them. SCRIPT_COUNT scripts per protocol (150; npm run test:long sets more). A failure
+// included, and equal data after them. SCRIPT_COUNT scripts per protocol (50; npm run test:long sets more). A failure
 // prints its seed and the shortest script found.
 
 import t from 'tap'
+import { startInProcess } from '../../support/in-process.js'
 import { RespClient } from '../../support/resp-client.js'
-import { seeded, Seeded } from '../../support/seeded.js'
-import { startServer } from '../../support/start-server.js'
+import { seeded, Seeded, sized } from '../../support/seeded.js'
+import { tempDir } from '../../support/temp-dir.js'
 import { needsRedis } from '../wire/wire-pair.js'
 import { startReference } from './reference.js'
 import { FIXED_LINES, ScriptGenerator } from './script-generator.js'
 
-const COUNT = Number(process.env.SCRIPT_COUNT ?? 150)
+const COUNT = Number(process.env.SCRIPT_COUNT ?? sized(50, 150))
 t.setTimeout(600_000 + COUNT * 100)
 
 /** How a value is read whole; sets have one order as long as they are sorted. */
@@ -55,8 +56,8 @@ async function shortest(redis: RespClient, ours: RespClient, lines: readonly str
 
 for (const protocol of [2, 3] as const) {
   t.test(`random scripts answer as on redis-server, RESP${protocol}`, needsRedis, async t => {
-    const [reference, server] = [await startReference(), await startServer()]
-    t.teardown(async () => void (await Promise.all([reference.stop(), server.stop()])))
+    const [reference, server] = [await startReference(), await startInProcess(t, tempDir(t))]
+    t.teardown(() => reference.stop())
     const [redis, ours] = [await RespClient.connect(reference.port), await RespClient.connect(server.port)]
     t.teardown(() => [redis, ours].forEach(client => client.close()))
     for (const client of [redis, ours]) await client.text('HELLO', protocol)
