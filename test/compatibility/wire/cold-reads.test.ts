@@ -4,19 +4,11 @@
 import t from 'tap'
 import { emptyKernelCache } from '../../support/cold-device.js'
 import { startInProcess } from '../../support/in-process.js'
-import type { RespClient } from '../../support/resp-client.js'
 import { seeded } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 
 const PAD = 'p'.repeat(80)
-
-async function runAll(client: RespClient, commands: readonly string[]): Promise<string[]> {
-  client.send(commands.map(command => `${command}\r\n`).join(''))
-  const replies: string[] = []
-  for (let i = 0; i < commands.length; i++) replies.push((await client.reply()).toString('latin1'))
-  return replies
-}
 
 const FILL = [
   ...Array.from({ length: 300 }, (_, i) => `SET string${i} ${PAD}${i}`),
@@ -85,14 +77,14 @@ t.test('replies out of cold data are those out of memory, command for command', 
   const cold = await startInProcess(t, tempDir(t), { pageCacheBytes: 32 * 1024 })
   const warm = await startInProcess(t, tempDir(t))
   const [client, model] = [await cold.connect(), await warm.connect()]
-  await runAll(client, FILL)
-  await runAll(model, FILL)
+  await client.lines(FILL)
+  await model.lines(FILL)
   const device = emptyKernelCache(t)
   for (let round = 0; round < 6; round++) {
     await client.command('SAVE')
     device.clear()
     const commands = Array.from({ length: 150 }, () => randomCommand(rng))
-    const answers = Promise.all([runAll(client, commands), runAll(model, commands)])
+    const answers = Promise.all([client.lines(commands), model.lines(commands)])
     const [given, expected] = await answers.catch((error: Error) => {
       throw new Error([error.message, ...cold.lines.filter(line => line.includes('defect'))].join('\n'))
     })

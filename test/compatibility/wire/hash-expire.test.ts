@@ -126,12 +126,7 @@ t.test('a watched hash whose field falls due breaks the transaction', async t =>
 })
 
 t.test('DUMP and RESTORE carry expiries in the form of Redis 7.4', SLOW, async t => {
-  const server = await startServer()
-  const client = await RespClient.connect(server.port)
-  t.teardown(async () => {
-    client.close()
-    await server.stop()
-  })
+  const client = await (await startInProcess(t, tempDir(t))).connect()
   await fill(client)
   for (const key of ['small', 'large']) {
     const bulk = await client.command('DUMP', key)

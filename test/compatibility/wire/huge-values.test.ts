@@ -9,7 +9,7 @@ import { backupTool } from '../../../src/cli/admin/backup.js'
 import { checkTool } from '../../../src/cli/admin/check.js'
 import { runTool } from '../../server/cli/admin/tool-run.js'
 import { encodeCommand, RespClient } from '../../support/resp-client.js'
-import { seeded } from '../../support/seeded.js'
+import { seeded, sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
@@ -49,7 +49,7 @@ async function upload(client: RespClient, pieces: readonly Buffer[]): Promise<st
 
 /** A value of so many MiB is lost or whole when the server is killed while its bytes go to the journal. */
 const KILLED_MIB = 2
-const KILLS = 3
+const KILLS = sized(1, 3)
 
 const digestOf = (bytes: Buffer) => createHash('sha1').update(bytes).digest('hex')
 

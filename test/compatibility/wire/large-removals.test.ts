@@ -21,7 +21,7 @@ for (const [add, remove] of CASES) {
   await t.test(`writers go on during the checkpoint after a large ${remove[0]}`, SLOW, async t => {
     const { server, connect } = await startInProcess(t, tempDir(t), { checkpointDirtyBytes: DIRTY_BYTES })
     const client = await connect()
-    for (let i = 0; i < ITEMS; i++) await client.text(...add(i))
+    await client.lines(Array.from({ length: ITEMS }, (_, i) => add(i).join(' ')))
     await client.text('SAVE')
 
     const { send } = CheckpointThread.prototype

@@ -5,7 +5,7 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { encodeCommand, RespClient } from '../../support/resp-client.js'
-import { seeded } from '../../support/seeded.js'
+import { seeded, sized } from '../../support/seeded.js'
 import type { Seeded } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { MEASURES_MEMORY, startServer } from '../../support/start-server.js'
@@ -21,7 +21,7 @@ const RUN = 10
 const STRIDE = 7919
 const PER_COMMAND = 100
 const COMMANDS_AT_ONCE = 50
-const SAMPLES = 200
+const SAMPLES = sized(50, 200)
 /** Descriptors of pages stay in memory as long as a page beside theirs does: some 500 bytes for a hundred members. */
 const DESCRIPTOR_BYTES = 16
 /**

@@ -4,11 +4,14 @@
 import t from 'tap'
 import { startInProcess } from '../../support/in-process.js'
 import { run } from '../../support/long-stream.js'
+import { reservePort } from '../../support/ports.js'
+import { sized } from '../../support/seeded.js'
 import { becomes, SlowReader } from '../../support/slow-reader.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 
-const ITEMS = 8000
+/** Of 1,000 bytes each: several times the cache, and many times what a Unix socket takes by itself. */
+const ITEMS = sized(3200, 8000)
 const SMALL_CACHE = { pageCacheBytes: 1024 * 1024 }
 const PAD = 'p'.repeat(1000)
 
@@ -106,8 +109,8 @@ const COLLECTIONS: Record<string, Collection> = {
     ),
     reads: [
       'ZRANGE k 0 -1 WITHSCORES',
-      'ZREVRANGE k 5 7500',
-      'ZRANGEBYSCORE k (100 3900.5 WITHSCORES LIMIT 7 7000',
+      `ZREVRANGE k 5 ${ITEMS - 500}`,
+      `ZRANGEBYSCORE k (100 ${ITEMS / 2 - 99.5} WITHSCORES LIMIT 7 ${ITEMS - 1000}`,
       'ZRANGE k +inf 100 BYSCORE REV WITHSCORES',
     ],
     change: [
@@ -128,7 +131,13 @@ const COLLECTIONS: Record<string, Collection> = {
           .join(' ')}`,
     ),
     reads: ['LRANGE k 0 -1', 'LRANGE k 100 -500'],
-    change: ['LPUSH k a b c', 'LSET k 6000 changed', 'LTRIM k 6500 -1', `LINSERT k BEFORE ${PAD}7900 x`, 'LPOP k 700'],
+    change: [
+      'LPUSH k a b c',
+      `LSET k ${ITEMS - 2000} changed`,
+      `LTRIM k ${ITEMS - 1500} -1`,
+      `LINSERT k BEFORE ${PAD}${ITEMS - 100} x`,
+      'LPOP k 700',
+    ],
   },
   keys: {
     fill: filling(
@@ -144,13 +153,15 @@ const COLLECTIONS: Record<string, Collection> = {
 
 for (const [name, { fill, reads, change }] of Object.entries(COLLECTIONS)) {
   t.test(`a long reply out of a ${name} is that of its moment`, SLOW, async t => {
-    const { connect, port, server } = await startInProcess(t, tempDir(t), SMALL_CACHE)
+    const unixsocket = `${tempDir(t)}/s`
+    const values = { ...SMALL_CACHE, unixsocket, port: await reservePort() }
+    const { connect, port, server } = await startInProcess(t, tempDir(t), values)
     const writer = await connect()
     const other = await SlowReader.over(t, port)
     const saved = Math.floor(fill.length * 0.6)
     await run(writer, [...fill.slice(0, saved), 'SAVE', ...fill.slice(saved)])
     for (const protocol of name === 'hash' || name === 'sorted set' ? ['2', '3'] : ['3']) {
-      const reader = await SlowReader.over(t, port)
+      const reader = await SlowReader.over(t, sized<string | number>(unixsocket, port))
       reader.send('HELLO', protocol)
       await reader.read((await other.ask('HELLO', protocol)).length)
       const expected: string[] = []
@@ -162,6 +173,7 @@ for (const [name, { fill, reads, change }] of Object.entries(COLLECTIONS)) {
         if (i === 0 && protocol === '3') {
           t.ok(await becomes(() => server.longReplies.started > before), 'it is streamed')
           await run(writer, change)
+          t.equal(server.longReplies.count, 1, 'it still runs')
           expected.length = 1
           for (const later of reads.slice(1)) expected.push(await other.ask(...later.split(' ')))
         }

@@ -5,6 +5,7 @@ import t from 'tap'
 import { startInProcess } from '../../support/in-process.js'
 import { adding, entries, entry, run } from '../../support/long-stream.js'
 import { reservePort } from '../../support/ports.js'
+import { sized } from '../../support/seeded.js'
 import { becomes, SlowReader } from '../../support/slow-reader.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
@@ -30,7 +31,7 @@ t.test('every reader of entries streams, in both protocols, over TCP and a Unix 
   const pairs = (...texts: string[]) => `*${texts.length}\r\n${texts.map(text => `*2\r\n${text}`).join('')}`
   const map = (...texts: string[]) => `%${texts.length}\r\n${texts.join('')}`
   for (const place of [port, unixsocket]) {
-    for (const protocol of [2, 3]) {
+    for (const protocol of sized([place === port ? 2 : 3], [2, 3])) {
       const group = `g${protocol}${typeof place}`
       await run(writer, [`XGROUP CREATE s ${group} 0`, `XGROUP CREATE short ${group} 0`])
       const reader = await SlowReader.over(t, place)

@@ -2,6 +2,7 @@
 
 import t from 'tap'
 import { startInProcess } from '../../support/in-process.js'
+import { encodeCommand } from '../../support/resp-client.js'
 import type { RespClient } from '../../support/resp-client.js'
 import { becomes, SlowReader } from '../../support/slow-reader.js'
 import { SLOW } from '../../support/slow.js'
@@ -12,8 +13,8 @@ const ENTRIES = 300
 
 async function fill(client: RespClient, entries: number): Promise<void> {
   for (let i = 1; i <= entries; i += 100) {
-    const commands = Array.from({ length: 100 }, (_, j) => `XADD s ${i + j}-1 f ${VALUE}\r\n`)
-    client.send(commands.join(''))
+    const commands = Array.from({ length: 100 }, (_, j) => encodeCommand(['XADD', 's', `${i + j}-1`, 'f', VALUE]))
+    client.send(Buffer.concat(commands))
     for (let j = 0; j < 100; j++) await client.reply()
   }
 }

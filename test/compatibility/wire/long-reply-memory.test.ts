@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs'
 import t from 'tap'
-import { RespClient } from '../../support/resp-client.js'
+import { encodeCommand, RespClient } from '../../support/resp-client.js'
 import { SlowReader } from '../../support/slow-reader.js'
 import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
@@ -18,8 +18,9 @@ t.test('replies of eight times the page cache take a window of memory, not thems
     Number(/RssAnon:\s+(\d+)/.exec(readFileSync(`/proc/${server.pid}/status`, 'latin1'))![1]) / 1024
   const client = await RespClient.connect(server.port)
   t.teardown(() => client.close())
+  const adds = Buffer.concat(Array<Buffer>(100).fill(encodeCommand(['XADD', 's', '*', 'f', VALUE])))
   for (let i = 0; i < ENTRIES; i += 100) {
-    client.send(`XADD s * f ${VALUE}\r\n`.repeat(100))
+    client.send(adds)
     for (let j = 0; j < 100; j++) await client.reply()
   }
   await client.command('SAVE')

@@ -12,9 +12,10 @@ import { ColdAccess } from '../../../src/storage/cache/cold-access.js'
 import { Table } from '../../../src/storage/row.js'
 import { emptyKernelCache } from '../../support/cold-device.js'
 import { startInProcess } from '../../support/in-process.js'
+import { countCalls, fixGetter } from '../../support/light-spies.js'
 import { encodeCommand } from '../../support/resp-client.js'
 import type { RespClient } from '../../support/resp-client.js'
-import { seeded } from '../../support/seeded.js'
+import { seeded, sized } from '../../support/seeded.js'
 import '../../support/slow-setup.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unloadEverything } from '../../support/unload.js'
@@ -25,7 +26,8 @@ const times = (count: number, make: (i: number) => string): string[] => Array.fr
 const text = (i: number, bytes: number): string => `${i}`.padEnd(bytes, String.fromCharCode(97 + (i % 26)))
 
 async function run(client: RespClient, commands: readonly string[]): Promise<string> {
-  client.send(Buffer.concat(commands.map(command => encodeCommand(splitInline(command)!))))
+  const wordsOf = (command: string) => (command.includes('"') ? splitInline(command)! : command.split(' '))
+  client.send(Buffer.concat(commands.map(command => encodeCommand(wordsOf(command)))))
   let replies = ''
   for (let i = 0; i < commands.length; i++) replies += (await client.reply()).toString('latin1')
   return replies
@@ -57,12 +59,9 @@ async function fillCold(commands: readonly string[]): Promise<void> {
 
 /** The waits of commands from now on, and how many of them began with an exception. */
 function countWaits(t: Test): () => { waits: number; thrown: number } {
-  const missed = t.capture(ColdReads.prototype, 'missed', ColdReads.prototype.missed)
-  const suspended = t.capture(ColdAccess.prototype, 'suspend', ColdAccess.prototype.suspend)
-  return () => {
-    const waits = missed().length
-    return { waits, thrown: waits - suspended().length }
-  }
+  const missed = countCalls(t, ColdReads.prototype, 'missed')
+  const suspended = countCalls(t, ColdAccess.prototype, 'suspend')
+  return () => ({ waits: missed.count, thrown: missed.count - suspended.count })
 }
 
 const LOG = times(3200, i => `XADD log ${i + 1}-0 f ${text(i, 2000)}`)
@@ -126,7 +125,7 @@ await t.test('cold ranges are right however the IDs are spread, with deletions, 
   ])
   const bound = () => random.pick(['-', '+', `(${random.pick(ids)}`, random.pick(ids), random.pick(ids).split('-')[0]])
   const count = () => random.pick([1, 2, 10, 40, 300, 5000])
-  for (let round = 0; round < 8; round++) {
+  for (let round = 0; round < sized(4, 8); round++) {
     await differing([`CONFIG SET appendfsync ${round % 4 === 3 ? 'always' : 'no'}`])
     const commands = times(40, i =>
       random.pick([
@@ -149,13 +148,13 @@ await t.test('cold ranges are right however the IDs are spread, with deletions, 
 await t.test('a packed record is requested before its command runs, and stays from its second use on', async t => {
   await fillCold(times(300, i => `XADD inbox${i} 1-0 f ${text(i, 5000)}`))
   await run(client, ['XLEN inbox0'])
-  const performed = t.capture(CommandEntry.prototype, 'perform', CommandEntry.prototype.perform)
+  const performed = countCalls(t, CommandEntry.prototype, 'perform')
   const reads = times(299, i => `XRANGE inbox${i + 1} - +`)
-  t.intercept(OpenKeys.prototype, 'hasManyPacked', { get: () => true })
+  fixGetter(t, OpenKeys.prototype, 'hasManyPacked', true)
   const bytesKept = () => (server.keyspace.releaseCursors(), packed!.arena.usedBytes)
   t.same(await differing(reads), [])
   // Each server runs each command once, except that a block whose code was not guessed takes a second read.
-  const reruns = performed().length - 2 * reads.length
+  const reruns = performed.count - 2 * reads.length
   t.ok(reruns < 10 && device.fetched.length >= reads.length, `${reruns} reruns`)
   t.ok(bytesKept() < 30_000, 'a few records may be taken for repeated ones')
   t.same(await differing(reads), [])

@@ -6,8 +6,10 @@ import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { startReference } from '../differential/reference.js'
 import { commonWording } from '../differential/wording.js'
+import { startInProcess } from '../../support/in-process.js'
 import { RespClient } from '../../support/resp-client.js'
 import { startServer } from '../../support/start-server.js'
+import { tempDir } from '../../support/temp-dir.js'
 import { within } from '../../support/within.js'
 import { needsRedis } from './wire-pair.js'
 
@@ -43,6 +45,18 @@ function asOnArm64(word: string | number): string | number {
   return word.replace(/(?<=[(=])-0(?=[)}])/g, '0').replace(/(?<=bit\.\w+\(-?\d+)\.\d+/g, '')
 }
 
+async function repliesTo(client: RespClient, commands: readonly Command[]): Promise<string[]> {
+  const replies: Promise<string>[] = []
+  for (const command of commands) {
+    // Redis refuses SCRIPT DEBUG in a pipeline.
+    const isAlone = command[0] === 'SCRIPT' && command[1] === 'DEBUG'
+    if (isAlone) await replies.at(-1)
+    replies.push(client.text(...command))
+    if (isAlone) await replies.at(-1)
+  }
+  return Promise.all(replies)
+}
+
 t.test('scripts answer as redis-server', needsRedis, async t => {
   const redis = await startReference()
   t.teardown(() => redis.stop())
@@ -56,10 +70,15 @@ t.test('scripts answer as redis-server', needsRedis, async t => {
       await ours.text(...setup)
     }
     const isArm64 = /^os:.* arm64/m.test(await ours.text('INFO', 'server'))
-    for (const command of corpus()) {
-      const wanted = await theirs.text(...(isArm64 ? command.map(asOnArm64) : command))
-      t.equal(await ours.text(...command), wanted, `RESP${protocol} ${command.join(' ').slice(0, 200)}`)
-    }
+    const commands = corpus()
+    const [wanted, found] = await Promise.all([
+      repliesTo(theirs, isArm64 ? commands.map(command => command.map(asOnArm64)) : commands),
+      repliesTo(ours, commands),
+    ])
+    const differences = commands.flatMap((command, i) =>
+      found[i] === wanted[i] ? [] : { command: command.join(' ').slice(0, 200), found: found[i], wanted: wanted[i] },
+    )
+    t.same(differences, [], `RESP${protocol}`)
     theirs.close()
     ours.close()
   }
@@ -97,8 +116,7 @@ const RESTRICTED = [
 t.test('MONITOR shows the calls of scripts, and rules for users hold inside them', needsRedis, async t => {
   const redis = await startReference()
   t.teardown(() => redis.stop())
-  const server = await startServer()
-  t.teardown(() => server.stop())
+  const server = await startInProcess(t, tempDir(t))
   const play = async (port: number): Promise<string[]> => {
     const [monitor, client] = [await RespClient.connect(port), await RespClient.connect(port)]
     await monitor.text('MONITOR')

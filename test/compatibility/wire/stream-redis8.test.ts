@@ -50,7 +50,7 @@ async function refusal(line: string): Promise<string> {
 /** Entries `1-0` … of the stream `s`, all pending with `ann`, the group `g`. */
 async function pending(count: number): Promise<void> {
   await run('FLUSHALL')
-  for (let i = 1; i <= count; i++) await run(`XADD s ${i}-0 f v${i}`)
+  await redis.eval(`for i = 1, ${count} do redis.call('XADD', 's', i, 'f', 'v' .. i) end`, 0)
   await run('XGROUP CREATE s g 0 MKSTREAM')
   if (count > 0) await run('XREADGROUP GROUP g ann STREAMS s >')
 }

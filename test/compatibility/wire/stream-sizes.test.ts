@@ -1,14 +1,15 @@
 // Streams at sizes that nobody expects, on a server that has little memory and is killed in between: very many groups
 // and consumers, a name of every byte, entries larger than a page, the last possible IDs. STREAM_SIZE groups and
-// consumers (1,500: more than XINFO tells at once; npm run test:long: 100,000), ten pending entries in each group.
+// consumers (1,100: more than XINFO tells at once; npm run test:long: 100,000), ten pending entries in each group.
 
 import { rmSync } from 'node:fs'
 import { Redis } from 'ioredis'
 import t from 'tap'
+import { sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { MEASURES_MEMORY, startServer } from '../../support/start-server.js'
 
-const SIZE = Number(process.env.STREAM_SIZE ?? 1_500)
+const SIZE = Number(process.env.STREAM_SIZE ?? sized(1_100, 1_500))
 const SMALL = Array.from({ length: 10 }, (_, i) => `2-${i}`)
 /** A server that works, and what stays in memory of a group and of a consumer with their trees. */
 const MEMORY_MAX = 200 * 2 ** 20 + SIZE * 10_000

@@ -175,11 +175,10 @@ t.test(
     t.teardown(() => redis.stop())
     const server = await startServer()
     t.teardown(() => server.stop())
-    const wanted = await run(redis.port)
-    const found = await run(server.port)
+    const [wanted, found] = await Promise.all([run(redis.port), run(server.port)])
     t.equal(found.length, wanted.length)
     t.ok(wanted.join('').includes('tracking-redir-broken'), 'the steps reach the last message')
-    for (let i = 0; i < wanted.length; i++) t.equal(commonWording(found[i]), commonWording(wanted[i]))
+    t.same(found.map(commonWording), wanted.map(commonWording))
   },
 )
 

@@ -1,13 +1,15 @@
 // WATCH across expiry and databases: what counts as a change is what redis-server counts.
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { SLOW } from '../../support/slow.js'
+import { until } from '../../support/until.js'
 import { startPair } from '../matrix/sides.js'
 import { needsRedis, words } from './wire-pair.js'
 
 const EXEC = ['MULTI', 'PING', 'EXEC']
 
-/** Each after FLUSHALL, from database 0; 'sleep' lets what expires in 1 ms do so, 'long sleep' what expires in 300. */
+/** Each after FLUSHALL, from database 0; 'sleep' lets what expires in 1 ms do so. */
 const CASES: readonly (readonly string[])[] = [
   ['SET x foo PX 1', 'sleep', 'SELECT 1', 'WATCH x', 'SWAPDB 0 1', ...EXEC, 'GET x', ...EXEC],
   ['SELECT 1', 'SET x foo PX 1', 'SELECT 0', 'SET x bar PX 1', 'sleep', 'SELECT 1', 'WATCH x', 'SWAPDB 0 1', ...EXEC],
@@ -18,7 +20,6 @@ const CASES: readonly (readonly string[])[] = [
   ['SET x foo PX 1', 'sleep', 'WATCH x', 'SET x new', ...EXEC],
   ['SET x foo PX 1', 'sleep', 'WATCH x', 'DEL x', ...EXEC],
   ['SET x foo PX 1', 'sleep', 'WATCH x', 'FLUSHALL', ...EXEC],
-  ['SET x foo PX 3000', 'WATCH x', 'long sleep', ...EXEC],
   ['SET x foo', 'WATCH x', 'PEXPIRE x 1', 'sleep', ...EXEC],
   ['WATCH x', 'SET x foo PX 1', 'sleep', ...EXEC],
   ['SELECT 1', 'SET x foo PX 1', 'SELECT 0', 'sleep', 'WATCH x', 'SWAPDB 0 1', 'GET x', 'SWAPDB 0 1', ...EXEC],
@@ -30,11 +31,24 @@ t.test('EXEC fails after the same changes as in redis-server', needsRedis, async
   for (const lines of CASES) {
     const { reference, ours } = await pair.connect(t)
     for (const line of ['FLUSHALL', ...lines]) {
-      const ms = line === 'sleep' ? 5 : line === 'long sleep' ? 3050 : 0
-      if (ms > 0) await new Promise(resolve => setTimeout(resolve, ms))
+      if (line === 'sleep') await sleep(5)
       else t.equal(await ours.text(...words(line)), await reference.text(...words(line)), line)
     }
   }
+})
+
+t.test('EXEC fails once a watched key is due, as in redis-server', needsRedis, async t => {
+  const pair = await startPair(t)
+  await pair.bothSay('DEBUG', 'SET-ACTIVE-EXPIRE', '0')
+  const { reference, ours } = await pair.connect(t)
+  for (const client of [reference, ours]) {
+    await until('the key is watched in time', async () => {
+      const replies = await client.lines(['UNWATCH', 'SET x foo PX 50', 'WATCH x', 'EXISTS x'])
+      return replies.at(-1) === ':1\r\n'
+    })
+  }
+  await sleep(60)
+  t.same(await ours.lines(EXEC), await reference.lines(EXEC))
 })
 
 const SETUP = [
@@ -76,10 +90,9 @@ t.test('EXEC fails after each command as in redis-server', { ...SLOW, ...needsRe
   for (const [key, commands] of Object.entries(CHANGES)) {
     for (const command of commands.split('|').map(line => line.trim())) {
       const { reference, ours } = await pair.connect(t)
-      for (const line of [...SETUP, `WATCH ${key}`, command, ...EXEC]) {
-        const [expected, found] = await Promise.all([reference.text(...words(line)), ours.text(...words(line))])
-        if (line === 'EXEC') t.equal(found, expected, `${command} with ${key} watched`)
-      }
+      const lines = [...SETUP, `WATCH ${key}`, command, ...EXEC]
+      const [expected, found] = await Promise.all([reference.lines(lines), ours.lines(lines)])
+      t.equal(found.at(-1), expected.at(-1), `${command} with ${key} watched`)
       reference.close()
       ours.close()
     }

@@ -12,6 +12,7 @@ import { CommandScheduler } from '../../../src/exec/scheduler/command-scheduler.
 import { OpenKeys } from '../../../src/keyspace/open-keys.js'
 import { emptyKernelCache } from '../../support/cold-device.js'
 import { startInProcess } from '../../support/in-process.js'
+import { countCalls, fixGetter } from '../../support/light-spies.js'
 import '../../support/own-process.js'
 import { encodeCommand } from '../../support/resp-client.js'
 import type { RespClient } from '../../support/resp-client.js'
@@ -37,7 +38,8 @@ const INBOXES = times(50, i => `inbox${i}`)
 const READ = 'XREADGROUP GROUP g'
 
 async function run(client: RespClient, commands: readonly string[]): Promise<string> {
-  client.send(Buffer.concat(commands.map(command => encodeCommand(splitInline(command)!))))
+  const wordsOf = (command: string) => (command.includes('"') ? splitInline(command)! : command.split(' '))
+  client.send(Buffer.concat(commands.map(command => encodeCommand(wordsOf(command)))))
   let replies = ''
   for (let i = 0; i < commands.length; i++) replies += (await client.reply()).toString('latin1')
   return replies
@@ -253,9 +255,7 @@ await t.test('a resumed pipeline lets others in when its turn is over, and keeps
   const commands = INBOXES.flatMap(key => [`XLEN ${key}`, 'INCR turn'])
   await run(client, ['DEL turn'])
   await makeCold()
-  const property = Object.getOwnPropertyDescriptor(CommandScheduler.prototype, 'isTurnOver')!
-  Object.defineProperty(CommandScheduler.prototype, 'isTurnOver', { ...property, get: () => true })
-  t.teardown(() => void Object.defineProperty(CommandScheduler.prototype, 'isTurnOver', property))
+  fixGetter(t, CommandScheduler.prototype, 'isTurnOver', true)
   device.duringFetch = async () => undefined
   const replies = run(client, commands)
   const turns = new Set<string>()
@@ -264,12 +264,12 @@ await t.test('a resumed pipeline lets others in when its turn is over, and keeps
   t.ok(turns.size > 5, `another client has seen ${turns.size} states`)
 
   await makeCold()
-  const postpone = t.capture(ColdReads.prototype, 'postpone', ColdReads.prototype.postpone)
+  const postpone = countCalls(t, ColdReads.prototype, 'postpone')
   await run(
     client,
     times(50, () => 'INCR turn'),
   )
-  t.equal(postpone.calls.length, 0, 'but not once its data are in memory')
+  t.equal(postpone.count, 0, 'but not once its data are in memory')
 })
 
 await t.test('records that were read once are evicted before those that were used again', async t => {
@@ -278,7 +278,7 @@ await t.test('records that were read once are evicted before those that were use
   await makeCold()
   device.duringFetch = async () => undefined
   // A record counts as used when it is opened, so each command has to open its own.
-  t.intercept(OpenKeys.prototype, 'hasManyPacked', { get: () => true })
+  fixGetter(t, OpenKeys.prototype, 'hasManyPacked', true)
   for (const read of [...reads, ...repeated]) await run(client, [read])
   const { keyspace } = server
   for (let i = repeated.length; i < reads.length; i++) keyspace.unloadPacked(1)
@@ -307,9 +307,9 @@ await t.test('the turns of many tenants are fetched together', async t => {
   while (!(await client.text('XCFGGET', 'tenants', 'GROUP', 'g')).includes('unindexed\r\n:0\r')) await sleep(10)
   await makeCold()
   device.duringFetch = async () => undefined
-  const missed = t.capture(ColdReads.prototype, 'missed', ColdReads.prototype.missed)
+  const missed = countCalls(t, ColdReads.prototype, 'missed')
   t.match(await run(client, [`${READ} a COUNT 60 STREAMS tenants >`]), /\*60\r/)
-  t.ok(missed.calls.length < 20, `${missed.calls.length} waits`)
+  t.ok(missed.count < 20, `${missed.count} waits`)
   t.ok(device.blocking.length < 10, `${device.blocking.length} blocking reads`)
 })
 
@@ -411,10 +411,10 @@ await t.test('what the kernel has cached is read without a retry, however long t
   await makeCold()
   device.holdsAll = true
   t.teardown(() => void (device.holdsAll = false))
-  const runs = t.capture(server.keyspace.rows.attempt, 'arm', server.keyspace.rows.attempt.arm)
+  const runs = countCalls(t, server.keyspace.rows.attempt, 'arm')
   const commands = INBOXES.flatMap(key => [`XADD ${key} 2-0 f v`, `${READ} a STREAMS ${key} >`, `XACK ${key} g 2-0`])
   await run(client, commands)
-  t.same([runs.calls.length, device.fetched.length], [commands.length, 0])
+  t.same([runs.count, device.fetched.length], [commands.length, 0])
 })
 
 const IDLE_READ = 'XREADGROUP GROUP idle w COUNT 300 BLOCK 0'
