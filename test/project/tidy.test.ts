@@ -24,6 +24,10 @@ const code = [
 ]
 const documents = ['README.md', 'CONTRIBUTING.md', 'CHANGELOG.md', ...filesIn('docs', ['.md'])]
 
+const imports = new Map<string, ReturnType<typeof importsOf>>()
+/** Several cases ask, and each answer takes a walk over the file's syntax tree. */
+const knownImportsOf = (path: string) => imports.getOrInsertComputed(path, importsOf)
+
 /** Lowest first. A layer imports only itself and those before it. */
 const LAYERS = `base config native runtime resp storage types keyspace rdb commands metrics memory exec scripting
   recovery integrity replication cluster archive net http server index.ts cli millrace.ts`.split(/\s+/)
@@ -49,25 +53,34 @@ function mayImport(path: string, file: string) {
   return (ONLY[from] ?? LAYERS.slice(0, LAYERS.indexOf(from) + 1)).includes(to)
 }
 
+/** The lines that match, as 'path:number'. */
+function linesOf(path: string, matches: (line: string) => boolean): string[] {
+  const lines = textOf(path).split('\n')
+  return lines.some(matches) ? lines.flatMap((line, i) => (matches(line) ? `${path}:${i + 1}` : [])) : []
+}
+
 t.test('no line is wider than the limit', async t => {
-  for (const path of code) {
-    const lines = textOf(path).split('\n')
-    const wide = lines.findIndex(line => line.length > COLUMNS_MAX)
-    t.equal(wide, -1, `${path}:${wide + 1} fits ${COLUMNS_MAX} columns`)
-  }
+  t.same(
+    code.flatMap(path => linesOf(path, line => line.length > COLUMNS_MAX)),
+    [],
+  )
 })
 
 t.test('no function is longer than the ceiling', async t => {
+  const mayHaveOne = (path: string): boolean => textOf(path).split('\n').length > FUNCTION_LINES_MAX
   t.same(
-    [...source, ...consoleSource].flatMap(path => longFunctions(path, FUNCTION_LINES_MAX)),
+    [...source, ...consoleSource].filter(mayHaveOne).flatMap(path => longFunctions(path, FUNCTION_LINES_MAX)),
     [],
   )
 })
 
 t.test('imports go down only', async t => {
-  for (const path of source) {
-    for (const file of importsOf(path).files) t.ok(mayImport(path, file), `${path} may import ${file}`)
-  }
+  t.same(
+    source.flatMap(path =>
+      knownImportsOf(path).files.flatMap(file => (mayImport(path, file) ? [] : `${path}: ${file}`)),
+    ),
+    [],
+  )
 })
 
 t.test('only the tools use the libraries, and the libraries need no package but ioredis and devalue', async t => {
@@ -76,7 +89,9 @@ t.test('only the tools use the libraries, and the libraries need no package but 
       ? /^(node:.*|ioredis|devalue)$/.test(name)
       : path.startsWith('src/cli/') || !/^millrace-client(?!\/shared\/)/.test(name)
   t.same(
-    source.flatMap(path => importsOf(path).packages.flatMap(name => (mayUse(path, name) ? [] : `${path}: ${name}`))),
+    source.flatMap(path =>
+      knownImportsOf(path).packages.flatMap(name => (mayUse(path, name) ? [] : `${path}: ${name}`)),
+    ),
     [],
   )
 })
@@ -86,7 +101,7 @@ const isQueueLayer = (path: string) => /^src\/(types|commands)\/queue\//.test(pa
 t.test('the stream core, the keyspace and the storage import no queue feature, not even as a type', async t => {
   const core = source.filter(path => /^src\/(types\/stream|commands\/stream|keyspace|storage)\//.test(path))
   const upward = core.flatMap(path =>
-    importsOf(path).files.flatMap(file => (isQueueLayer(file) ? `${path}: ${file}` : [])),
+    knownImportsOf(path).files.flatMap(file => (isQueueLayer(file) ? `${path}: ${file}` : [])),
   )
   t.same(upward, [])
   t.ok(core.length > 200 && source.filter(isQueueLayer).length > 100, 'both layers are where the test expects them')
@@ -102,31 +117,37 @@ const WITH_TYPE_CYCLES = /^(src\/(native|storage|keyspace|exec)|client\/src\/mai
 t.test('no cycle of type imports either, outside the directories that are known to have one', async t => {
   const files = source.filter(path => !WITH_TYPE_CYCLES.test(path))
   t.same(
-    cyclesIn(files, path => importsOf(path).files.filter(file => !WITH_TYPE_CYCLES.test(file))),
+    cyclesIn(files, path => knownImportsOf(path).files.filter(file => !WITH_TYPE_CYCLES.test(file))),
     [],
   )
 })
 
 t.test('every source file is imported by another or is an entry', async t => {
   const entries = new Set(['src/millrace.ts', 'src/cli/main.ts', 'src/index.ts'])
-  const imported = new Set(source.flatMap(path => importsOf(path).files))
+  const imported = new Set(source.flatMap(path => knownImportsOf(path).files))
   const byUrl = source.map(textOf).join('\n')
-  for (const path of source) {
+  const isUsed = (path: string): boolean => {
     const name = path.slice(path.lastIndexOf('/') + 1, -3)
-    t.ok(
+    return (
       entries.has(path) ||
-        /^client\/src\/(shared\/|\w+\/index\.ts)/.test(path) ||
-        imported.has(path) ||
-        byUrl.includes(`/${name}.js', import.meta.url`) ||
-        byUrl.includes(`./${name}.`) ||
-        tests.some(test => textOf(test).includes(`/${name}.js`) && importsOf(test).files.includes(path)),
-      `${path} is used`,
+      /^client\/src\/(shared\/|\w+\/index\.ts)/.test(path) ||
+      imported.has(path) ||
+      byUrl.includes(`/${name}.js', import.meta.url`) ||
+      byUrl.includes(`./${name}.`) ||
+      tests.some(test => textOf(test).includes(`/${name}.js`) && knownImportsOf(test).files.includes(path))
     )
   }
+  t.same(
+    source.filter(path => !isUsed(path)),
+    [],
+  )
 })
 
 t.test('every source file opens with its job', async t => {
-  for (const path of source) t.match(textOf(path), /^(#!.*\n)?(\/\/|\/\*)/, path)
+  t.same(
+    source.filter(path => !/^(#!.*\n)?(\/\/|\/\*)/.test(textOf(path))),
+    [],
+  )
 })
 
 const BANNED: readonly { pattern: RegExp; why: string; allowed: RegExp }[] = [
@@ -140,19 +161,23 @@ const BANNED: readonly { pattern: RegExp; why: string; allowed: RegExp }[] = [
 ]
 
 t.test('nothing banned stands in the sources', async t => {
-  for (const path of source) {
-    const lines = textOf(path).split('\n')
-    for (const { pattern, why, allowed } of BANNED) {
-      const at = allowed.test(path) ? -1 : lines.findIndex(line => pattern.test(line))
-      t.equal(at, -1, `${path}:${at + 1} ${why}`)
-    }
+  const texts = source.map(textOf)
+  for (const { pattern, why, allowed } of BANNED) {
+    const files = source.filter((path, i) => !allowed.test(path) && pattern.test(texts[i]))
+    t.same(
+      files.flatMap(path => linesOf(path, line => pattern.test(line))),
+      [],
+      why,
+    )
   }
 })
 
 t.test('no test is switched off', async t => {
-  for (const path of tests.filter(path => path.endsWith('.test.ts'))) {
-    t.notMatch(textOf(path), /\.(only|todo)\(|\b(skip|only|todo): *true/, path)
-  }
+  const switchedOff = /\.(only|todo)\(|\b(skip|only|todo): *true/
+  t.same(
+    tests.filter(path => path.endsWith('.test.ts') && switchedOff.test(textOf(path))),
+    [],
+  )
 })
 
 t.test('random tests follow the seed', async t => {

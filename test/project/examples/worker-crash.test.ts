@@ -1,4 +1,4 @@
-// The worker example, unchanged, while the server is killed during checkpoints. WORKER_JOBS jobs (10,000).
+// The worker example, unchanged, while the server is killed during checkpoints. WORKER_JOBS jobs (4,000).
 
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
@@ -7,12 +7,13 @@ import { promisify } from 'node:util'
 import t from 'tap'
 import { checkDirectory } from '../../../src/cli/admin/directory-check.js'
 import { RespClient } from '../../support/resp-client.js'
+import { sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { ROOT } from '../../support/sources.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 
-const JOBS = Number(process.env.WORKER_JOBS ?? 10_000)
+const JOBS = Number(process.env.WORKER_JOBS ?? sized(4000, 10_000))
 const KILLS = 3
 t.setTimeout(600_000)
 
