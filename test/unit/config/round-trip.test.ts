@@ -10,7 +10,7 @@ import { commandTable } from '../../../src/commands/all-commands.js'
 import { quoteWord } from '../../../src/config/config-file.js'
 import { Config } from '../../../src/config/config.js'
 import { requestOf } from '../../../src/resp/request.js'
-import { seeded } from '../../support/seeded.js'
+import { seeded, sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 
@@ -98,7 +98,7 @@ for (const command of ['CONFIG REWRITE', 'ACL SAVE']) {
 
 t.test('directives survive CONFIG REWRITE, also against an included file', SLOW, async t => {
   const file = fileWith(`timeout 3\ninclude ${fileWith('timeout 7\nsave 5 5\nrequirepass old\nprotected-mode no')}\n`)
-  for (let round = 0; round < 6 * SCALE; round++) {
+  for (let round = 0; round < sized(2, 6) * SCALE; round++) {
     const { config } = start(file)
     for (const [name] of config.match(['*'])) {
       for (const value of several(20, () => (random.chance(0.3) ? text() + text() : random.pick(VALUES)))) {

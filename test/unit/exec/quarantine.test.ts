@@ -9,12 +9,12 @@ import { Table } from '../../../src/storage/row.js'
 import { damage, flip } from '../../server/cli/admin/damage.js'
 import { runTool } from '../../server/cli/admin/tool-run.js'
 import { startInProcess } from '../../support/in-process.js'
-import { seeded } from '../../support/seeded.js'
+import { seeded, sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 
 t.setTimeout(600_000)
-const ROUNDS = Number(process.env.QUARANTINE_ROUNDS ?? 4)
+const ROUNDS = Number(process.env.QUARANTINE_ROUNDS ?? sized(2, 4))
 const REFUSED = /^-CORRUPT The key is quarantined/
 const FILE = 'set-aside-1.resp'
 

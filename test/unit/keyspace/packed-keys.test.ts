@@ -5,6 +5,7 @@ import { queryObjects } from 'node:v8'
 import t from 'tap'
 import { startNode, until } from '../../server/replication/harness.js'
 import type { Node } from '../../server/replication/harness.js'
+import { sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unloadEverything } from '../../support/unload.js'
@@ -132,10 +133,10 @@ t.test('the worker cycle, reads and inspection leave a stream packed', SLOW, asy
     `XTRIM s MINID ${Math.max(i - 10, 0)}`,
     'EXPIRE s 1000',
   ]
-  for (let i = 1; i <= 300; i++) {
+  for (let i = 1; i <= sized(100, 300); i++) {
     const errors = (await node.client.lines(cycle(i))).filter(reply => reply.startsWith('-'))
     if (errors.length > 0) return t.same(errors, [])
-    if (i % 100 === 0) await unloadEverything(node.server)
+    if (i % sized(33, 100) === 0) await unloadEverything(node.server)
   }
   await node.client.command('DUMP', 's')
   await node.say('COPY s copy', 'RENAME copy renamed', 'INFO all')

@@ -28,9 +28,8 @@ async function fresh(client: RespClient): Promise<Figures> {
 
 async function fill(client: RespClient, streams: number): Promise<void> {
   for (let i = 0; i < streams; i++) {
-    for (let n = 1; n <= 10; n++) await client.text('XADD', `s${i}`, `${n}-0`, 'field', 'x'.repeat(100))
-    await client.text('XGROUP', 'CREATE', `s${i}`, 'g', '0')
-    await client.text('XREADGROUP', 'GROUP', 'g', 'worker', 'COUNT', 4, 'STREAMS', `s${i}`, '>')
+    const adds = Array.from({ length: 10 }, (_, n) => `XADD s${i} ${n + 1}-0 field ${'x'.repeat(100)}`)
+    await client.lines([...adds, `XGROUP CREATE s${i} g 0`, `XREADGROUP GROUP g worker COUNT 4 STREAMS s${i} >`])
   }
   await client.text('SET', 'other', 'value')
 }
@@ -87,6 +86,7 @@ t.test('a walk over many keys goes on in slices, and others are served', async t
   await fill(client, 3)
   const asked = await figuresOf(client)
   if (asked.survey_running === 1) t.match(asked, { survey_age_ms: -1, streams: 0 }, 'nothing half is told')
-  while ((await figuresOf(client)).survey_age_ms < 0) t.equal(await client.text('PING'), '+PONG\r\n')
+  while ((await figuresOf(client)).survey_age_ms < 0)
+    t.equal(await sleep(5).then(() => client.text('PING')), '+PONG\r\n')
   t.match(await figuresOf(client), { streams: 3, payload_entries: 30, pending: 12 })
 })

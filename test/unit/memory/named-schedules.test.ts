@@ -3,10 +3,11 @@
 import t from 'tap'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { RespClient } from '../../support/resp-client.js'
+import { sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 
-const COUNT = Number(process.env.NAMED_SCHEDULES ?? 4000)
+const COUNT = Number(process.env.NAMED_SCHEDULES ?? sized(2000, 4000))
 const BUDGET_MIB = 512
 const BATCH = 1000
 t.setTimeout(120_000 + 5 * COUNT)

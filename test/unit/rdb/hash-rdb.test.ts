@@ -6,7 +6,7 @@ import { ListpackWriter } from '../../../src/rdb/listpack.js'
 import { PayloadError } from '../../../src/rdb/payload-error.js'
 import { RdbWriter } from '../../../src/rdb/rdb-writer.js'
 import { findRedisServer } from '../../support/redis-server.js'
-import { seeded } from '../../support/seeded.js'
+import { seeded, sized } from '../../support/seeded.js'
 import { edgeValue, startTwin } from '../types/stream/stream-fixture.js'
 import { bodyOf, damages, dumped, PACKING, payloadOf, restored, rowCountOf } from './rdb-fixture.js'
 
@@ -18,7 +18,7 @@ t.test('hashes go to redis-server and back', needsRedis, async t => {
   await twin.client.config('SET', 'hash-max-listpack-entries', PACKING.listpack.entriesMax)
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
-  for (let round = 0; round < 24; round++) {
+  for (let round = 0; round < sized(12, 24); round++) {
     const fields: (Buffer | string)[] = []
     const short = round % 2 === 0
     for (let i = random.pick([1, 3, 100, 128, 129, 1000]); i > 0; i--) {

@@ -9,7 +9,7 @@ import { SLOW } from '../../support/slow.js'
 import { committed, openJournal, until } from '../storage/wal/journal-fixture.js'
 import { startInProcess } from '../../support/in-process.js'
 import { RespClient } from '../../support/resp-client.js'
-import { seeded } from '../../support/seeded.js'
+import { seeded, sized } from '../../support/seeded.js'
 import { tempDir } from '../../support/temp-dir.js'
 
 t.setTimeout(300_000)
@@ -78,7 +78,7 @@ t.test('whatever happens to keys, databases and limits around them, all is as wi
   const mixed = (count: number, oneIn: number) =>
     Array.from({ length: count }, () => (random.below(oneIn) === 0 ? others[random.below(others.length)]() : usual()))
   const look = [0, 1].flatMap(db => [`SELECT ${db}`, ...KEYS.map(one => `XINFO STREAM ${one} FULL COUNT 0`)])
-  for (let round = 0; round < (process.env.LONG ? 8 : 2); round++) {
+  for (let round = 0; round < (process.env.LONG ? 8 : sized(1, 2)); round++) {
     const { twin, dir } = await crashed(t, [
       ...mixed(500, 30),
       'SAVE',

@@ -4,7 +4,7 @@ import { LargeArgument } from '../../../src/resp/large-argument.js'
 import { LargeRequest } from '../../../src/resp/large-request.js'
 import { LARGE_BYTES_MIN, parseOne, RequestParser } from '../../../src/resp/request-parser.js'
 import { Request, requestOf } from '../../../src/resp/request.js'
-import { seeded } from '../../support/seeded.js'
+import { seeded, sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 
 function largeOf(bytes: Buffer): LargeArgument {
@@ -44,7 +44,7 @@ t.test(
   async t => {
     const random = seeded()
     t.comment(`SEED=${random.seed}`)
-    for (let round = 0; round < 20; round++) {
+    for (let round = 0; round < sized(6, 20); round++) {
       const commands = Array.from({ length: 4 }, () =>
         Array.from({ length: random.between(1, 4) }, () =>
           random.chance(0.3) ? random.bytes(LARGE_BYTES_MIN + random.below(200_000)) : random.bytes(random.below(40)),

@@ -14,7 +14,7 @@ import { caughtUp, startNode, until, words } from '../../../server/replication/h
 import { startInProcess } from '../../../support/in-process.js'
 import type { InProcess } from '../../../support/in-process.js'
 import type { RespClient } from '../../../support/resp-client.js'
-import { SEED, Seeded } from '../../../support/seeded.js'
+import { SEED, Seeded, sized } from '../../../support/seeded.js'
 import { SLOW } from '../../../support/slow.js'
 import { tempDir } from '../../../support/temp-dir.js'
 import { unloadEverything } from '../../../support/unload.js'
@@ -152,7 +152,7 @@ for (const [form, values] of Object.entries({ packed: {}, paged: { packedMaxByte
       await side.heard(),
       isLast && (await side.client.text('DEBUG', 'DIGEST')),
     ]
-    for (let i = 1; i <= 200; i++) {
+    for (let i = 1; i <= sized(100, 200); i++) {
       const step = steps.next()
       const [found, wanted] = [await outcomeOn(ours, step, i % 50 === 0), await outcomeOn(oracle, step, i % 50 === 0)]
       if (!isDeepStrictEqual(found, wanted)) return void t.same(found, wanted, `step ${i}`)

@@ -11,11 +11,11 @@ import { consumersFirst } from '../../../compatibility/differential/pair.js'
 import { startInProcess } from '../../../support/in-process.js'
 import { findRedisServer, startRedisServer } from '../../../support/redis-server.js'
 import { encodeCommand, RespClient } from '../../../support/resp-client.js'
-import { seeded } from '../../../support/seeded.js'
+import { seeded, sized } from '../../../support/seeded.js'
 import { SLOW } from '../../../support/slow.js'
 import { tempDir } from '../../../support/temp-dir.js'
 
-const COMMANDS = 1500
+const COMMANDS = sized(750, 1500)
 
 /** What a client in SYNC receives. */
 class Follower {

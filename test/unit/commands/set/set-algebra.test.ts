@@ -3,7 +3,7 @@ import { setCommands } from '../../../../src/commands/set/set-commands.js'
 import { stringCommands } from '../../../../src/commands/string/string-commands.js'
 import t from '../../../support/both-forms.js'
 import { FakeContext } from '../../../support/fake-context.js'
-import { seeded } from '../../../support/seeded.js'
+import { seeded, sized } from '../../../support/seeded.js'
 
 const context = () => new FakeContext([...setCommands, ...keyCommands, ...stringCommands])
 
@@ -55,7 +55,7 @@ t.test('SINTERCARD stops at its limit', async t => {
 t.test('results equal those of a model, for sets of all sizes', async t => {
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
-  for (let round = 0; round < 40; round++) {
+  for (let round = 0; round < sized(15, 40); round++) {
     const ctx = context()
     const model = ['a', 'b', 'c'].map(key => {
       const size = rng.pick([0, 3, 60, 600])

@@ -2,7 +2,7 @@ import t from 'tap'
 import { keyCommands } from '../../../../src/commands/keys/key-commands.js'
 import { streamCommands } from '../../../../src/commands/stream/commands.js'
 import { ExecHarness } from '../../../support/exec-harness.js'
-import { seeded } from '../../../support/seeded.js'
+import { seeded, sized } from '../../../support/seeded.js'
 import { SLOW } from '../../../support/slow.js'
 
 const turn = (): Promise<void> => new Promise(resolve => setImmediate(resolve))
@@ -52,7 +52,7 @@ t.test(
       return [...[writer, ...readers].map(client => client.received()), `${keyspace.openKeys} pinned`]
     }
 
-    for (let round = 0; round < Number(process.env.WAKEUP_ROUNDS ?? 150); round++) {
+    for (let round = 0; round < Number(process.env.WAKEUP_ROUNDS ?? sized(75, 150)); round++) {
       const waits = Array.from({ length: 1 + rng.below(6) }, (_, i) => {
         const keys = [...new Set([rng.pick(KEYS), rng.pick(KEYS)])]
         const [read, id] = rng.chance(0.2) ? ['XREAD', ' $'] : [`XREADGROUP GROUP ${rng.pick(['g', 'h'])} c${i}`, ' >']

@@ -8,7 +8,7 @@ import { itemCodec, type ItemPage } from '../../../../src/storage/pages/item-pag
 import { PageNode } from '../../../../src/storage/btree/page-node.js'
 import { recordCodec, type RecordPage } from '../../../../src/storage/pages/record-page.js'
 import { StoreObject } from '../../../../src/storage/row.js'
-import { seeded } from '../../../support/seeded.js'
+import { seeded, sized } from '../../../support/seeded.js'
 import { probesOf, skewedLists } from '../../../support/skewed-ids.js'
 
 t.test('sums over blocks are right after any sequence of changes', async t => {
@@ -63,7 +63,7 @@ t.test('blocks and pages are found however their keys are spread', async t => {
   t.comment(`SEED=${random.seed}`)
   const codec = recordCodec({ kind: 1, payloadBytes: 0 })
   const tree = { id: 1, codec, owner: new StoreObject(1) }
-  for (let round = 0; round < 20; round++) {
+  for (let round = 0; round < sized(5, 20); round++) {
     for (const ids of skewedLists(random)) {
       const list = new BlockList<StreamId, RecordPage>()
       const body = new BlockBody(new DescriptorBlock<StreamId, RecordPage>(tree, 1, ids[0]))

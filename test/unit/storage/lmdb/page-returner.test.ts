@@ -11,7 +11,7 @@ import { PageSet } from '../../../../src/storage/lmdb/page-file.js'
 import { PageReturner } from '../../../../src/storage/lmdb/page-returner.js'
 import { idKey, Table } from '../../../../src/storage/row.js'
 import { changedPages, PAGE_BYTES, pagesOf, reachableBytes, removeSeals } from '../../../support/lmdb-layout.js'
-import { noise, seeded } from '../../../support/seeded.js'
+import { noise, seeded, sized } from '../../../support/seeded.js'
 import { SLOW } from '../../../support/slow.js'
 import { tempDir } from '../../../support/temp-dir.js'
 
@@ -108,7 +108,7 @@ t.test('steps between random commits change no page that a meta page or a reader
   const readers: { done(): void; pages: Map<number, Buffer> }[] = []
   const changed: number[] = []
   let returnedBytes = 0
-  for (let round = 0; round < 300; round++) {
+  for (let round = 0; round < sized(150, 300); round++) {
     const from = rng.below(200)
     if (rng.chance(0.6)) rig.commit([from, from + rng.below(30), rng.pick([0, 0, 300, 1500, 5000, 30_000])])
     const before = readFileSync(rig.path)

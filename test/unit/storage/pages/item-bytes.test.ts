@@ -14,7 +14,7 @@ import {
   valueLength,
   valueOffset,
 } from '../../../../src/storage/pages/item-bytes.js'
-import { seeded } from '../../../support/seeded.js'
+import { seeded, sized } from '../../../support/seeded.js'
 
 /** Short keys out of few letters, so that many share their start; now and then one above what loops compare. */
 function someKeys(random: ReturnType<typeof seeded>): Buffer[] {
@@ -27,7 +27,7 @@ function someKeys(random: ReturnType<typeof seeded>): Buffer[] {
 t.test('an item is read as it was written', async t => {
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
-  for (let i = 0; i < 500; i++) {
+  for (let i = 0; i < sized(150, 500); i++) {
     const key = random.bytes(random.chance(0.1) ? 200 : random.below(40))
     const value = random.bytes(random.chance(0.1) ? 20_000 : random.below(40))
     const content = random.chance(0.5) ? value : value.toString('latin1')

@@ -123,9 +123,10 @@ t.test('prefixes of separators follow their order', async t => {
   const keys = Array.from({ length: 300 }, () =>
     Buffer.concat([Buffer.alloc(random.below(5)), random.bytes(random.below(4))]),
   )
-  for (const a of keys) {
-    for (const b of keys) {
-      if ((codec.prefix!(a) - codec.prefix!(b)) * codec.compare(a, b) < 0) {
+  const prefixes = keys.map(key => codec.prefix!(key))
+  for (const [i, a] of keys.entries()) {
+    for (const [j, b] of keys.entries()) {
+      if ((prefixes[i] - prefixes[j]) * codec.compare(a, b) < 0) {
         t.fail(`${a.toString('hex')} and ${b.toString('hex')}`)
       }
     }

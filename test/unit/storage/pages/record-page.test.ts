@@ -2,7 +2,7 @@ import t from 'tap'
 import { CorruptionError } from '../../../../src/base/errors.js'
 import { compareIds, formatId, idOf, putId } from '../../../../src/base/stream-id.js'
 import { recordCodec, type RecordPage } from '../../../../src/storage/pages/record-page.js'
-import { seeded } from '../../../support/seeded.js'
+import { seeded, sized } from '../../../support/seeded.js'
 import { probesOf, skewedLists } from '../../../support/skewed-ids.js'
 import { SLOW } from '../../../support/slow.js'
 
@@ -210,7 +210,7 @@ t.test('a search finds its place however the IDs are spread', async t => {
   const mismatches: string[] = []
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
-  for (let round = 0; round < 20; round++) {
+  for (let round = 0; round < sized(5, 20); round++) {
     for (const ids of skewedLists(random)) {
       const page = recordCodec({ kind: 1, payloadBytes: random.pick([0, 20]) }).empty()
       for (const id of ids) page.insert(id)

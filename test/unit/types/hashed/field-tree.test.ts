@@ -4,7 +4,7 @@ import { MemoryRows } from '../../../support/memory-rows.js'
 import { StoreObject } from '../../../../src/storage/row.js'
 import { FieldTree } from '../../../../src/types/hashed/field-tree.js'
 import type { Fields } from '../../../../src/types/hashed/fields.js'
-import { seeded } from '../../../support/seeded.js'
+import { seeded, sized } from '../../../support/seeded.js'
 import { SLOW } from '../../../support/slow.js'
 
 function filled(rows: MemoryRows, count: number): FieldTree {
@@ -103,7 +103,7 @@ t.test('look-ups and changes in any order agree with a map, whatever was looked 
   const rows = new MemoryRows()
   const tree = FieldTree.create({ rows, object: new StoreObject(rows.newId()), markMetadataDirty: () => undefined })
   const model = new Map<string, string>()
-  for (let step = 0; step < 20_000; step++) {
+  for (let step = 0; step < sized(8000, 20_000); step++) {
     const field = `f${random.below(1500)}`
     const wish = random.below(5)
     if (wish === 0) t.equal(tree.delete(field), model.delete(field))

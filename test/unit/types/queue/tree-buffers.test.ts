@@ -8,7 +8,7 @@ import { BufferedMap } from '../../../../src/types/queue/scheduler/buffered-map.
 import { BufferedQueues } from '../../../../src/types/queue/scheduler/buffered-queues.js'
 import { UnreadRows } from '../../../../src/types/queue/scheduler/unread-rows.js'
 import { MemoryRows } from '../../../support/memory-rows.js'
-import { seeded } from '../../../support/seeded.js'
+import { seeded, sized } from '../../../support/seeded.js'
 import { strict as assert } from 'node:assert'
 
 /** About five items fill a page, so that pages often split and empty. */
@@ -44,7 +44,7 @@ for (const cacheBytes of [32 << 10, 64 << 20]) {
     const { rows, tree, checkpoint } = openTree(cacheBytes)
     const queues = new BufferedQueues(tree, { loadedAtOnce: 8, appendedMax: 4, itemsMax: 24 })
     const model = Array.from('abcdef', name => ({ name, keys: [] as string[] }))
-    for (let step = 0; step < 30_000; step++) {
+    for (let step = 0; step < sized(6000, 30_000); step++) {
       const { name, keys } = rng.pick(model)
       const key = String(rng.between(100, 160))
       if (rng.chance(step % 2000 < 1000 ? 0.7 : 0.3)) {
@@ -78,7 +78,7 @@ for (const cacheBytes of [32 << 10, 64 << 20]) {
       const model: number[] = []
       const routeOf = (n: number) => (model.includes(n) ? `${n}`.padEnd(routeBytes) : undefined)
       const rankOf = (n: number) => model.filter(other => other < n).length
-      for (let step = 0; step < 20_000; step++) {
+      for (let step = 0; step < sized(6000, 20_000); step++) {
         const [n, asked] = [rng.between(0, 600), rng.between(0, 600)]
         if (model.length === 0 || rng.chance(step % 1200 < 800 ? 0.9 : 0.02)) {
           if (!model.includes(n)) model.splice(rankOf(n), 0, n)
@@ -109,7 +109,7 @@ for (const cacheBytes of [32 << 10, 64 << 20]) {
     const { rows, tree, checkpoint } = openTree(cacheBytes)
     const map = new BufferedMap<string>(tree, { encode: text => text, decode: String, memoryBytes: () => 0 })
     const model = new Map<string, string>()
-    for (let step = 0; step < 20_000; step++) {
+    for (let step = 0; step < sized(6000, 20_000); step++) {
       const key = String(rng.between(100, 300))
       assert.equal(map.get(key), model.get(key))
       if (rng.chance(step % 2000 < 1000 ? 0.8 : 0.1)) for (const one of [map, model]) one.set(key, valueOf(`${step}`))

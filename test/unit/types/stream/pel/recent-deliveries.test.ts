@@ -3,7 +3,7 @@ import { formatId, ID_MAX, ID_MIN, idOf } from '../../../../../src/base/stream-i
 import { StreamIdList } from '../../../../../src/base/stream-id-list.js'
 import { Stream } from '../../../../../src/types/stream/stream.js'
 import { MemoryRows } from '../../../../support/memory-rows.js'
-import { Seeded } from '../../../../support/seeded.js'
+import { Seeded, sized } from '../../../../support/seeded.js'
 import { append, reopened } from '../stream-fixture.js'
 import { deliver as deliverNext } from '../../../../support/deliver.js'
 
@@ -63,7 +63,7 @@ t.test('all groups together keep a bounded number of recent deliveries', async t
 })
 
 t.test('the PEL agrees with a model, wherever its records are', async t => {
-  for (let seed = 1; seed <= 5; seed++) {
+  for (let seed = 1; seed <= sized(3, 5); seed++) {
     const [rows, random, model] = [new MemoryRows(), new Seeded(seed), new Map()]
     let stream = streamOf(rows, 6000)
     let last = 0
