@@ -18,8 +18,8 @@ import type { Shape } from './shapes.js'
 
 const STEP_ENTRIES = 250
 const KIB = 1024
-/** A short run sends every third request, and other ones for the next shape and for cold data. */
-const STRIDE = sized(3, 1)
+/** A short run sends every nth request, and other ones for the next shape and for cold data. */
+const STRIDES = sized({ local: 7, whole: 3 }, { local: 1, whole: 1 })
 
 /** Work that may grow although the request is short: the request, the shapes, and why. */
 const GROWING: readonly [RegExp, RegExp, string][] = [
@@ -83,7 +83,8 @@ async function sweep(t: Test, meter: Meter, shape: Shape, size: number, isCold: 
   const results: Result[] = []
   const digest = await client.text('DEBUG', 'DIGEST-VALUE', 's')
   const offset = SHAPES.indexOf(shape) + Number(isCold)
-  for (const { line, isWhole } of requestsFor(shape.length(size)).filter((_, i) => (i + offset) % STRIDE === 0)) {
+  for (const [i, { line, isWhole }] of requestsFor(shape.length(size)).entries()) {
+    if ((i + offset) % (isWhole ? STRIDES.whole : STRIDES.local) !== 0) continue
     if (isCold) await makeCold(server)
     const answer = client.text.bind(client, ...line.split(' '))
     const { reply, work } = await meter.measure(async () => {

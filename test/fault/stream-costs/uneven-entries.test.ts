@@ -7,12 +7,18 @@ import t from 'tap'
 import { dataLimit } from '../../support/data-limit.js'
 import { startInProcess } from '../../support/in-process.js'
 import { RespClient } from '../../support/resp-client.js'
+import { sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 
 const DATA_LIMIT = dataLimit(512 << 20)
-const [LARGE, LARGE_BYTES, SMALL] = [600, 1 << 20, 500_000]
+const LARGE_BYTES = 1 << 20
+/**
+ * A reply that is built needs the large entries twice, in their pages and in its buffers, which the limit does not
+ * allow. By the mean entry, their number would make a short reply.
+ */
+const [LARGE, SMALL] = sized([240, 80_000], [600, 500_000])
 const ALL = `COUNT ${LARGE}`
 
 /** Sends the lines, and gives the size and the beginning of their replies without keeping the rest. */
@@ -49,7 +55,7 @@ t.test('reads are sized by the entries that they take', { ...SLOW, timeout: 600_
   t.teardown(() => server.kill9())
   const client = await RespClient.connect(server.port)
   t.teardown(() => client.close())
-  const large = 'v'.repeat(LARGE_BYTES)
+  const large = Buffer.alloc(LARGE_BYTES, 'v')
   for (let i = 1; i <= LARGE; i++) await client.text('XADD', 's', `${i}-0`, 'f', large)
   const addSmall = "for i = 1, 10000 do redis.call('XADD', 's', '*', 'f', 'v') end"
   for (let i = 0; i < SMALL; i += 10_000) await client.text('EVAL', addSmall, 0)
@@ -59,8 +65,11 @@ t.test('reads are sized by the entries that they take', { ...SLOW, timeout: 600_
   const unread = `XREADGROUP GROUP other ann ${ALL} STREAMS s >`
   const history = `XREADGROUP GROUP g ann ${ALL} STREAMS s 0`
   const listing = `XINFO STREAM s FULL ${ALL}`
+  const streamed = async () => Number(/long_replies_started:(\d+)/.exec(await client.text('INFO', 'all'))![1])
   for (const line of [...ranges, listing, `XREADGROUP GROUP g ann ${ALL} STREAMS s >`, history]) {
+    const before = await streamed()
     t.ok((await drain(server.port, line)).bytes > LARGE * LARGE_BYTES, `${line} sends all`)
+    t.ok((await streamed()) > before, `${line} is streamed`)
   }
 
   const manyKeys = `XREAD COUNT 1 MAXCOUNT ${LARGE} STREAMS ${'s '.repeat(LARGE)}${'0 '.repeat(LARGE)}`
