@@ -17,12 +17,15 @@ import { DATA_FILE } from '../../src/storage/lmdb/store-files.js'
 import { TABLE_COUNT } from '../../src/storage/row.js'
 import { runTool } from '../server/cli/admin/tool-run.js'
 import { RespClient } from '../support/resp-client.js'
+import { sized } from '../support/seeded.js'
 import { SLOW } from '../support/slow.js'
 import { FILE_SYSTEM, smallDisk, UNUSABLE_BYTES } from '../support/small-disk.js'
+import type { SmallDisk } from '../support/small-disk.js'
 import { startServer } from '../support/start-server.js'
 import type { StartOptions } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 import { until } from '../support/until.js'
+import { startOnDisk } from './disk-server.js'
 
 t.setTimeout(300_000)
 const MIB = 1 << 20
@@ -35,6 +38,14 @@ async function serve(t: Test, options: StartOptions) {
   const server = await startServer(options)
   const client = await RespClient.connect(server.port)
   t.teardown(() => (client.close(), server.kill9()))
+  return { server, client }
+}
+
+/** For the cases that test no process. */
+async function serveOn(t: Test, disk: SmallDisk, values?: { diskReserveBytes: number }) {
+  const server = await startOnDisk(t, disk, values)
+  const client = await RespClient.connect(server.port)
+  t.teardown(() => client.close())
   return { server, client }
 }
 
@@ -90,11 +101,7 @@ t.test('a disk that the server fills is emptied and filled again', SLOW, async t
 t.test('scheduled entries larger than the reserve fill a disk, and are all delivered', SLOW, async t => {
   const disk = await smallDisk(t, 16)
   if (disk === undefined) return
-  const { client } = await serve(t, {
-    dir: disk.inside,
-    through: disk.through,
-    args: ['--disk-reserve-bytes', '512kb'],
-  })
+  const { client } = await serveOn(t, disk, { diskReserveBytes: 512 << 10 })
   await client.text('XGROUP', 'CREATE', 's', 'g', 0, 'MKSTREAM')
   await client.text('XADD', 's', '*', 'holds', 'the others back')
   await client.text('XCFGSET', 's', 'MAXLEN', 0, 'MAXBACKLOG', 1)
@@ -116,10 +123,10 @@ t.test('scheduled entries larger than the reserve fill a disk, and are all deliv
 })
 
 t.test('entries with scattered delays fill a disk, and are all delivered', SLOW, async t => {
-  const disk = await smallDisk(t, 16)
+  const mib = sized(8, 16)
+  const disk = await smallDisk(t, mib)
   if (disk === undefined) return
-  const args = ['--disk-reserve-bytes', String((512 << 10) + UNUSABLE_BYTES)]
-  const { client, server } = await serve(t, { dir: disk.inside, through: disk.through, args })
+  const { client, server } = await serveOn(t, disk, { diskReserveBytes: (mib * MIB) / 32 + UNUSABLE_BYTES })
   await client.text('XGROUP', 'CREATE', 's', 'g', 0, 'MKSTREAM')
   await client.text('XADD', 's', '*', 'holds', 'the others back')
   await client.text('XCFGSET', 's', 'MAXLEN', 0, 'MAXBACKLOG', 1)
@@ -131,7 +138,7 @@ t.test('entries with scattered delays fill a disk, and are all delivered', SLOW,
     added = replies.filter(reply => reply.startsWith('$')).length
     await client.text('SAVE')
   }
-  t.ok(left > 10_000, `${left} entries fit`)
+  t.ok(left > mib * 625, `${left} entries fit`)
   await client.text('XCFGSET', 's', 'MAXBACKLOG', 1_000_000)
   while (left > 0) {
     const read = await client.text('XREADGROUP', 'GROUP', 'g', 'a', 'COUNT', 100, 'BLOCK', 0, 'STREAMS', 's', '>')
@@ -179,7 +186,7 @@ for (const [what, journalBytes, rows] of [
 t.test('more dead letters than the disk has room to copy are written and redriven in parts', SLOW, async t => {
   const disk = await smallDisk(t, 16)
   if (disk === undefined) return
-  const { client } = await serve(t, { dir: disk.inside, through: disk.through })
+  const { client } = await serveOn(t, disk)
   const ids = Array.from({ length: 100 }, (_, i) => `${i + 1}-0`)
   await client.text('XGROUP', 'CREATE', 's', 'g', 0, 'MKSTREAM')
   await client.text('XCFGSET', 's', 'GROUP', 'g', 'DEADLETTER', 'dead')

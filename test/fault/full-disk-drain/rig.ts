@@ -1,18 +1,17 @@
 // A server on a real disk of a few megabytes.
 
 import { createHash } from 'node:crypto'
-import { join } from 'node:path'
 import { Redis } from 'ioredis'
 import type { Test } from 'tap'
 import { pairsOf } from '../../../client/src/common/replies.js'
 import { smallDisk } from '../../support/small-disk.js'
-import { startServer } from '../../support/start-server.js'
 import { until } from '../../support/until.js'
+import { startOnDisk } from '../disk-server.js'
 
 export const DISK_MIB = Number(process.env.DRAIN_DISK_MIB ?? 3)
 export const objectOf = (reply: unknown) => Object.fromEntries(pairsOf(reply as string[]))
 /** The scrub's snapshot can cost so small a disk a checkpoint, which is then retried. */
-const NO_SCRUB = ['--scrub-interval', '0']
+const NO_SCRUB = { scrubInterval: 0 }
 let texts = 0
 export const text = (bytes: number): string =>
   createHash('shake128', { outputLength: bytes }).update(String(texts++)).digest('base64').slice(0, bytes)
@@ -21,9 +20,9 @@ export async function fullDiskRig(t: Test, megabytes = DISK_MIB) {
   const disk = await smallDisk(t, megabytes)
   if (disk === undefined) return undefined
   const start = async () => {
-    const server = await startServer({ dir: join(disk.inside, 'data'), through: disk.through, args: NO_SCRUB })
+    const server = await startOnDisk(t, disk, NO_SCRUB)
     const client = new Redis(server.port, '127.0.0.1', { protocol: 2, retryStrategy: () => null })
-    t.teardown(() => (client.disconnect(), server.kill9()))
+    t.teardown(() => client.disconnect())
     return { server, client }
   }
   let node = await start()
@@ -51,7 +50,7 @@ export async function fullDiskRig(t: Test, megabytes = DISK_MIB) {
     async crash(): Promise<void> {
       hasNotFailed()
       node.client.disconnect()
-      await node.server.kill9()
+      await node.server.crash()
       node = await start()
     },
     async recoversBy(lines: string): Promise<void> {
