@@ -2,24 +2,31 @@
 // else pays.
 
 import { execFileSync } from 'node:child_process'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import type { Test } from 'tap'
 import { adding, entries, run } from '../support/long-stream.js'
+import { reservePort } from '../support/ports.js'
 import { encodeCommand, RespClient } from '../support/resp-client.js'
-import { noise } from '../support/seeded.js'
+import { noise, sized } from '../support/seeded.js'
 import { SlowReader } from '../support/slow-reader.js'
 import { SLOW } from '../support/slow.js'
 import { MEASURES_MEMORY, startServer } from '../support/start-server.js'
+import { tempDir } from '../support/temp-dir.js'
 import { until } from '../support/until.js'
 
 const MIB = 1 << 20
 const BUDGET = 256 * MIB
 const NOISE = noise(2 * MIB)
+const QUOTA_MIB = sized(50, 150)
+/** Entries of a reply that exceeds what is read at once, and the kernel's buffers: 4 MiB each. */
+const ARCHIVED = sized(3000, 8000)
+const FEED = `feed MAXLEN ${sized(650, 2000)} *`
 
-async function started(t: Test, flags = '') {
+async function started(t: Test, flags = '', port = 0) {
   const args = `--bind 127.0.0.1 --memory-budget ${BUDGET} --appendfsync no ${flags}`.trim().split(' ')
-  const server = await startServer({ args })
+  const server = await startServer({ args, port })
   const client = await RespClient.connect(server.port)
   t.teardown(() => (client.close(), server.stop()))
   const stat = async (name: string) => Number(new RegExp(`${name}:(\\d+)`).exec(await client.text('INFO', 'all'))![1])
@@ -34,8 +41,8 @@ async function started(t: Test, flags = '') {
     }
     return refusals
   }
-  const reader = async (line: string): Promise<SlowReader> => {
-    const slow = await SlowReader.over(t, server.port)
+  const reader = async (line: string, place: number | string = server.port): Promise<SlowReader> => {
+    const slow = await SlowReader.over(t, place)
     slow.send(...line.split(' '))
     return slow
   }
@@ -46,7 +53,7 @@ async function started(t: Test, flags = '') {
 t.test('stopped readers of changing data are closed at the bound', { ...SLOW, ...MEASURES_MEMORY }, async t => {
   const { server, client, stat, churn, reader } = await started(t)
   let peakBytes = 0
-  for (let i = 0; i < 30; i++) {
+  for (let i = 0; i < sized(9, 30); i++) {
     await client.text('SAVE')
     t.same(await churn('feed MAXLEN 1500 *', 15), [])
     await reader('XRANGE feed - +')
@@ -55,40 +62,41 @@ t.test('stopped readers of changing data are closed at the bound', { ...SLOW, ..
   }
   t.equal(await stat('reply_kept_bytes_max'), BUDGET / 4)
   await until('the replies are within their bound', async () => (await stat('reply_kept_bytes')) <= BUDGET / 4)
+  await until('their pages are released', async () => (await stat('long_replies_pinned_bytes')) <= BUDGET / 4)
   t.ok((await stat('slow_reader_disconnections')) > 0)
   t.match(server.output(), /Client id=\d+ addr=\S+ is closed, because it reads too slowly/)
   t.ok(peakBytes < 1.5 * BUDGET, `${peakBytes} bytes`)
 })
 
 t.test('a slow reader keeps its reply while other data churns under a quota', SLOW, async t => {
-  const { client, stat, churn, reader, diskMib } = await started(t, '--max-disk-bytes 150mb')
-  await run(client, [...adding('archive', 1, 8000), 'SAVE'])
+  const { client, stat, churn, reader, diskMib } = await started(t, `--max-disk-bytes ${QUOTA_MIB}mb`)
+  await run(client, [...adding('archive', 1, ARCHIVED), 'SAVE'])
   const slow = await reader('XRANGE archive - +')
   await until(async () => (await stat('long_replies_running')) === 1)
-  await run(client, adding('archive', 8001, 8100))
-  t.same(await churn('feed MAXLEN 2000 *', 300), [])
-  t.ok(diskMib() < 150, `${diskMib()} MiB`)
-  t.ok((await slow.read(entries(1, 8000).length)) === entries(1, 8000))
+  await run(client, adding('archive', ARCHIVED + 1, ARCHIVED + 100))
+  t.same(await churn(FEED, 2 * QUOTA_MIB), [])
+  t.ok(diskMib() < QUOTA_MIB, `${diskMib()} MiB`)
+  t.ok((await slow.read(entries(1, ARCHIVED).length)) === entries(1, ARCHIVED))
   t.equal(await stat('slow_reader_disconnections'), 0)
 })
 
-for (const change of ['XDEL archive 7000-1', 'XTRIM archive MAXLEN 10', 'FLUSHALL']) {
+for (const change of [`XDEL archive ${ARCHIVED - 200}-1`, 'XTRIM archive MAXLEN 10', 'FLUSHALL']) {
   t.test(`after ${change}, a view that costs too much ends, and its reply is never mixed`, SLOW, async t => {
-    const { client, stat, churn, reader, diskMib } = await started(t, '--max-disk-bytes 150mb')
-    await run(client, [...adding('archive', 1, 8000), 'SAVE'])
+    const { client, stat, churn, reader, diskMib } = await started(t, `--max-disk-bytes ${QUOTA_MIB}mb`)
+    await run(client, [...adding('archive', 1, ARCHIVED), 'SAVE'])
     const slow = await reader('XRANGE archive - +')
     await until(async () => (await stat('long_replies_running')) === 1)
-    await run(client, [change, ...adding('archive', 8001, 8100)])
-    t.same(await churn('feed MAXLEN 2000 *', 200), [])
-    t.ok(diskMib() < 150, `${diskMib()} MiB`)
+    await run(client, [change, ...adding('archive', ARCHIVED + 1, ARCHIVED + 100)])
+    t.same(await churn(FEED, (4 * QUOTA_MIB) / 3), [])
+    t.ok(diskMib() < QUOTA_MIB, `${diskMib()} MiB`)
     t.equal(await stat('slow_reader_disconnections'), 1)
-    t.ok(entries(1, 8000).startsWith(await slow.toEnd()))
+    t.ok(entries(1, ARCHIVED).startsWith(await slow.toEnd()))
   })
 }
 
 t.test('a slow reader gets a string that is larger than the bound, also just after it was written', SLOW, async t => {
   const { client, stat, reader } = await started(t)
-  const value = Buffer.concat(Array(48).fill(NOISE))
+  const value = Buffer.concat(Array(sized(38, 48)).fill(NOISE))
   await client.text('SET', 'large', value)
   const slow = await reader('GET large')
   await client.text('SAVE')
@@ -102,7 +110,8 @@ t.test('a slow reader gets a string that is larger than the bound, also just aft
 
 t.test('every command that returns a string sends a large one in parts', SLOW, async t => {
   const { client, stat, reader } = await started(t)
-  const value = Buffer.concat(Array(40).fill(NOISE))
+  // The three values that the commands replace or delete exceed the bound together.
+  const value = Buffer.concat(Array(sized(14, 40)).fill(NOISE))
   const bulk = `$${value.length}\r\n${value.latin1Slice()}\r\n`
   const replies = {
     'MGET small a none small b small': `*6\r\n$1\r\ns\r\n${bulk}$-1\r\n$1\r\ns\r\n${bulk}$1\r\ns\r\n`,
@@ -126,7 +135,7 @@ t.test('every command that returns a string sends a large one in parts', SLOW, a
   }
   t.equal(await client.text('MGET', 'b', 'c', 'd'), '*3\r\n$3\r\nnew\r\n$3\r\nnew\r\n$-1\r\n')
   t.match(await client.text('TTL', 'a'), /^:\d{3,4}\r/)
-  t.match(await client.text('MGET', ...Array(300).fill('a')), /^-OOM/)
+  t.match(await client.text('MGET', ...Array(1000).fill('a')), /^-OOM/)
   t.ok((await client.command('GETSET', 'a', value.subarray(1))).latin1Slice() === bulk, 'with a large new value')
   t.equal(await stat('slow_reader_disconnections'), 0)
 })
@@ -134,15 +143,16 @@ t.test('every command that returns a string sends a large one in parts', SLOW, a
 t.test('a pipeline waits while its replies are unread, and then finishes', SLOW, async t => {
   const { client, stat, reader } = await started(t)
   await run(client, adding('s', 1, 300))
+  const count = sized(40, 200)
   const slow = await reader('XRANGE s - +')
-  for (let i = 1; i < 200; i++) slow.send('XRANGE', 's', '-', '+')
+  for (let i = 1; i < count; i++) slow.send('XRANGE', 's', '-', '+')
   slow.send('SET', 'finished', '1')
   await until(async () => (await stat('reply_kept_bytes')) > 0)
   await sleep(300)
   t.equal(await client.text('EXISTS', 'finished'), ':0\r\n')
   t.ok((await stat('reply_kept_bytes')) < 8 * MIB)
   const wanted = entries(1, 300)
-  for (let i = 0; i < 200; i++) if ((await slow.read(wanted.length)) !== wanted) return void t.fail(`reply ${i}`)
+  for (let i = 0; i < count; i++) if ((await slow.read(wanted.length)) !== wanted) return void t.fail(`reply ${i}`)
   t.equal(await slow.read(5), '+OK\r\n')
 })
 
@@ -159,7 +169,7 @@ t.test('the commands behind replies that are never read run in the end', SLOW, a
 for (const first of ['PING', 'XRANGE s - +']) {
   t.test(`a client that writes more than the bound behind ${first} before it reads finishes`, SLOW, async t => {
     const { client, reader } = await started(t)
-    await run(client, adding('s', 1, 5000))
+    await run(client, adding('s', 1, ARCHIVED))
     const slow = await reader(first)
     const text = 'x'.repeat(10_000)
     const part = Buffer.concat(
@@ -168,7 +178,7 @@ for (const first of ['PING', 'XRANGE s - +']) {
         .flat(),
     )
     for (let i = 0; i < 80; i++) await new Promise(resolve => slow.socket.write(part, () => setTimeout(resolve, 30)))
-    const wanted = (first === 'PING' ? '+PONG\r\n' : entries(1, 5000)) + `+OK\r\n$10000\r\n${text}\r\n`.repeat(8000)
+    const wanted = (first === 'PING' ? '+PONG\r\n' : entries(1, ARCHIVED)) + `+OK\r\n$10000\r\n${text}\r\n`.repeat(8000)
     t.ok((await slow.read(wanted.length)) === wanted)
   })
 }
@@ -208,10 +218,16 @@ t.test('only a reader that takes nothing counts as stalled', SLOW, async t => {
 })
 
 t.test('a stepped read finishes beside more than a thousand slow replies', SLOW, async t => {
-  const { client, stat, reader } = await started(t, '--memory-budget 8gb --stream-step-entries 100')
+  // Over TCP, the kernel would take megabytes of each reply.
+  const path = join(tempDir(t), 'socket')
+  const flags = `--memory-budget 8gb --stream-step-entries 100 --unixsocket ${path}`
+  const { client, stat, reader } = await started(t, flags, await reservePort())
   await run(client, [...adding('s', 1, 3000), 'XGROUP CREATE s g 0', 'SAVE'])
-  for (let i = 0; i < 1050; i++) await reader('XRANGE s - +')
-  await until(async () => (await stat('long_replies_running')) === 1050)
+  // A Unix socket refuses connections beyond its backlog.
+  for (let running = 50; running <= 1050; running += 50) {
+    for (let i = 0; i < 50; i++) await reader('XRANGE s - +', path)
+    await until(async () => (await stat('long_replies_running')) === running)
+  }
   const reply = await client.text(...'XREADGROUP GROUP g c STREAMS s >'.split(' '))
   t.ok(reply === `*1\r\n*2\r\n$1\r\ns\r\n${entries(1, 3000)}`)
 })
