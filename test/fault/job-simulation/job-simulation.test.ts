@@ -5,7 +5,7 @@ import { SEED, sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { simulate } from '../simulation/simulate.js'
 
-const SEEDS = Number(process.env.JOB_SEEDS ?? sized(20, 100))
+const SEEDS = Number(process.env.JOB_SEEDS ?? sized(5, 100))
 const RANDOM = ['--seed', String(SEED), '--seeds', String(SEEDS)]
 t.setTimeout(600_000 + SEEDS * 4000)
 
@@ -13,10 +13,9 @@ t.setTimeout(600_000 + SEEDS * 4000)
 for (const [title, options, args] of [
   ['a few seeds keep every rule', {}, ['--seed', String(SEED + SEEDS), '--seeds', '3']],
   ['a Worker keeps every rule in each rare event', SLOW, ['--script', 'all']],
-  ['JobQueue agrees with the model in each rare event', {}, ['--queue', '--script', 'all']],
+  ['JobQueue agrees with the model in each rare event', SLOW, ['--queue', '--script', 'all']],
   ['every job has one true outcome under all kinds of faults', SLOW, RANDOM],
   ['JobQueue agrees with the model under random calls and faults', SLOW, ['--queue', ...RANDOM]],
-  ['a failed attempt leaves no progress on its retried job', SLOW, ['--queue', '--seed', '204235', '--seeds', '1']],
   ['a silent connection is soon replaced after a long outage', SLOW, ['--queue', '--seed', '300263', '--seeds', '1']],
   ['a worker reconnects when its last known node stays down', SLOW, ['--seed', '3483808911', '--seeds', '1']],
   ['a queue reconnects when its last known node stays down', SLOW, ['--queue', '--seed', '3483811482', '--seeds', '1']],

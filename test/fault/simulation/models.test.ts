@@ -2,11 +2,11 @@
 
 import t from 'tap'
 import type { Test } from 'tap'
-import { SEED } from '../../support/seeded.js'
+import { SEED, sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { simulate, simulateEvents } from './simulate.js'
 
-const CRASHES = Number(process.env.SIMULATION_CRASHES ?? 40)
+const CRASHES = Number(process.env.SIMULATION_CRASHES ?? sized(20, 40))
 t.setTimeout(600_000 + CRASHES * 1000)
 
 t.test(
@@ -35,11 +35,12 @@ t.test('delivery policies follow their model through crashes', SLOW, async t => 
 
 t.test('a prefix group follows its model through crashes', SLOW, async t => {
   const events = ['timed-out', 'redelivered', 'dead-lettered', 'renamed', 'redriven', 'deleted when idle']
-  checkModel(t, '--prefix', CRASHES, events)
+  // Fewer crashes miss an event, and further runs cost more than they save.
+  checkModel(t, '--prefix', Math.max(CRASHES, 40), events)
 })
 
 t.test('fair delivery keeps its shares, order and caps through crashes, and makes progress', SLOW, async t => {
   // Only some seeds lead to a dead letter.
-  const crashes = Math.max(Math.ceil(CRASHES / 2), 120)
+  const crashes = Math.max(Math.ceil(CRASHES / 2), sized(40, 120))
   checkModel(t, '--fair', crashes, ['contested turn', 'timed job under a cap', 'redelivered', 'dead-lettered'])
 })

@@ -3,7 +3,7 @@
 import t from 'tap'
 import { commandTable } from '../../../src/commands/all-commands.js'
 import { Flag } from '../../../src/commands/table/spec.js'
-import { SEED, Seeded } from '../../support/seeded.js'
+import { SEED, Seeded, sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { simulate, simulateEvents } from './simulate.js'
 import { Workload } from './workload.js'
@@ -54,7 +54,10 @@ t.test('the same holds with everything unloaded after every command', SLOW, asyn
 })
 
 t.test('the same holds with a bound at which most streams have chunks', SLOW, async t => {
-  simulateEvents(t, ['--prefix', '--bound', '1000'], CRASHES, ['chunks while idle', 'chunks while encoding'])
+  simulateEvents(t, ['--prefix', '--bound', '1000'], sized(CRASHES / 2, CRASHES), [
+    'chunks while idle',
+    'chunks while encoding',
+  ])
 })
 
 // Seeds are tried in turn, from the first that showed the fault. Both faults are in pages.
