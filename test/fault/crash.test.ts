@@ -1,16 +1,18 @@
 // kill -9 under pipelined load, again and again: what was acknowledged is there, nothing is there twice, groups and
-// pending entries agree with the model. CRASH_ROUNDS rounds per durability mode (3; npm run test:long sets 50).
+// pending entries agree with the model. CRASH_ROUNDS rounds per durability mode (2 or 3; npm run test:long sets 50).
 
-import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { RespClient } from '../support/resp-client.js'
-import { seeded } from '../support/seeded.js'
+import { seeded, sized } from '../support/seeded.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
+import { until } from '../support/until.js'
 import { Journey } from './journey.js'
 
-const ROUNDS = Number(process.env.CRASH_ROUNDS ?? 3)
-const CLIENTS = 6
+const ROUNDS = Number(process.env.CRASH_ROUNDS ?? sized(2, 3))
+const CLIENTS = sized(3, 6)
+/** Of all clients in one round. In two rounds, a journey gets to renew its group. */
+const OPERATIONS = sized<[min: number, max: number]>([1600, 2200], [3100, 20_000])
 
 for (const appendfsync of ['everysec', 'always']) {
   t.test(`kill -9 under load loses nothing acknowledged, appendfsync ${appendfsync}`, async t => {
@@ -31,8 +33,12 @@ for (const appendfsync of ['everysec', 'always']) {
       const acknowledged = (): number => journeys.reduce((sum, journey) => sum + journey.acknowledged, 0)
       const before = acknowledged()
       const travels = Promise.all(journeys.map((journey, i) => journey.travel(clients[i])))
-      await sleep(rng.between(200, 900))
-      while (acknowledged() === before) await sleep(5)
+      const passed = (count: number) => Promise.race([travels, until(() => acknowledged() >= before + count)])
+      const count = rng.between(...OPERATIONS)
+      // However short the round is, a checkpoint begins in it.
+      await passed(count * rng.fraction())
+      await checker.text('BGSAVE', 'SCHEDULE')
+      await passed(count)
       await server.kill9()
       await travels
       checker.close()

@@ -11,13 +11,13 @@ import { CorruptionError } from '../../src/base/errors.js'
 import { SEGMENT, segmentEnd } from '../../src/storage/wal/journal-segment.js'
 import { startInProcess } from '../support/in-process.js'
 import { RespClient } from '../support/resp-client.js'
-import { seeded } from '../support/seeded.js'
+import { seeded, sized } from '../support/seeded.js'
 import { SLOW } from '../support/slow.js'
 import { startServer } from '../support/start-server.js'
 import { segmentsIn } from '../unit/storage/wal/journal-fixture.js'
 import { tempDir } from '../support/temp-dir.js'
 
-const SAMPLES = Number(process.env.DAMAGE_SAMPLES ?? 40)
+const SAMPLES = Number(process.env.DAMAGE_SAMPLES ?? sized(5, 40))
 /** Transactions in the checkpoint, and behind it in the journal. */
 const SAVED = 3
 const JOURNALED = 6

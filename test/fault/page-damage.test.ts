@@ -16,7 +16,7 @@ import '../support/slow-setup.js'
 import { tempDir } from '../support/temp-dir.js'
 
 t.setTimeout(3_600_000)
-const TRIALS = Number(process.env.DAMAGE_SAMPLES ?? sized(1, 2)) * 10
+const TRIALS = Number(process.env.DAMAGE_SAMPLES ?? sized(0.5, 2)) * 10
 const SETTINGS = { packedMaxBytes: 256, scrubInterval: 0 }
 const range = (length: number) => Array.from({ length }, (_, i) => i)
 const READS = [

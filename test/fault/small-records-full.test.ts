@@ -7,8 +7,8 @@ import { RespClient } from '../support/resp-client.js'
 import { sized } from '../support/seeded.js'
 import { SLOW } from '../support/slow.js'
 import { smallDisk } from '../support/small-disk.js'
-import { startServer } from '../support/start-server.js'
 import { until } from '../support/until.js'
+import { startOnDisk } from './disk-server.js'
 
 const BATCH = 100
 /** A prime, so that multiples of it visit every index, far from each other. */
@@ -18,11 +18,10 @@ const indexes = (from: number, count = BATCH) => Array.from({ length: count }, (
 const errorsIn = (replies: string[]) => replies.filter(reply => reply.startsWith('-'))
 
 /** Sends the commands of 0, 1, 2 … until writes are refused for good; returns how many were sent. */
-async function filled(t: Test, commandsOf: (i: number) => string[], mib = 12) {
+async function filled(t: Test, commandsOf: (i: number) => string[], mib = 12, values = {}) {
   const disk = await smallDisk(t, mib)
   if (disk === undefined) return undefined
-  const server = await startServer({ dir: disk.inside, through: disk.through, args: ['--scrub-interval', '0'] })
-  t.teardown(() => server.kill9())
+  const server = await startOnDisk(t, disk, { scrubInterval: 0, ...values })
   const client = await RespClient.connect(server.port)
   t.teardown(() => client.close())
   let count = 0
@@ -54,18 +53,18 @@ t.test('inboxes drain in scattered order, and then take messages again', SLOW, a
   t.same(await client.lines(['SAVE', 'SAVE', 'XADD i0 2-1 b v']), ['+OK\r\n', '+OK\r\n', '$3\r\n2-1\r\n'])
 })
 
-for (const [mib, streams] of [
-  [12, 100],
-  // Above 64 MiB, the reserve is large enough for blocks of several pages.
-  sized([72, 360], [200, 1000]),
-]) {
+for (const [mib, streams, values] of [
+  [12, 100, {}],
+  // A reserve of more than 8 MiB, as on disks above 64 MiB, is large enough for blocks of several pages.
+  [sized(28, 200), sized(140, 1000), sized({ diskReserveBytes: 9 << 20 }, {})],
+] as const) {
   t.test(
     `half of the streams with chunks drain on a disk of ${mib} MiB, which then takes messages again`,
     SLOW,
     async t => {
       const add = (i: number) =>
         `XADD i${i % streams} ${1 + Math.floor(i / streams)} b ${randomBytes(750).toString('base64')}`
-      const full = await filled(t, i => [i < streams ? `XGROUP CREATE i${i} g 0 MKSTREAM` : add(i)], mib)
+      const full = await filled(t, i => [i < streams ? `XGROUP CREATE i${i} g 0 MKSTREAM` : add(i)], mib, values)
       if (full === undefined) return t.skip('no small file system')
       const { client, count } = full
       t.ok(count * 1000 > mib * 2 ** 19, `${count} messages`)

@@ -50,10 +50,15 @@ class Commands {
 
 for (const [packedMaxBytes, bytesMax] of [
   [2000, 100],
-  [8192, 400],
   [32_768, 40],
-  [32_768, 1000],
   [49_152, 1000],
+  ...sized(
+    [],
+    [
+      [8192, 400],
+      [32_768, 1000],
+    ],
+  ),
 ]) {
   t.test(`with a bound of ${packedMaxBytes} and entries of up to ${bytesMax} bytes`, SLOW, async t => {
     const rng = new Seeded(SEED + packedMaxBytes + bytesMax)

@@ -6,7 +6,7 @@ import { checkTool } from '../../../src/cli/admin/check.js'
 import { needsEtcd } from '../../cluster/harness.js'
 import type { ClusterNode } from '../../cluster/harness.js'
 import { runTool } from '../../server/cli/admin/tool-run.js'
-import { SEED, Seeded } from '../../support/seeded.js'
+import { SEED, Seeded, sized } from '../../support/seeded.js'
 import '../../support/slow-setup.js'
 import { until } from '../../support/until.js'
 import { Model, TAG } from './model.js'
@@ -16,9 +16,11 @@ import type { Round } from './origins.js'
 const ROUNDS = Number(process.env.DIRECTORY_ROUNDS ?? 1)
 const MIB = 1 << 20
 const BYTES_MIN = MIB / 16
-const BYTES_MAX = (process.env.LONG ? 64 : 4) * MIB
+const BYTES_MAX = (process.env.LONG ? 64 : sized(0.5, 4)) * MIB
 const OPERATIONS = ['trim', 'delete', 'flush', 'grow', 'save', 'kill'] as const
 type Operation = (typeof OPERATIONS)[number]
+/** A short run has only the origins that end by building or copying a store. */
+const LEFT_OUT = sized(['a point-in-time recovery', 'a slot move', 'an upgrade'], [])
 
 t.setTimeout(600_000 * ROUNDS)
 
@@ -63,6 +65,7 @@ function sizeFor(rng: Seeded, first: Operation): number {
 // In six rounds, each origin meets each first operation.
 for (let number = 0; number < ROUNDS; number++) {
   for (const [i, [name, make]] of Object.entries(ORIGINS).entries()) {
+    if (LEFT_OUT.includes(name)) continue
     const options = name === 'a slot move' ? needsEtcd : {}
     t.test(`the result of ${name} withstands heavy use (${number + 1})`, options, async t => {
       const rng = new Seeded(Math.imul(SEED + 1000 * number + i, 0x85ebca6b))

@@ -3,7 +3,7 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import t from 'tap'
-import { SEED } from '../../support/seeded.js'
+import { SEED, sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { ROOT } from '../../support/sources.js'
 import { tempDir } from '../../support/temp-dir.js'
@@ -17,6 +17,8 @@ const RARE_STATES = {
   'error messages pile up': 20261134,
   'loose pages fill the dirty list': 1007,
 }
+/** For a few rounds, optimizing takes longer than it saves. */
+const OPTIMIZATION = sized('-O0', '-O1')
 const TIMEOUT_MS = 600_000 + ROUNDS * 10_000
 
 t.setTimeout(TIMEOUT_MS)
@@ -29,7 +31,7 @@ function build(directory: string, names: readonly string[]): string {
   // These are the definitions of lmdb's binding.gyp.
   const definitions = ['-DMDB_MAXKEYSIZE=0', '-DMDB_USE_ROBUST']
   const checks = ['-g1', '-fsanitize=address,undefined', '-fno-sanitize-recover=all']
-  const flags = [...definitions, ...checks, '-O1', '-w', '-pthread', `-I${library}`]
+  const flags = [...definitions, ...checks, OPTIMIZATION, '-w', '-pthread', `-I${library}`]
   const program = join(directory, 'stress')
   execFileSync('gcc', [...flags, ...sources, join(library, 'midl.c'), '-lstdc++', '-o', program])
   return program
