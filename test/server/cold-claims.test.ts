@@ -9,6 +9,8 @@ import { PageTree } from '../../src/storage/btree/page-tree.js'
 import { numberedKey } from '../../src/storage/row.js'
 import { emptyKernelCache } from '../support/cold-device.js'
 import '../support/own-process.js'
+import { RespClient } from '../support/resp-client.js'
+import { sized } from '../support/seeded.js'
 import { SLOW } from '../support/slow.js'
 import { unloadEverything } from '../support/unload.js'
 import { TimerFixture } from './delivery/timer-fixture.js'
@@ -29,7 +31,10 @@ async function deliver(key: string, count: number, bytes: number): Promise<void>
   const add = `for i = 1, ${count} do redis.call('XADD', KEYS[1], i .. '-0', 'f', string.rep('x', ${bytes})) end`
   await f.run(`XGROUP CREATE ${key} g 0 MKSTREAM`)
   await f.client.eval(add, 1, key)
-  await f.run(`XREADGROUP GROUP g ann STREAMS ${key} >`)
+  // This client does not parse the reply.
+  const reader = await RespClient.connect(f.server.tcpPort)
+  await reader.command('XREADGROUP', 'GROUP', 'g', 'ann', 'STREAMS', key, '>')
+  reader.close()
 }
 
 /** Makes everything cold. Returns what the names of the stream's pages of entries contain, before their number. */
@@ -67,7 +72,9 @@ await t.test('a sweep reads no entry for pending entries that lie scattered amon
 
 await t.test('a long search for idle entries lets other clients run', SLOW, async t => {
   t.setTimeout(300_000)
-  await deliver('long', 120_000, 1)
+  // The PEL has 350 pages at least, which is more than any of the bounds.
+  const count = sized(80_000, 120_000)
+  await deliver('long', count, 1)
   let [pages, pagesMax] = [new Set<object>(), 0]
   const { page } = PageTree.prototype
   const { run } = CommandRunner.prototype
@@ -87,16 +94,17 @@ await t.test('a long search for idle entries lets other clients run', SLOW, asyn
   }
   await holds(`XAUTOCLAIM long g bob ${HOUR_MS} 0 COUNT 100000`, ['0-0', [], []], 5)
   await holds(`XAUTOCLAIM long g bob ${HOUR_MS} 0 COUNT 100`, ['0-0', [], []], 5)
-  // Each of the 530 pages of the PEL keeps the time of a deleted consumer's entry as its bound.
-  const loosen = `XCLAIM long g old 0 ${idsOf(1200, 100).join(' ')} TIME 1 FORCE JUSTID; XGROUP DELCONSUMER long g old`
+  // Each page of the PEL keeps the time of a deleted consumer's entry as its bound.
+  const scattered = idsOf(count / 100, 100).join(' ')
+  const loosen = `XCLAIM long g old 0 ${scattered} TIME 1 FORCE JUSTID; XGROUP DELCONSUMER long g old`
   await f.run(loosen)
   await holds(`XPENDING long g IDLE ${HOUR_MS} - + 10`, [], 30)
   await f.run(loosen)
   await holds(`XREADGROUP GROUP g bob CLAIM ${HOUR_MS} STREAMS long >`, null, 30)
-  await f.run(`${loosen}; XCLAIM long g ann 0 119999-0 TIME 1 JUSTID`)
-  await holds(`XAUTOCLAIM long g bob ${HOUR_MS} 0 JUSTID`, ['0-0', ['119999-0'], []], 300)
-  await f.run('XDEL long 119998-0')
-  await holds(`XAUTOCLAIM long g bob ${HOUR_MS} 0 COUNT 100000`, ['0-0', [], ['119998-0']], 300)
+  await f.run(`${loosen}; XCLAIM long g ann 0 ${count - 1}-0 TIME 1 JUSTID`)
+  await holds(`XAUTOCLAIM long g bob ${HOUR_MS} 0 JUSTID`, ['0-0', [`${count - 1}-0`], []], 300)
+  await f.run(`XDEL long ${count - 2}-0`)
+  await holds(`XAUTOCLAIM long g bob ${HOUR_MS} 0 COUNT 100000`, ['0-0', [], [`${count - 2}-0`]], 300)
   await f.run('DEL long')
 })
 
@@ -132,8 +140,12 @@ await t.test('XCLAIM with repeated IDs is refused as a whole, or claims each tim
 await t.test('a long reply is committed only as far as it has been verified', SLOW, async t => {
   t.setTimeout(300_000)
   await deliver('large', 70, 300_000)
+  const digests = [String(await f.run('DEBUG DIGEST-VALUE large'))]
+  const hasChanged = async (): Promise<boolean> => {
+    digests.push(String(await f.run('DEBUG DIGEST-VALUE large')))
+    return digests.at(-1) !== digests.at(-2)
+  }
   const attempt = async (command: string, fails: boolean) => {
-    const digest = await f.run('DEBUG DIGEST-VALUE large')
     const lastPageNo = (f.server.keyspace.database(0).peek('large')!.value as any).entries.tree.last().pageNo
     const lastPage = `4:${await coolDown('large')}${lastPageNo.toString(16).padStart(8, '0')}`
     device.failure = name => (fails && name === lastPage ? RowStatus.Unreadable : undefined)
@@ -142,7 +154,7 @@ await t.test('a long reply is committed only as far as it has been verified', SL
     device.failure = () => undefined
     const { blocking } = device
     device.clear()
-    return { reply, blocking, hasChanged: String(await f.run('DEBUG DIGEST-VALUE large')) !== String(digest) }
+    return { reply, blocking }
   }
   const commands: [string, (reply: any) => unknown[]][] = [
     [`XCLAIM large g ann 0 ${idsOf(70).join(' ')}`, reply => reply],
@@ -151,9 +163,9 @@ await t.test('a long reply is committed only as far as it has been verified', SL
   ]
   for (const [command, entriesOf] of commands) {
     const failed = await attempt(command, true)
-    t.match([failed.reply.message, failed.hasChanged], [/^CORRUPT /, false], command.slice(0, 10))
-    const { reply, blocking, hasChanged } = await attempt(command, false)
-    t.same([entriesOf(reply).length, blocking, hasChanged], [70, [], true])
+    t.match([failed.reply.message, await hasChanged()], [/^CORRUPT /, false], command.slice(0, 10))
+    const { reply, blocking } = await attempt(command, false)
+    t.same([entriesOf(reply).length, blocking, await hasChanged()], [70, [], true])
   }
   await f.run('CONFIG SET stream-step-entries 20')
   for (const [i, [command, entriesOf]] of commands.slice(1).entries()) {

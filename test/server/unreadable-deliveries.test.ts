@@ -53,12 +53,13 @@ const state = async (keys: string[]) => ({
   digests: await f.run(`DEBUG DIGEST-VALUE ${keys.join(' ')}`),
 })
 
-/** Runs the command on cold copies, while the read of the `failing`th record fails. */
-async function attempt(command: string, before: string | undefined, failing: number) {
-  const keys = keysOf(command)
+async function copyAnew(keys: string[], before: string | undefined): Promise<void> {
   for (const key of keys) await f.run(`COPY ${key === 'large' ? 'model' : 'small'} ${key} REPLACE`)
   if (before !== undefined) await f.run(before)
-  const old = await state(keys)
+}
+
+/** Runs the command on cold streams, while the read of the `failing`th record fails. */
+async function attempt(command: string, failing: number) {
   await device.idle()
   await unloadEverything(f.server)
   device.clear()
@@ -70,25 +71,31 @@ async function attempt(command: string, before: string | undefined, failing: num
   const reply: any = await f.run(command).catch(error => error)
   await device.idle()
   device.failure = () => undefined
-  return { old, reply, reads: names.length, now: await state(keys) }
+  return { reply, reads: names.length }
 }
 
 for (const [name, command, before] of CASES) {
   await t.test(name, name === 'two streams' ? {} : SLOW, async t => {
     t.setTimeout(300_000)
-    const { reads } = await attempt(command, before, -1)
-    let errors = 0
+    const keys = keysOf(command)
+    await copyAnew(keys, before)
+    const old = await state(keys)
+    const { reads } = await attempt(command, -1)
+    let [errors, hasChanged] = [0, true]
     for (let failing = 0; failing < reads; failing += Math.ceil(reads / FAILURES_MAX)) {
-      const { old, reply, now } = await attempt(command, before, failing)
+      if (hasChanged) await copyAnew(keys, before)
+      const { reply } = await attempt(command, failing)
+      hasChanged = !(reply instanceof Error)
       if (reply instanceof Error) {
         errors++
         t.match(reply.message, /^CORRUPT /)
-        t.same(now, old, `read ${failing} fails, and nothing changes`)
+        t.same(await state(keys), old, `read ${failing} fails, and nothing changes`)
       } else if (command.endsWith('>') && !command.includes('CLAIM')) {
         const sent = (key: string) => reply.flatMap(([from, entries]: any) => (from === key ? entries : [])).length
+        const lags = await Promise.all(keys.map(lagOf))
         t.same(
-          old.lags.map((lag, i) => lag - now.lags[i]),
-          keysOf(command).map(sent),
+          old.lags.map((lag, i) => lag - lags[i]),
+          keys.map(sent),
           `read ${failing} fails, and all that was taken is sent`,
         )
       }

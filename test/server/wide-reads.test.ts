@@ -9,8 +9,10 @@ const keys = Array.from({ length: STREAMS }, (_, i) => `s${i}`)
 const FILL = `
   for i = 0, ${STREAMS - 1} do
     for _ = 1, 100 do redis.call('XADD', 's' .. i, '*', 'f', string.rep('v', 150)) end
-    redis.call('XGROUP', 'CREATE', 's' .. i, 'g', 0)
   end`
+
+const client = await (await startInProcess(t, tempDir(t))).connect()
+await client.text('EVAL', FILL, 0)
 
 for (const [title, options, isInMulti] of [
   ['XREADGROUP', [], false],
@@ -18,8 +20,7 @@ for (const [title, options, isInMulti] of [
   ['XREADGROUP with CLAIM', ['CLAIM', 0], false],
 ] as const) {
   t.test(`${title} does not ask the kernel for free memory at each stream`, async t => {
-    const client = await (await startInProcess(t, tempDir(t))).connect()
-    t.equal(await client.text('EVAL', FILL, 0), '$-1\r\n')
+    await client.lines(keys.flatMap(key => [`XGROUP DESTROY ${key} g`, `XGROUP CREATE ${key} g 0`]))
     const checks = t.capture(process, 'constrainedMemory', process.constrainedMemory)
     if (isInMulti) await client.text('MULTI')
     const read = await client.text(

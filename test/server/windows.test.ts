@@ -47,16 +47,17 @@ async function started(t: Test, values: Partial<ConfigValues> = {}, dir = tempDi
 }
 
 const SHAPES = {
-  'small entries': { sizes: [1, 30, 200], batch: 600, ms: 0n },
+  'small entries': { sizes: [1, 30, 200], batch: 600, ms: 0n, steps: 20 },
   'mixed entries with the longest IDs': {
     sizes: [10, 10, 1000, 1000, 5000, 5000, 40_000, 300_000],
     batch: 3,
     ms: 18n * 10n ** 18n,
+    steps: 30,
   },
-  'a packed stream that outgrows its chunks': { sizes: [300, 2500], batch: 8, ms: 0n },
+  'a packed stream that outgrows its chunks': { sizes: [300, 2500], batch: 8, ms: 0n, steps: 60 },
 }
 
-for (const [name, { sizes, batch, ms }] of Object.entries(SHAPES)) {
+for (const [name, { sizes, batch, ms, steps }] of Object.entries(SHAPES)) {
   t.test(`every read equals the model: ${name}`, async t => {
     const rng = seeded()
     t.comment(`SEED=${rng.seed}`)
@@ -64,12 +65,15 @@ for (const [name, { sizes, batch, ms }] of Object.entries(SHAPES)) {
     let entries: Entry[] = []
     let added = 0n
     await ask('XGROUP CREATE s g 0 MKSTREAM')
-    for (let step = 0; step < sized(60, 300); step++) {
+    for (let step = 0; step < sized(steps, 300); step++) {
       const fresh = Array.from({ length: rng.between(1, 2 * batch) }, () => ({
         id: `${ms + ++added}-${ms}`,
         value: rng.chance(0.5) ? TEXT.substr(rng.below(MIB), rng.pick(sizes)) : 'ab'.repeat(rng.pick(sizes)),
       }))
-      await Promise.all(fresh.map(({ id, value }) => client.command('XADD', 's', id, 'f', value)))
+      client.socket.cork()
+      const adds = fresh.map(({ id, value }) => client.command('XADD', 's', id, 'f', value))
+      client.socket.uncork()
+      await Promise.all(adds)
       entries.push(...fresh)
       if (rng.chance(0.3)) await ask(`XTRIM s MAXLEN ${(entries = entries.slice(rng.below(batch))).length}`)
       if (entries.length === 0) continue
@@ -117,7 +121,7 @@ for (const [name, { sizes, batch, ms }] of Object.entries(SHAPES)) {
 
 t.test('readers that share a cold stream read each page once, on threads, and cache none', async t => {
   const { server, client, connect, stat } = await started(t, { pageCacheBytes: 8 * MIB })
-  const entries = entriesOf(12_000, 1000)
+  const entries = entriesOf(sized(6000, 12_000), 1000)
   await client.lines(adding('s', entries))
   await unloadEverything(server)
   const device = emptyKernelCache(t)
@@ -143,7 +147,7 @@ for (const [read, end] of [
 ]) {
   t.test(`a read that names no key leaves a cold stream out of the cache: ${read}`, async t => {
     const { server, client, ask } = await started(t)
-    const entries = entriesOf(6000, 1000)
+    const entries = entriesOf(sized(3000, 6000), 1000)
     await client.lines(['XPREFIXSET s GROUP g', ...adding('s', entries), 'XFOLLOW STREAMS s 0'])
     await unloadEverything(server)
     for (let from = 0; from < entries.length; from += 150) {
@@ -243,7 +247,7 @@ t.test('a checkpoint writes the pages of each stream together', async t => {
 const hasCli = String(spawnSync('redis-cli', ['--help']).output).includes('--tls')
 const skip = NEEDS_OPENSSL.skip || (!hasCli && 'no redis-cli with TLS') || whyNoCacheControl(t)
 
-t.test('a log beyond the memory budget replays exactly, over TLS and from a replica', { ...SLOW, skip }, async t => {
+t.test('a long log replays exactly in bounded memory, over TLS and from a replica', { ...SLOW, skip }, async t => {
   const [keys, dir, tlsPort] = [tempDir(t), tempDir(t), await reservePort()]
   makeCertificates(keys)
   const [ca, cert, key] = ['ca.crt', 'server.crt', 'server.key'].map(name => join(keys, name))
@@ -254,13 +258,14 @@ t.test('a log beyond the memory budget replays exactly, over TLS and from a repl
     t.teardown(() => server.stop())
     return server
   }
-  const entries = entriesOf(20_000, 15_000)
+  const entries = entriesOf(sized(5000, 20_000), 15_000)
   const first = await start({ dir, args: base })
   const writer = await RespClient.connect(first.port)
   for (let at = 0; at < entries.length; at += 200) await writer.lines(adding('log', entries.slice(at, at + 200)))
   await first.stop()
   dropCache(join(dir, 'store/data.mdb'))
   const primary = await start({ dir, args: [...args, '--tls-auth-clients', 'no'] })
+  const idleBytes = primary.residentBytes()
   const wanted = entries
     .reduce((hash, { id, value }) => hash.update(`${id}\nf\n${value}\n`), createHash('md5'))
     .digest('hex')
@@ -279,7 +284,7 @@ t.test('a log beyond the memory budget replays exactly, over TLS and from a repl
   }
   t.equal(await byIoredis(primary.port), wanted)
   t.equal(await byCli(`-p ${tlsPort} --tls --cacert ${ca}`), wanted)
-  t.ok(primary.residentBytes() < 256 * MIB)
+  t.ok(primary.residentBytes() < Math.min(256 * MIB, idleBytes + entries.length * entries[0].value.length))
 
   const replica = await start({ args: [...base, '--replicaof', '127.0.0.1', String(primary.port)] })
   const probe = await RespClient.connect(replica.port)
