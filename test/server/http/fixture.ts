@@ -96,12 +96,15 @@ export async function startHttp(t: Teardown, args: readonly string[] = [], dir?:
     redis.disconnect()
     await server.stop()
   })
-  /** Runs commands whose arguments have no spaces, and returns the last reply. */
-  const run = async (...lines: string[]): Promise<unknown> => {
+  return { server, http, redis, run: runnerOf(redis) }
+}
+
+/** The function runs commands whose arguments have no spaces, and returns the last reply. */
+export function runnerOf(redis: Redis): (...lines: string[]) => Promise<unknown> {
+  return async (...lines) => {
     const commands = lines.map(line => line.split(' '))
     return (await Promise.all(commands.map(([name, ...words]) => redis.call(name, words)))).at(-1)
   }
-  return { server, http, redis, run }
 }
 
 /** Undefined if the scrape has no such series. */

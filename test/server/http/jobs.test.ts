@@ -1,12 +1,13 @@
 // What the HTTP routes show of jobs: hung ones, retries, records, and searches by ID and by field.
 
 import t from 'tap'
-import { eventually, metric, startHttp } from './fixture.js'
+import { eventually, metric } from './fixture.js'
+import { startLinked } from './linked.js'
 
 const TWELVE_MINUTES_MS = 720_000
 
 t.test('jobs', async t => {
-  const { http, run } = await startHttp(t)
+  const { http, redis, run } = await startLinked(t)
 
   for (const stream of ['packed', 'recorded']) {
     await t.test(`${stream}: a job that is extended for twelve minutes is stuck, and its retry is not`, async t => {
@@ -78,7 +79,8 @@ t.test('jobs', async t => {
   })
 
   await t.test('a search by field reads a bounded part of the stream at a time', async t => {
-    await run(...Array.from({ length: 5100 }, (_, i) => `XADD log ${i + 1} order <${i + 1}> after <${i}>`))
+    const add = "redis.call('XADD', 'log', i, 'order', '<' .. i .. '>', 'after', '<' .. i - 1 .. '>')"
+    await redis.eval(`for i = 1, 5100 do ${add} end`, 0)
     const search = { db: 0, stream: 'log', contains: '<7>' }
     t.strictSame(await http.get('/api/entries', search), { items: [], next: '101-0' })
     const ids = async (more: object) =>

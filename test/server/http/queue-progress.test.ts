@@ -1,23 +1,18 @@
 // A queue in which no job finishes, although none is dead or stuck.
 
-import { Redis } from 'ioredis'
 import t from 'tap'
 import type { Test } from 'tap'
 import { FakeClock } from 'millrace-client/shared/clock'
 import { DAY_S, millraceMailbox } from '../../../client/src/mailbox/index.js'
-import { startInProcess } from '../../support/in-process.js'
 import { tempDir } from '../../support/temp-dir.js'
-import { eventually, metric, onFreePort } from './fixture.js'
+import { eventually, metric } from './fixture.js'
+import { startLinked } from './linked.js'
 import { endJobs, failAll } from './sample-queue.js'
 
 const MINUTE_MS = 60_000
 
 async function start(t: Test, dir: string, clock: FakeClock) {
-  const [{ server, port }, http] = await onFreePort(httpPort =>
-    startInProcess(t, dir, { httpPort }, undefined, { clock }),
-  )
-  const redis = new Redis(port, '127.0.0.1')
-  t.teardown(() => redis.disconnect())
+  const { server, http, redis } = await startLinked(t, {}, dir, { clock })
   await redis.call('XCFGSET', 'q', 'QUEUE', 'BACKOFF', 60 * MINUTE_MS, 60 * MINUTE_MS)
   let added = 0
   const fail = async (count: number): Promise<void> => {

@@ -3,7 +3,8 @@
 import t from 'tap'
 import type { Cause, JobFilter, ListedJob } from '../../../src/http/queue-api.js'
 import { mergeCauses } from '../../../src/http/causes.js'
-import { eventually, metric, startHttp } from './fixture.js'
+import { eventually, metric } from './fixture.js'
+import { startLinked } from './linked.js'
 import { endJobs, failAll, jobsLike } from './sample-queue.js'
 
 async function walk<T extends { next: string | null }>(cursor: string, step: (cursor: string) => Promise<T>) {
@@ -13,7 +14,7 @@ async function walk<T extends { next: string | null }>(cursor: string, step: (cu
 }
 
 t.test('job queues', async t => {
-  const { http, redis, run } = await startHttp(t)
+  const { http, redis, run } = await startLinked(t)
   const dead = (stream: string) => ({ db: 0, stream, state: 'dead' as const })
   const list = async (stream: string, filter: Partial<JobFilter> = {}): Promise<ListedJob[]> =>
     (await walk('0', cursor => http.get('/api/queue-jobs', { ...dead(stream), ...filter, cursor }))).flatMap(

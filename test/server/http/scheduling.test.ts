@@ -1,9 +1,10 @@
 // Scheduling options, tenants and limits in the HTTP API.
 
 import t from 'tap'
-import { metric, startHttp } from './fixture.js'
+import { metric } from './fixture.js'
+import { startLinked } from './linked.js'
 
-const { http, redis, run } = await startHttp(t)
+const { http, redis, run } = await startLinked(t)
 const group = { db: 0, stream: 'jobs', group: 'g' }
 const HOUR_MS = 3_600_000
 /** The entry `n` of an hour ago. */
