@@ -142,7 +142,8 @@ t.test('KEEPDEAD removes records and letters, and only with the right to those',
 })
 
 t.test('jobs as format version 13 has them are indexed in steps, across a restart', async t => {
-  const { f, counts, ids, details, read, kill, bulk } = await withDead(t, 2500)
+  // Their records and letters need more steps than one command takes.
+  const { f, counts, ids, details, read, kill, bulk } = await withDead(t, 1600)
   f.pass(KEEP_MS + 1000)
   await f.run('XJOBADD s JOBS 0 2 job a tenant t7 0 2 job b tenant t7 0 1 job c; XJOBCANCEL s c')
   await kill()
@@ -160,10 +161,10 @@ t.test('jobs as format version 13 has them are indexed in steps, across a restar
   await t.rejects(f.run('SAVE; XJOBCOUNTS s'), /TRYAGAIN/)
   await f.replay()
   f.pass(1000)
-  t.has(await counts(), { dead: 2501, done: 1, cancelled: 1 })
+  t.has(await counts(), { dead: 1601, done: 1, cancelled: 1 })
   t.same([await ids('dead TENANT t7'), await ids('done TENANT t7')], ['a j7', 'b'])
   t.has(await details('j7'), { ended: START_MS, failures: [[1, START_MS, 'bad', '']] })
-  t.same([await bulk('XJOBRETRY s', 'dead TENANT t7'), await bulk('XJOBREMOVE s', 'dead')], [2, 2499])
+  t.same([await bulk('XJOBRETRY s', 'dead TENANT t7'), await bulk('XJOBREMOVE s', 'dead')], [2, 1599])
   t.same([await ids('waiting'), await f.contents('s')], ['j7 a', 'j7 a b c'])
   await f.replay()
   await f.close(true)

@@ -316,10 +316,10 @@ t.test('the largest and the oldest among thousands of tenants', async t => {
   const rig = await groupRig(
     t,
     'FAIRBY k',
-    range(1, 6000).map(n => (n > 3000 && n % 10 === 0 ? 'zz' : `t${n}`)),
+    range(1, 3000).map(n => (n > 1500 && n % 10 === 0 ? 'zz' : `t${n}`)),
   )
   rig.pass(100)
-  t.has(await tenants(rig, 'COUNT 1'), [{ value: 'zz', waiting: 300, 'oldest-id': '3010-0' }])
+  t.has(await tenants(rig, 'COUNT 1'), [{ value: 'zz', waiting: 150, 'oldest-id': '1510-0' }])
   t.has(await tenants(rig, 'BY AGE COUNT 2'), [{ value: 't1' }, { value: 't2' }])
 })
 

@@ -21,7 +21,8 @@ async function purged(t: Test, setUp: string, before = 'PING') {
   await f.run(setUp)
   const add = "redis.call('XADD', 's', i, 'k', i % 2500 == 0 and 'b' or 'a', 'region', 'x', 'job', i)"
   await f.client.eval(`for i = 1, ${ENTRIES} do ${add} end`, 0)
-  await f.run(before)
+  // A restart then replays only the purge and what follows it.
+  await f.run(`${before}; SAVE`)
   const count = await f.run('XTENANT PURGE s g a')
   await f.run(`XADD s ${ENTRIES + 1} k a region x job last`)
   return { f, count }

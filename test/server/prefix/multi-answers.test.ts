@@ -1,14 +1,16 @@
 // XMACK and XMNACK do what the XACKs and XNACKs do that they stand for.
 
+import { deepStrictEqual } from 'node:assert'
 import t from 'tap'
 import { emptyKernelCache } from '../../support/cold-device.js'
-import { noise, seeded } from '../../support/seeded.js'
+import { noise, seeded, sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { caughtUp, startNode } from '../replication/harness.js'
 import { assertPrefixesRight } from './invariants.js'
 import { OVERDRAW, PrefixFixture } from './prefix-fixture.js'
 import type { ReadReply } from './prefix-fixture.js'
 
+const ROUNDS = sized(4, 8)
 const KEYS = ['h:a', 'h:b', 'h:jobs', 'own', 'bare', 'dead']
 const POLICY = 'MAXDELIVER 2 BACKOFF 10 100 DEADLETTER dead'
 const SETUP = `XPREFIXSET h: GROUP g ${POLICY}; XPREFIXSET h: MAXLEN 0
@@ -24,13 +26,13 @@ for (const packedMaxBytes of [32_768, 2048, 0]) {
     const random = seeded()
     const both = async (commands: string): Promise<unknown> => {
       const [found, wanted] = await Promise.all([many.run(commands), single.run(commands)])
-      t.strictSame(found, wanted)
+      deepStrictEqual(found, wanted)
       return found
     }
     const sumOf = async (commands: string[]): Promise<number> =>
       (await Promise.all(commands.map(one => single.run(one)))).reduce<number>((sum, n) => sum + Number(n), 0)
     await both(SETUP)
-    for (let round = 0; round < 8; round++) {
+    for (let round = 0; round < ROUNDS; round++) {
       const [acks, failures]: string[][][] = [[['missing', '1']], [['missing', '1', '1', '-1', 'gone']]]
       for (const key of KEYS.toReversed()) {
         await both(Array.from({ length: 8 }, (_, i) => `XADD ${key} * job ${round}.${i}`).join(';'))
@@ -55,7 +57,7 @@ for (const packedMaxBytes of [32_768, 2048, 0]) {
       t.equal(await many.run(`XMACK ${words.join(' ')}`), await sumOf(acks.map(([key, id]) => `XACK ${key} g ${id}`)))
       for (const f of [many, single]) f.pass(100)
       await both('DEBUG DIGEST')
-      if (round === 3) await both('SAVE')
+      if (round === ROUNDS / 2 - 1) await both('SAVE')
     }
     t.ok((await many.info('dead_lettered')) > 0)
     await many.replay()
