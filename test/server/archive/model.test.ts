@@ -10,13 +10,13 @@ import { extractJournal } from '../../../src/archive/extract.js'
 import { findPoint } from '../../../src/cli/admin/archive-point.js'
 import type { PointFlags } from '../../../src/cli/admin/archive-point.js'
 import type { ShardEvidence } from '../../../src/cluster/evidence/shard-evidence.js'
-import { SEED, Seeded } from '../../support/seeded.js'
+import { SEED, Seeded, sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { ModelNode, stateOf, World } from './model.js'
 import { history } from './support.js'
 
-const RUNS = Number(process.env.ARCHIVE_MODEL_RUNS ?? 25)
+const RUNS = Number(process.env.ARCHIVE_MODEL_RUNS ?? sized(12, 25))
 const HOUR_MS = 3_600_000
 const OFFSETS_MS = [HOUR_MS, -HOUR_MS, 40 * 24 * HOUR_MS, -40 * 24 * HOUR_MS]
 const RETENTION_MS = 20_000

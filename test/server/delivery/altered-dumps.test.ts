@@ -11,12 +11,12 @@ import { decodePolicy, encodePolicy } from '../../../src/types/queue/policy/poli
 import { TREE } from '../../../src/types/queue/scheduler/keys.js'
 import { partsOf } from '../../../src/types/stream/stream-parts.js'
 import type { StreamValue } from '../../../src/types/stream/stream-value.js'
-import { seeded } from '../../support/seeded.js'
+import { seeded, sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { TimerFixture } from './timer-fixture.js'
 
 type Words = Parameters<typeof requestOf>[0][number][]
-const ROUNDS = 4
+const ROUNDS = sized(2, 4)
 const ALTERATIONS = 15
 const POLICY = 'FAIRBY t ORDERBY k MAXPENDINGPER 20 RATEPER 30 1000 ACKWAIT 900 MAXDELIVER 3 BACKOFF 50 500'
 

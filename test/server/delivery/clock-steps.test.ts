@@ -3,6 +3,7 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { SLOW } from '../../support/slow.js'
+import { halfOf } from '../matrix.js'
 import { PrefixFixture } from '../prefix/prefix-fixture.js'
 import { until } from '../../support/until.js'
 import { unloadEverything } from '../../support/unload.js'
@@ -110,7 +111,7 @@ async function checkWaits(t: Test, f: PrefixFixture): Promise<void> {
 }
 
 for (const packedMaxBytes of FORMS) {
-  for (const [name, { before = 0, during }] of Object.entries(COURSES)) {
+  for (const [name, { before = 0, during }] of halfOf(Object.entries(COURSES), packedMaxBytes === 0)) {
     t.test(`waits are durations after ${name}, packing up to ${packedMaxBytes}`, SLOW, async t => {
       const f = await PrefixFixture.start(t, { packedMaxBytes })
       step(f, before)
@@ -212,9 +213,9 @@ const PATTERNS: [steps: number[], seconds: number][] = [
   [[HOUR, -HOUR], 14],
   [[-HOUR, HOUR], 16],
 ]
-for (const [steps, seconds] of PATTERNS) {
+for (const [i, [steps, seconds]] of PATTERNS.entries()) {
   t.test(`timeouts end although the clock keeps stepping by ${steps.join(' and ')}`, SLOW, async t => {
-    for (const packedMaxBytes of FORMS) {
+    for (const packedMaxBytes of halfOf(FORMS, i % 2 === 1)) {
       const f = await PrefixFixture.start(t, { packedMaxBytes })
       await startWaits(f)
       f.pass(100)

@@ -4,7 +4,8 @@ import t from 'tap'
 import { Window } from '../../../src/storage/cache/window.js'
 import { RowReader } from '../../../src/storage/lmdb/row-reader.js'
 import type { StreamValue } from '../../../src/types/stream/stream-api.js'
-import { seeded } from '../../support/seeded.js'
+import { RespClient } from '../../support/resp-client.js'
+import { seeded, sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { unloadEverything } from '../../support/unload.js'
 import { TimerFixture } from './timer-fixture.js'
@@ -14,12 +15,11 @@ const BODY = 'x'.repeat(1000)
 async function fill(f: TimerFixture, options: string, count: number, tenants: number, skew = 0): Promise<void> {
   const rng = seeded()
   await f.run(`XGROUP CREATE s g 0 MKSTREAM; XCFGSET s GROUP g ${options}; XCFGSET s MAXLEN 0`)
-  const pipeline = f.client.pipeline()
-  for (let i = 1; i <= count; i++) {
-    const tenant = rng.chance(skew) ? 0 : rng.below(tenants)
-    pipeline.xadd('s', `${i}`, 't', tenant, 'p', rng.below(3), 'o', rng.below(400), 'b', i + BODY)
-  }
-  await pipeline.exec()
+  const writer = await RespClient.connect(f.server.tcpPort)
+  const add = (id: number): string =>
+    `XADD s ${id} t ${rng.chance(skew) ? 0 : rng.below(tenants)} p ${rng.below(3)} o ${rng.below(400)} b ${id}${BODY}`
+  await writer.lines(Array.from({ length: count }, (_, i) => add(i + 1)))
+  writer.close()
   f.pass(100)
 }
 
@@ -33,13 +33,17 @@ async function finish(f: TimerFixture, count: number): Promise<number> {
   return ids.length && f.client.xack('s', 'g', ...ids)
 }
 
-for (const options of ['FAIRBY t', 'ORDERBY o', 'FAIRBY t PRIORITYBY p ORDERBY o MAXPENDINGPER 3']) {
+for (const [options, entries] of [
+  ['FAIRBY t', 5000],
+  ['ORDERBY o', sized(2000, 5000)],
+  ['FAIRBY t PRIORITYBY p ORDERBY o MAXPENDINGPER 3', sized(2000, 5000)],
+] as const) {
   t.test(`${options} delivers the same through checkpoints, cold caches and crashes`, SLOW, async t => {
     const [rng, both] = [seeded(), [await TimerFixture.start(t), await TimerFixture.start(t)]]
     const [calm, shaken] = both
-    for (const f of both) await fill(f, options, 5000, 150, 0.1)
+    for (const f of both) await fill(f, options, entries, 150, 0.1)
     let finished = 0
-    for (let step = 0; finished < 5000; step++) {
+    for (let step = 0; finished < entries; step++) {
       if (step % 25 === 0) await unloadEverything(shaken.server)
       else if (step === 12 || step === 40) await shaken.replay()
       else if (rng.chance(0.05)) await shaken.run('SAVE')
@@ -54,7 +58,7 @@ for (const options of ['FAIRBY t', 'ORDERBY o', 'FAIRBY t PRIORITYBY p ORDERBY o
       }
       finished += ids.length
     }
-    t.strictSame([finished, await read(shaken, 1)], [5000, []])
+    t.strictSame([finished, await read(shaken, 1)], [entries, []])
   })
 }
 

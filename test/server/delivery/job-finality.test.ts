@@ -14,17 +14,20 @@ import { policyOf } from '../../../src/types/queue/accessors.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unloadEverything } from '../../support/unload.js'
+import { halfOf } from '../matrix.js'
 import { jobRig, KEEP_MS, objectOf } from './job-rig.js'
 import { QUIET } from './timer-fixture.js'
 import type { TimerFixture } from './timer-fixture.js'
 
-for (const [removal, revival] of [
+const REVIVALS = [
   ['XGROUP SETID s g $', 'XGROUP SETID s g 0'],
   ['XGROUP SETID s g $', 'XGROUP DESTROY s g; XGROUP CREATE s g 0'],
   ['XGROUP SETID s g $', 'XCLAIM s g c 0 2 FORCE'],
   ['XREADGROUP GROUP g c NOACK STREAMS s >', 'XNACK s g FAIL IDS 1 2 FORCE'],
-]) {
-  for (const report of ['XJOBGET s b b', 'XJOBWAIT s b 0']) {
+]
+
+for (const [i, report] of ['XJOBGET s b b', 'XJOBWAIT s b 0'].entries()) {
+  for (const [removal, revival] of halfOf(REVIVALS, i === 1)) {
     t.test(`after ${removal} and ${report}, ${revival} leaves the job cancelled`, SLOW, async t => {
       const { f, add, get, read } = await jobRig(t)
       await add('ab')

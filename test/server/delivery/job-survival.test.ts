@@ -12,6 +12,7 @@ import { rowsOf } from '../../../src/types/queue/jobs/job-rows.js'
 import { isSmall } from '../../../src/types/stream/packed/conversion.js'
 import type { Stream } from '../../../src/types/stream/stream.js'
 import { policyOf } from '../../../src/types/queue/accessors.js'
+import { sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unloadEverything } from '../../support/unload.js'
@@ -122,15 +123,17 @@ t.test('a full disk refuses new jobs, and the queue drains at the cost of large 
 t.test('many records with random IDs are found on disk, and leave nothing behind', SLOW, async t => {
   const { f, read, get, info } = await jobRig(t)
   const script = "for i = 1, 5000 do redis.call('XJOBADD', 's', 0, 'job', redis.sha1hex(ARGV[1] .. ':' .. i)) end"
-  for (let round = 0; round < 8; round++) {
+  // The trim then removes more jobs than end at once.
+  const [rounds, acks] = sized([3, 1500], [8, 2500])
+  for (let round = 0; round < rounds; round++) {
     await f.client.eval(script, 0, round)
     await unloadEverything(f.server)
-    await f.run(`XACK s g ${(await read(2500)).join(' ')}`)
+    await f.run(`XACK s g ${(await read(acks)).join(' ')}`)
   }
   await f.run('XTRIM s MAXLEN 0')
   await unloadEverything(f.server)
   const idOf = (text: string): string => createHash('sha1').update(text).digest('hex')
-  t.strictSame([(await get(idOf('0:7')))?.state, (await get(idOf('7:7')))?.state], ['done', 'cancelled'])
+  t.strictSame([(await get(idOf('0:7')))?.state, (await get(idOf(`${rounds - 1}:7`)))?.state], ['done', 'cancelled'])
   await until(async () => (f.pass(KEEP_MS), (await info())!.bytes === 0))
   await f.replay()
 })

@@ -1,21 +1,23 @@
 // A blocked read that must pass many entries before it finds one lets other clients run between its steps.
 
 import t from 'tap'
+import { sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { until } from '../../support/until.js'
 import { TimerFixture } from './timer-fixture.js'
 
 for (const [read, length, stepMax] of [
   ['XREADGROUP GROUP g d COUNT 9 BLOCK 0 TIMESLICE 2 STREAMS s >', 2000, 256],
-  ['XREADGROUP GROUP g d COUNT 9 BLOCK 0 STREAMS s >', 35_000, 20_000],
+  ['XREADGROUP GROUP g d COUNT 9 BLOCK 0 STREAMS s >', sized(22_000, 35_000), 20_000],
   ['XREADPREFIX s g d COUNT 9 BLOCK 0 TIMESLICE 2', 2000, 256],
 ] as const) {
   t.test(`${read} reaches the entry behind a busy lane in steps`, SLOW, async t => {
     const f = await TimerFixture.start(t)
     await f.run('XPREFIXSET s GROUP g ORDERBY o; XADD s 1 o busy; XREADGROUP GROUP g c STREAMS s >')
-    const pipeline = f.client.pipeline()
-    for (let i = 2; i <= length; i++) pipeline.xadd('s', i, 'o', i < length ? 'busy' : 'free')
-    await pipeline.exec()
+    await f.client.eval(
+      `for i = 2, ${length} do redis.call('XADD', 's', i, 'o', i < ${length} and 'busy' or 'free') end`,
+      0,
+    )
     const reader = f.client.duplicate()
     t.teardown(() => reader.disconnect())
     const [name, ...args] = read.split(' ')

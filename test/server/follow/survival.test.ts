@@ -3,6 +3,7 @@
 import t from 'tap'
 import { RowStatus } from '../../../src/native/row-file.js'
 import { emptyKernelCache } from '../../support/cold-device.js'
+import { sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { unloadEverything } from '../../support/unload.js'
 import { caughtUp, info, Proxy, startNode } from '../replication/harness.js'
@@ -85,21 +86,22 @@ t.test('a replica serves its followers, also across a full sync', async t => {
   t.equal(await reader.read(), '')
 })
 
-t.test('a read visits only the streams that changed, in a set of 100,000', SLOW, async t => {
+t.test('a read visits only the streams that changed, in a large set', SLOW, async t => {
   const node = await startNode(t)
   const [reader, other] = [new Follower(t, node), new Follower(t, node)]
-  const keys = keysUpTo(100_000)
+  const keys = keysUpTo(sized(10_000, 100_000))
+  const last = keys.at(-1)
   t.equal(await reader.follow(keys, '$'), keys.length)
   const db = node.server.keyspace.database(0)
   const lookups = t.capture(db, 'peek', db.peek)
   const { reply } = await reader.block()
-  await other.add('s77777', 1)
-  t.equal(await reply, 's77777=1')
-  t.same([...new Set(lookups().map(({ args }) => args[0]))], ['s77777'])
+  await other.add('s7777', 1)
+  t.equal(await reply, 's7777=1')
+  t.same([...new Set(lookups().map(({ args }) => args[0]))], ['s7777'])
   lookups.restore()
 
-  await other.run('FLUSHALL; XADD s99999 1 f v')
-  t.equal(await reader.read(), 's99999=1', 'a flush makes all ready, and the read works through them')
-  await other.run('FLUSHALL; XADD s99999 2 f v')
-  t.equal(((await reader.run('MULTI; XREADFOLLOWED; EXEC')) as Report[][])[0][0][0], 's99999', 'also in one run')
+  await other.run(`FLUSHALL; XADD ${last} 1 f v`)
+  t.equal(await reader.read(), `${last}=1`, 'a flush makes all ready, and the read works through them')
+  await other.run(`FLUSHALL; XADD ${last} 2 f v`)
+  t.equal(((await reader.run('MULTI; XREADFOLLOWED; EXEC')) as Report[][])[0][0][0], last, 'also in one run')
 })

@@ -5,9 +5,10 @@ import { DAY_S, millraceMailbox, StreamDispatchLog, systemClock } from '../../..
 import { drain, serviceOf } from '../../../client/test/mailbox/contract/service.js'
 import '../../support/slow-setup.js'
 import { until } from '../../support/until.js'
-import { metric, startHttp } from './fixture.js'
+import { metric } from './fixture.js'
+import { startLinked } from './linked.js'
 
-const { http, redis, run } = await startHttp(t, ['--http-stuck-seconds', '1'])
+const { http, redis, run } = await startLinked(t, { httpStuckSeconds: 1 })
 
 function setUp(keyPrefix: string) {
   const mailbox = millraceMailbox(redis, { clock: systemClock, retentionS: 7 * DAY_S, keyPrefix })

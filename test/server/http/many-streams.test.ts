@@ -1,6 +1,7 @@
 // The health index of a server with more groups than it holds, and more keys than a request scans.
 
 import t from 'tap'
+import { sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { eventually, metric, startHttp } from './fixture.js'
@@ -40,7 +41,9 @@ t.test('a stuck group among many unloaded streams is found after a restart', SLO
 
 t.test('groups outside a full index get into it by time alone, and when the worst recover', SLOW, async t => {
   const { server, http, redis, run } = await startHttp(t, ['--http-stuck-seconds', '2'])
-  const script = `for i = 1, 21000 do redis.call('XGROUP', 'CREATE', 'idle' .. i, 'g', 0, 'MKSTREAM') end
+  // With the old ones, these are more keys than a request scans.
+  const idle = sized(14_000, 21_000)
+  const script = `for i = 1, ${idle} do redis.call('XGROUP', 'CREATE', 'idle' .. i, 'g', 0, 'MKSTREAM') end
     for i = 1, 6500 do
       redis.call('XGROUP', 'CREATE', 'old' .. i, 'g', 0, 'MKSTREAM')
       redis.call('XADD', 'old' .. i, ARGV[1], 'a', 1)
@@ -67,6 +70,6 @@ t.test('groups outside a full index get into it by time alone, and when the wors
     return detail.queue!.worst.length > 0 && detail
   })
   t.has(queue, { backlog: 0, worst: [{ reasons: ['1 dead letter is waiting'] }] })
-  t.ok(metric(await http.text('/metrics'), 'groups_omitted')! > 26_000)
+  t.ok(metric(await http.text('/metrics'), 'groups_omitted')! > idle + 5000)
   t.notMatch(server.output(), /HTTP:|failed/)
 })

@@ -7,13 +7,14 @@ import { statsOf } from '../../../src/cli/admin/stats.js'
 import type { TrimRequest } from '../../../src/http/api.js'
 import { SizeTally } from '../../../src/keyspace/stream-sizes.js'
 import { fc } from '../../support/fast-check.js'
-import { noise } from '../../support/seeded.js'
+import { noise, sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
-import { eventually, metric, startHttp } from './fixture.js'
+import { eventually, metric } from './fixture.js'
+import { startLinked } from './linked.js'
 import { endJobs, jobsLike } from './sample-queue.js'
 
-const { http, redis, run } = await startHttp(t)
+const { http, redis, run } = await startLinked(t)
 const stream = { db: 0, stream: 's' }
 const group = { ...stream, group: 'g' }
 const LAST_MONTH = String(Date.now() - 30 * 86_400_000)
@@ -139,7 +140,7 @@ t.test('a trim deletes exactly what its preview shows', async t => {
     const [preview, gone] = await trim({ ...stream, maxLen, ackedOnly })
     return JSON.stringify(preview) === JSON.stringify(gone) && (await redis.xlen('s')) >= Math.min(maxLen, length)
   })
-  await t.resolves(fc.assert(property, { numRuns: 25 }))
+  await t.resolves(fc.assert(property, { numRuns: sized(15, 25) }))
 })
 
 t.test("a rewind shows what is delivered again, and is refused for a job queue's group", async t => {
@@ -207,7 +208,7 @@ t.test(
   SLOW,
   async t => {
     const dir = tempDir(t)
-    const first = await startHttp(t, [], dir)
+    const first = await startLinked(t, {}, dir)
     await first.redis.eval(
       `for i = 1, 3000 do redis.call('XADD', 'app:inbox:' .. i, 1, 'n', i) end
     for i = 1, 4000 do redis.call('XADD', 'app:log', i, 'line', string.rep('all is well ', 100)) end`,
@@ -219,10 +220,10 @@ t.test(
         first.redis.xadd('blobs', i + 1, 'b', random.subarray(i << 10, (i + 1) << 10)),
       ),
     )
-    await first.server.stop()
+    await first.server.close({ save: true })
     const stats = await statsOf(dir, 2)
 
-    const { http: cold } = await startHttp(t, [], dir)
+    const { http: cold } = await startLinked(t, {}, dir)
     const measure = (prefix = '') =>
       eventually(async () => {
         const sizes = await cold.get('/api/sizes', { db: 0, prefix })

@@ -8,7 +8,8 @@ import { SLOW } from '../../support/slow.js'
 import { PrefixFixture } from '../prefix/prefix-fixture.js'
 import { seeded } from '../../support/seeded.js'
 import { tempDir } from '../../support/temp-dir.js'
-import { eventually, metric, startHttp } from './fixture.js'
+import { eventually, metric } from './fixture.js'
+import { startLinked } from './linked.js'
 import type { Http } from './fixture.js'
 
 const QUEUE = { db: 0, prefix: 'h:', group: 'g' }
@@ -28,7 +29,7 @@ function shows(http: Http, letters: number, prefix = 'h:'): Promise<unknown> {
 }
 
 t.test('letters in default dead-letter streams show', async t => {
-  const { http, run } = await startHttp(t)
+  const { http, run } = await startLinked(t)
   await run('XPREFIXSET h: GROUP g MAXDELIVER 3', ...kill('h:1', 1), ...kill('h:2', 2))
   await shows(http, 2)
   t.equal((await http.get('/api/prefix-letters', QUEUE)).items.length, 2)
@@ -37,14 +38,14 @@ t.test('letters in default dead-letter streams show', async t => {
 
 t.test('letters show and can be acted on after IDLETTL and a restart', SLOW, async t => {
   const dir = tempDir(t)
-  const first = await startHttp(t, [], dir)
+  const first = await startLinked(t, {}, dir)
   await first.run('XPREFIXSET h: MAXLEN 0 IDLETTL 1', 'XPREFIXSET h: GROUP g FAIRBY who DEADLETTER dead')
   await first.run('XPREFIXSET h:eu: GROUP g DEADLETTER dead-eu', `XADD dead * ${letter('h:1', 'other')}`)
   await first.run(...kill('h:1', 1), ...kill('h:1', 2), ...kill('h:2', 3, 'b'), ...kill('h:eu:1', 4))
   await eventually(async () => (await first.run('EXISTS h:1 h:2 h:eu:1')) === 0)
-  await first.server.stop()
+  await first.server.close({ save: true })
 
-  const { http, run } = await startHttp(t, [], dir)
+  const { http, run } = await startLinked(t, {}, dir)
   await shows(http, 4)
   await shows(http, 1, 'h:eu:')
   t.has((await http.get('/api/prefix', QUEUE)).queue, { severity: 'warning', reasons: ['4 dead letters are waiting'] })

@@ -4,14 +4,15 @@ import t from 'tap'
 import { toName } from '../../../src/http/names.js'
 import '../../support/slow-setup.js'
 import { tempDir } from '../../support/temp-dir.js'
-import { eventually, metric, startHttp } from './fixture.js'
+import { eventually, metric } from './fixture.js'
+import { startLinked } from './linked.js'
 
 const HOUR_MS = 3_600_000
 const ago = (ms: number) => `${Date.now() - ms}-0`
 const HOOKS = { db: 0, prefix: 'hooks:' }
 const QUEUE = '{db="0",prefix="hooks:",group="send"}'
 
-const { http, redis, run } = await startHttp(t)
+const { http, redis, run } = await startLinked(t)
 const queueOf = async (input = HOOKS) => (await http.get('/api/prefix', input)).queue!
 
 t.test('a prefix shows its options, its totals and its worst streams', async t => {
@@ -109,9 +110,9 @@ t.test('series are capped, worst first', async t => {
 })
 
 t.test('a pool that stops makes its queue stuck, on the primary only', async t => {
-  const primary = await startHttp(t, ['--http-stuck-seconds', '1', '--http-health-streams', 'none'])
-  const replica = await startHttp(t, ['--http-stuck-seconds', '1'])
-  await replica.run(`REPLICAOF 127.0.0.1 ${primary.server.port}`)
+  const primary = await startLinked(t, { httpStuckSeconds: 1, httpHealthStreams: ['none'] })
+  const replica = await startLinked(t, { httpStuckSeconds: 1 })
+  await replica.run(`REPLICAOF 127.0.0.1 ${primary.port}`)
   await primary.run('XPREFIXSET hooks: GROUP send', 'XREADPREFIX hooks: send w', 'XADD hooks:1 * a 1')
   const stuck = (node: typeof primary) =>
     eventually(async () => {
@@ -123,10 +124,10 @@ t.test('a pool that stops makes its queue stuck, on the primary only', async t =
   t.has(await stuck(replica), { severity: 'warning', backlog: 1, worst: [{ stream: 'hooks:1' }] })
 })
 
-for (const packedBytes of ['32kb', '0']) {
-  t.test(`a restart finds old trouble and opens no idle stream, packing up to ${packedBytes}`, async t => {
-    const [dir, args] = [tempDir(t), ['--packed-max-bytes', packedBytes]]
-    const first = await startHttp(t, args, dir)
+for (const packedMaxBytes of [32_768, 0]) {
+  t.test(`a restart finds old trouble and opens no idle stream, packing up to ${packedMaxBytes}`, async t => {
+    const dir = tempDir(t)
+    const first = await startLinked(t, { packedMaxBytes }, dir)
     await first.run('XPREFIXSET hooks: GROUP send')
     await first.redis.eval(`for i = 1, 300 do redis.call('XADD', 'hooks:' .. i, '1-0', 'a', 1) end`, 0)
     await first.run('XREADPREFIX hooks: send w COUNT 300')
@@ -140,9 +141,9 @@ for (const packedBytes of ['32kb', '0']) {
     const packed = async (node: typeof first) => /packed_keys:(\d+)/.exec(await node.redis.info('storage'))![1]
     await first.run('SAVE')
     const before = await packed(first)
-    await first.server.stop()
+    await first.server.close({ save: true })
 
-    const second = await startHttp(t, args, dir)
+    const second = await startLinked(t, { packedMaxBytes }, dir)
     await eventually(async () => !(await second.http.get('/api/groups')).scanning)
     t.has((await second.http.get('/api/prefix', HOOKS)).queue, { streams: 300, pending: 1, stuckStreams: 1 })
     // A stream that had been read would be listed as healthy.
@@ -159,6 +160,6 @@ for (const packedBytes of ['32kb', '0']) {
       ],
     )
     await second.run('SAVE')
-    t.same([before, await packed(second)], Array(2).fill(packedBytes === '0' ? '0' : '300'), 'none is promoted')
+    t.same([before, await packed(second)], Array(2).fill(packedMaxBytes === 0 ? '0' : '300'), 'none is promoted')
   })
 }

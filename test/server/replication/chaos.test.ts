@@ -8,15 +8,15 @@ import { Workload } from '../../fault/simulation/workload.js'
 import type { Command } from '../../fault/simulation/workload.js'
 import { startInProcess } from '../../support/in-process.js'
 import { RespClient } from '../../support/resp-client.js'
-import { seeded } from '../../support/seeded.js'
+import { seeded, sized } from '../../support/seeded.js'
 import '../../support/slow-setup.js'
 import { startServer } from '../../support/start-server.js'
 import type { RunningServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { caughtUp, info, Proxy, until } from './harness.js'
 
-const ROUNDS = Number(process.env.REPLICATION_ROUNDS ?? 5)
-const BATCHES_PER_ROUND = 20
+const ROUNDS = Number(process.env.REPLICATION_ROUNDS ?? sized(4, 5))
+const BATCHES_PER_ROUND = sized(10, 20)
 const rng = seeded()
 
 /** A server, with the proxy through which it reaches the primary. */

@@ -16,11 +16,11 @@ import { newEpoch } from '../../../src/storage/wal/history.js'
 import { RecordBuffer } from '../../../src/storage/wal/journal-record.js'
 import { encodeSegmentHeader } from '../../../src/storage/wal/journal-segment.js'
 import { encodeCommand } from '../../support/resp-client.js'
-import { seeded } from '../../support/seeded.js'
+import { seeded, sized } from '../../support/seeded.js'
 import '../../support/slow-setup.js'
 import { info, startNode, until } from './harness.js'
 
-const MUTATIONS = Number(process.env.REPLICATION_MUTATIONS ?? 30)
+const MUTATIONS = Number(process.env.REPLICATION_MUTATIONS ?? sized(12, 30))
 const rng = seeded()
 t.comment(`SEED=${rng.seed}`)
 

@@ -6,7 +6,7 @@ import { checkTool } from '../../../../src/cli/admin/check.js'
 import { Table } from '../../../../src/storage/row.js'
 import { startInProcess } from '../../../support/in-process.js'
 import { RespClient } from '../../../support/resp-client.js'
-import { seeded } from '../../../support/seeded.js'
+import { seeded, sized } from '../../../support/seeded.js'
 import { SLOW } from '../../../support/slow.js'
 import { startServer } from '../../../support/start-server.js'
 import { tempDir } from '../../../support/temp-dir.js'
@@ -61,7 +61,7 @@ t.test(
       }
     })()
     const place = tempDir(t)
-    for (let i = 0; i < 6; i++) {
+    for (let i = 0; i < sized(3, 6); i++) {
       const before = acknowledged
       const target = join(place, `backup${i}`)
       const { status, out } = await runTool(backupTool, server.dir, target, '--check', '--json')

@@ -8,6 +8,7 @@ import { quoted } from '../../../../src/integrity/finding-text.js'
 import { segmentEnd } from '../../../../src/storage/wal/journal-segment.js'
 import { Table } from '../../../../src/storage/row.js'
 import { startInProcess } from '../../../support/in-process.js'
+import { sized } from '../../../support/seeded.js'
 import { SLOW } from '../../../support/slow.js'
 import { startServer } from '../../../support/start-server.js'
 import { RespClient } from '../../../support/resp-client.js'
@@ -62,7 +63,7 @@ t.test('beside a server that writes and takes checkpoints it finds nothing wrong
       if (i % 50 === 0) await client.text('BGSAVE', 'SCHEDULE')
     }
   })()
-  for (let i = 0; i < 8; i++) {
+  for (let i = 0; i < sized(3, 8); i++) {
     const { status, out } = await run(server.dir)
     t.equal(status, 0, out)
     t.match(out, /A server is using it/)

@@ -1,4 +1,4 @@
-// Repair: a new folder with what is whole, the damaged one untouched. DAMAGE_SAMPLES rows of each table (2).
+// Repair: a new folder with what is whole, the damaged one untouched. DAMAGE_SAMPLES rows of each table.
 
 import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,13 +10,13 @@ import { segmentsIn } from '../../../unit/storage/wal/journal-fixture.js'
 import { Table } from '../../../../src/storage/row.js'
 import { TABLE_NAMES } from '../../../../src/storage/lmdb/table-name.js'
 import { startInProcess } from '../../../support/in-process.js'
-import { seeded } from '../../../support/seeded.js'
+import { seeded, sized } from '../../../support/seeded.js'
 import { tempDir } from '../../../support/temp-dir.js'
 import { damage, FIELDS, filledFolder, flip, idIn, remove } from './damage.js'
 import { runTool } from './tool-run.js'
 
 t.setTimeout(600_000)
-const SAMPLES = Number(process.env.DAMAGE_SAMPLES ?? 2)
+const SAMPLES = Number(process.env.DAMAGE_SAMPLES ?? sized(1, 2))
 const COUNTS: readonly (readonly string[])[] = [
   ['XLEN', 'stream'],
   ['HLEN', 'hash'],
