@@ -5,13 +5,12 @@ import { join } from 'node:path'
 import t from 'tap'
 import { FakeClock } from 'millrace-client/shared/clock'
 import { readCatalog } from '../../../src/archive/catalog.js'
-import '../../support/own-process.js'
-import { SLOW } from '../../support/slow.js'
+import '../../support/slow-setup.js'
 import { eventually, metric, startHttp } from '../http/fixture.js'
 import { startNode, until } from '../replication/harness.js'
 import { startInProcess } from '../../support/in-process.js'
 import { RespClient } from '../../support/resp-client.js'
-import { noise } from '../../support/seeded.js'
+import { noise, sized } from '../../support/seeded.js'
 import { smallDisk } from '../../support/small-disk.js'
 import { startServer } from '../../support/start-server.js'
 import type { StartOptions } from '../../support/start-server.js'
@@ -41,7 +40,7 @@ async function start(t: Teardown, archive: string, options: StartOptions = {}) {
   return { server, client }
 }
 
-t.test('one that cannot be written is reported, and nothing is lost over a crash', SLOW, async t => {
+t.test('one that cannot be written is reported, and nothing is lost over a crash', async t => {
   const [archive, dir] = [join(tempDir(t), 'archive'), tempDir(t)]
   writeFileSync(archive, '')
   const { server, http, run } = await startHttp(t, ['--archive-dir', archive], dir)
@@ -94,7 +93,7 @@ t.test('one that cannot be written is reported, and nothing is lost over a crash
   })
 })
 
-t.test('one that hangs delays no command, and takes bounded space', SLOW, async t => {
+t.test('one that hangs delays no command, and takes bounded space', async t => {
   const [archive, clock] = [tempDir(t), new FakeClock(Date.UTC(2020, 0))]
   const values = { archiveDir: archive, archiveBacklogSize: MIB, appendfsync: 'always' as const }
   const { server, connect, lines } = await startInProcess(t, tempDir(t), values, undefined, { clock })
@@ -138,7 +137,7 @@ t.test('one that hangs delays no command, and takes bounded space', SLOW, async 
   t.match(lines.join(''), /The archive is not complete: it is too slow, or hangs/)
 })
 
-t.test('one that is emptied begins again', SLOW, async t => {
+t.test('one that is emptied begins again', async t => {
   const archive = tempDir(t)
   const { server, client } = await start(t, archive)
   await client.lines(['SET k 1', 'SAVE'])
@@ -150,7 +149,7 @@ t.test('one that is emptied begins again', SLOW, async t => {
   t.equal(await askAt(t, archive, await archived(client), 'GET k'), '1')
 })
 
-t.test('records that a power failure took from the journal stay in the timeline that had them', SLOW, async t => {
+t.test('records that a power failure took from the journal stay in the timeline that had them', async t => {
   const archive = tempDir(t)
   const { server, client } = await start(t, archive)
   await client.lines(['RPUSH list 1', 'SAVE', 'RPUSH list lost'])
@@ -164,7 +163,7 @@ t.test('records that a power failure took from the journal stay in the timeline 
   t.equal(await askAt(t, archive, before, 'LRANGE list 0 -1'), '1 lost')
 })
 
-t.test('one that is full catches up once it has room', SLOW, async t => {
+t.test('one that is full catches up once it has room', async t => {
   const disk = await smallDisk(t, 8)
   if (disk === undefined) return t.skip('no small disk')
   const { client } = await start(t, disk.inside, { through: disk.through })
@@ -182,8 +181,9 @@ t.test('one that is full catches up once it has room', SLOW, async t => {
   t.equal(readCatalog(disk.outside).length, 1)
 })
 
-t.test('one on the data disk does not fill it', SLOW, async t => {
-  const disk = await smallDisk(t, 64)
+t.test('one on the data disk does not fill it', async t => {
+  const [diskMib, writes] = sized([32, 30], [64, 60])
+  const disk = await smallDisk(t, diskMib)
   if (disk === undefined) return t.skip('no small disk')
   const { client } = await start(t, join(disk.inside, 'archive'), {
     through: disk.through,
@@ -196,7 +196,7 @@ t.test('one on the data disk does not fill it', SLOW, async t => {
     await client.command('SAVE')
     return (await info(client)).archive_gaps !== '0'
   })
-  for (let i = 0; i < 60; i++) {
+  for (let i = 0; i < writes; i++) {
     replies.add(await client.text('SET', 'k', noise(MIB / 2)))
     await client.command('SAVE')
   }
@@ -204,7 +204,7 @@ t.test('one on the data disk does not fill it', SLOW, async t => {
   t.ok(statfsSync(disk.outside).bavail > 0)
 })
 
-t.test('one on the data disk gives up records that cannot fit, without waiting for its process', SLOW, async t => {
+t.test('one on the data disk gives up records that cannot fit, without waiting for its process', async t => {
   const disk = await smallDisk(t, 16)
   if (disk === undefined) return t.skip('no small disk')
   const options = { through: disk.through, dir: join(disk.inside, 'data') }

@@ -10,10 +10,19 @@ export const CHROMIUM = (process.env.PATH ?? '')
   .flatMap(directory => ['chromium', 'chromium-browser'].map(name => join(directory, name)))
   .find(existsSync)
 
+/** The option replaces Playwright's list, so this one repeats what matters of it. */
+const UNWANTED_FEATURES = [
+  ['AvoidUnnecessaryBeforeUnloadCheckSync', 'DestroyProfileOnBrowserClose', 'PaintHolding'],
+  ['HttpsUpgrades', 'HttpsFirstBalancedModeAutoEnable', 'AvoidCorsURLLoaderRestartOnRedirect'],
+  ['AimEnabled', 'LensOverlay', 'MediaRouter', 'NetworkTimeServiceQuerying', 'OptimizationHints', 'PreconnectToSearch'],
+  // Even without a screen, each window would spend a second on the pages of its address bar.
+  ['WebUIOmniboxPopup', 'WebUIOmniboxAimPopup', 'SpareRendererForSitePerProcess'],
+].flat()
+
 export function launchBrowser(): Promise<Browser> {
   // Playwright turns off background networking; the resolver rule stops the look-ups that remain.
   const args = ['--disable-gpu', '--disable-quic', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1']
-  return chromium.launch({ executablePath: CHROMIUM, args })
+  return chromium.launch({ executablePath: CHROMIUM, args: [...args, `--disable-features=${UNWANTED_FEATURES}`] })
 }
 
 export async function watchedPage(browser: Browser, origin: string): Promise<{ page: Page; problems: string[] }> {

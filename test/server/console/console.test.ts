@@ -8,7 +8,7 @@ import type { ClusterView, Overview } from '../../../src/http/api.js'
 import { getGroupPolicy, getStreamPolicy, nack, schedule, setGroupPolicy } from '../../../client/src/delivery/index.js'
 import { DAY_S, millraceMailbox, StreamDispatchLog, systemClock } from '../../../client/src/mailbox/index.js'
 import { serviceOf } from '../../../client/test/mailbox/contract/service.js'
-import { SLOW } from '../../support/slow.js'
+import '../../support/slow-setup.js'
 import { onFreePort } from '../http/fixture.js'
 import { startServer } from '../../support/start-server.js'
 import { CHROMIUM, launchBrowser, watchedPage } from './browser.js'
@@ -17,7 +17,7 @@ import { CHROMIUM, launchBrowser, watchedPage } from './browser.js'
 const START_MS = Date.UTC(2024, 0, 1)
 const idAt = (minute: number) => `${START_MS + minute * 60_000}-0`
 
-t.test('the console', { ...SLOW, skip: CHROMIUM === undefined && 'chromium is not on PATH' }, async t => {
+t.test('the console', { skip: CHROMIUM === undefined && 'chromium is not on PATH' }, async t => {
   const [server, { port: httpPort }] = await onFreePort(port =>
     startServer({ args: ['--bind', '127.0.0.1', '--http-port', String(port), '--requirepass', 'secret'] }),
   )

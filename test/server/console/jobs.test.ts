@@ -1,13 +1,13 @@
 // The console's pages for somebody on call, in a browser: finding a job, a hung job, a retry and the completion rate.
 
 import t from 'tap'
-import { SLOW } from '../../support/slow.js'
+import '../../support/slow-setup.js'
 import { startHttp } from '../http/fixture.js'
 import { CHROMIUM, launchBrowser, watchedPage } from './browser.js'
 
 const MARKUP = '<img/src=x>&id=#é'
 
-t.test('jobs in the console', { ...SLOW, skip: CHROMIUM === undefined && 'chromium is not on PATH' }, async t => {
+t.test('jobs in the console', { skip: CHROMIUM === undefined && 'chromium is not on PATH' }, async t => {
   const { http, run } = await startHttp(t)
   const browser = await launchBrowser()
   t.teardown(() => browser.close())

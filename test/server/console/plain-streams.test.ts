@@ -14,7 +14,7 @@ import type { Test } from 'tap'
 import { DAY_S, millraceMailbox, systemClock } from '../../../client/src/mailbox/index.js'
 import { needsEtcd, startCluster } from '../../cluster/harness.js'
 import { TestHost } from '../../cluster/host/fixture.js'
-import { SLOW } from '../../support/slow.js'
+import '../../support/slow-setup.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { makeCertificates, NEEDS_OPENSSL } from '../../unit/net/tls/fixture.js'
@@ -70,196 +70,188 @@ async function tour({ page, open, sees }: Awaited<ReturnType<typeof visit>>, str
   await sees('Unread (lag)')
 }
 
-t.test(
-  'the console on plain streams',
-  { ...SLOW, skip: CHROMIUM === undefined && 'chromium is not on PATH' },
-  async t => {
-    const dir = tempDir(t)
-    const { server, http, redis, run } = await startHttp(t, [], dir)
-    const browser = await launchBrowser()
-    t.teardown(() => browser.close())
-    await seed(redis)
+t.test('the console on plain streams', { skip: CHROMIUM === undefined && 'chromium is not on PATH' }, async t => {
+  const dir = tempDir(t)
+  const { server, http, redis, run } = await startHttp(t, [], dir)
+  const browser = await launchBrowser()
+  t.teardown(() => browser.close())
+  await seed(redis)
 
-    await t.test('a trim, a rewind and a hand-over show what they take', async t => {
-      const { page, dialog, open, button, row, sees } = await visit(t, browser, originOf(http.port))
-      await redis.eval(`for i = 1, 100 do redis.call('XADD', 's', i, 'n', i) end`, 0)
-      await run('XGROUP CREATE s g 0', 'XREADGROUP GROUP g ann COUNT 10 STREAMS s >', 'XGROUP SETID s g $')
-      await open('stream?stream=s')
-      await button('Trim').click()
-      await page.getByLabel('Trim by').selectOption({ label: 'By ID' })
-      await page.getByLabel('Delete entries before').fill('2024-01-01')
-      await sees('The IDs of this stream are not times')
-      t.ok(await dialog.locator('.primary').isDisabled())
-      await page.getByLabel('Trim by').selectOption('length')
-      await page.getByLabel('Newest entries to keep').fill('10')
-      await sees(/80 entries.*First: 11-0.*Last: 90-0/)
-      await dialog.locator('.primary').click()
-      await sees('Deleted 80 entries.')
-      await redis.xadd('s', 101, 'n', 'fresh')
-      await sees(row(0, 'fresh'))
-      await open('stream?stream=s&tab=policy')
-      await button('Edit policy').click()
-      await page.getByLabel('Max length').fill('8')
-      await sees(/3 entries.*First: 91-0.*Last: 93-0/)
+  await t.test('a trim, a rewind and a hand-over show what they take', async t => {
+    const { page, dialog, open, button, row, sees } = await visit(t, browser, originOf(http.port))
+    await redis.eval(`for i = 1, 100 do redis.call('XADD', 's', i, 'n', i) end`, 0)
+    await run('XGROUP CREATE s g 0', 'XREADGROUP GROUP g ann COUNT 10 STREAMS s >', 'XGROUP SETID s g $')
+    await open('stream?stream=s')
+    await button('Trim').click()
+    await page.getByLabel('Trim by').selectOption({ label: 'By ID' })
+    await page.getByLabel('Delete entries before').fill('2024-01-01')
+    await sees('The IDs of this stream are not times')
+    t.ok(await dialog.locator('.primary').isDisabled())
+    await page.getByLabel('Trim by').selectOption('length')
+    await page.getByLabel('Newest entries to keep').fill('10')
+    await sees(/80 entries.*First: 11-0.*Last: 90-0/)
+    await dialog.locator('.primary').click()
+    await sees('Deleted 80 entries.')
+    await redis.xadd('s', 101, 'n', 'fresh')
+    await sees(row(0, 'fresh'))
+    await open('stream?stream=s&tab=policy')
+    await button('Edit policy').click()
+    await page.getByLabel('Max length').fill('8')
+    await sees(/3 entries.*First: 91-0.*Last: 93-0/)
 
-      await run('XGROUP CREATECONSUMER s g eve')
-      await open('group?stream=s&group=g&tab=pending')
-      await sees('2 consumers')
-      for (const id of ['1-0', '2-0']) await page.getByLabel(`Select ${id}`, { exact: true }).check()
-      await button('Hand over').click()
-      await sees(/2 entries.*First: 1-0.*Last: 2-0/)
-      await run('XCLAIM s g bob 0 1-0')
-      await dialog.locator('.primary').click()
-      await sees('Handed over 1 of 2 entries.')
-      t.match(String(await run('XREADGROUP GROUP g eve STREAMS s 0')), /^s,2-0,n,2$/)
-      await button('Rewind').click()
-      await page.getByLabel('Read again from').fill('95')
-      await sees(/6 entries.*First: 95-0.*Last: 100-0/)
+    await run('XGROUP CREATECONSUMER s g eve')
+    await open('group?stream=s&group=g&tab=pending')
+    await sees('2 consumers')
+    for (const id of ['1-0', '2-0']) await page.getByLabel(`Select ${id}`, { exact: true }).check()
+    await button('Hand over').click()
+    await sees(/2 entries.*First: 1-0.*Last: 2-0/)
+    await run('XCLAIM s g bob 0 1-0')
+    await dialog.locator('.primary').click()
+    await sees('Handed over 1 of 2 entries.')
+    t.match(String(await run('XREADGROUP GROUP g eve STREAMS s 0')), /^s,2-0,n,2$/)
+    await button('Rewind').click()
+    await page.getByLabel('Read again from').fill('95')
+    await sees(/6 entries.*First: 95-0.*Last: 100-0/)
 
-      await run('XADD timed * a 1', 'XGROUP CREATE timed g 0')
-      await open('group?stream=timed&group=g')
-      await sees('timed')
-      await button('Rewind').click()
-      t.equal(await page.getByLabel('Read again from').inputValue(), '', 'a new group has no time to go back to')
-      await open('entry?stream=s&id=abc')
-      await sees('That is not a valid ID')
+    await run('XADD timed * a 1', 'XGROUP CREATE timed g 0')
+    await open('group?stream=timed&group=g')
+    await sees('timed')
+    await button('Rewind').click()
+    t.equal(await page.getByLabel('Read again from').inputValue(), '', 'a new group has no time to go back to')
+    await open('entry?stream=s&id=abc')
+    await sees('That is not a valid ID')
+  })
+
+  await t.test("a job queue's group cannot be rewound, and a count that failed is repeated", async t => {
+    const { page, open, button, sees } = await visit(t, browser, originOf(http.port))
+    await endJobs(
+      redis,
+      'q',
+      ['a', 'b'].map(id => ({ id, error: 'down' })),
+    )
+    await open('group?stream=q&group=workers')
+    t.ok(await button('Rewind').isDisabled())
+    await page.route('**/api/queue-tally*', route => route.abort(), { times: 1 })
+    await open('queue?stream=q&tab=dead')
+    await sees(page.getByRole('heading', { name: '2 dead jobs', exact: true }))
+    await button('Remove all').click()
+    await sees(/2 dead jobs.*First: b.*Last: a/)
+  })
+
+  await t.test('the overview names a mailbox shard in trouble, and since when', async t => {
+    const { page, open, sees } = await visit(t, browser, originOf(http.port))
+    await page.setViewportSize({ width: 360, height: 700 })
+    await open('')
+    await sees(page.getByRole('region', { name: 'Mailbox shards of unknown health' }).getByText('log has 1 record'))
+    await millraceMailbox(redis, { clock: systemClock, retentionS: 7 * DAY_S }).registry.takeOver(0, 'gone')
+    await run('CONFIG SET http-stuck-seconds 1')
+    await sees(page.getByRole('region', { name: 'Mailbox shards in trouble' }).getByText('Waiting since'))
+    await run('CONFIG SET http-stuck-seconds 60')
+    await open('streams?tab=size')
+    await sees('By key prefix')
+    t.equal(await page.evaluate('document.documentElement.scrollWidth'), 360, 'a narrow page does not scroll sideways')
+  })
+
+  await t.test('a replica shows the main pages, and offers no action', async t => {
+    const replica = await startHttp(t, ['--replicaof', '127.0.0.1', String(server.port)])
+    await replica.http.reaches('ready')
+    const view = await visit(t, browser, originOf(replica.http.port))
+    await tour(view, 2)
+    await view.sees('Read-only')
+    await view.open('job?stream=q&id=a')
+    await view.sees('Failures, newest first')
+    await view.sees('Read-only')
+  })
+
+  await t.test('a proxy serves it over HTTPS and under a path', NEEDS_OPENSSL, async t => {
+    const files = tempDir(t)
+    makeCertificates(files)
+    const [cert, key] = ['server.crt', 'server.key'].map(name => readFileSync(join(files, name)))
+    let isDown = false
+    const proxy = createServer({ cert, key }, (incoming, reply) => {
+      if (isDown) return void reply.writeHead(502).end('<h1>Bad Gateway</h1>')
+      const { method, headers, url } = incoming
+      const options = { host: '127.0.0.1', port: http.port, method, headers, path: url!.replace('/ops', '') }
+      const sent = request(options, answer => answer.pipe(reply.writeHead(answer.statusCode!, answer.headers)))
+      incoming.pipe(sent.on('error', () => reply.destroy()))
     })
+    await once(proxy.listen(0, '127.0.0.1'), 'listening')
+    t.teardown(() => proxy.close().closeAllConnections())
+    const view = await visit(t, browser, `https://127.0.0.1:${(proxy.address() as AddressInfo).port}`, '/ops/')
+    await view.open('')
+    await view.button('Log in').click()
+    await view.page.getByLabel('Password').press('Enter')
+    await view.sees('Log out')
+    t.has(await view.page.context().cookies(), [{ secure: true, httpOnly: true }])
+    await tour(view, 2)
+    await view.button('Pause').click()
+    await view.dialog.locator('.primary').click()
+    await view.sees('Paused the group')
+    isDown = true
+    await view.sees('Connection lost')
+  })
 
-    await t.test("a job queue's group cannot be rewound, and a count that failed is repeated", async t => {
-      const { page, open, button, sees } = await visit(t, browser, originOf(http.port))
-      await endJobs(
-        redis,
-        'q',
-        ['a', 'b'].map(id => ({ id, error: 'down' })),
-      )
-      await open('group?stream=q&group=workers')
-      t.ok(await button('Rewind').isDisabled())
-      await page.route('**/api/queue-tally*', route => route.abort(), { times: 1 })
-      await open('queue?stream=q&tab=dead')
-      await sees(page.getByRole('heading', { name: '2 dead jobs', exact: true }))
-      await button('Remove all').click()
-      await sees(/2 dead jobs.*First: b.*Last: a/)
-    })
+  await t.test('old data is marked while the server is frozen or gone, and then renewed', async t => {
+    await run('ACL SETUSER viewer on >look ~* +@read +@connection')
+    const anonymous = await visit(t, browser, originOf(http.port))
+    const viewer = await visit(t, browser, originOf(http.port))
+    await viewer.page.request.post('/api/login', { data: { user: 'viewer', password: 'look' } })
+    await viewer.open('entry?stream=s&id=1-0')
+    await viewer.sees('Show in stream')
+    await anonymous.open('cluster')
+    await anonymous.sees('Serving')
+    process.kill(server.pid, 'SIGSTOP')
+    try {
+      for (const { sees } of [anonymous, viewer]) await sees('What you see is out of date')
+      t.equal(await anonymous.page.getByText('Serving').count(), 0)
+    } finally {
+      process.kill(server.pid, 'SIGCONT')
+    }
+    await anonymous.sees('Serving')
 
-    await t.test('the overview names a mailbox shard in trouble, and since when', async t => {
-      const { page, open, sees } = await visit(t, browser, originOf(http.port))
-      await page.setViewportSize({ width: 360, height: 700 })
-      await open('')
-      await sees(page.getByRole('region', { name: 'Mailbox shards of unknown health' }).getByText('log has 1 record'))
-      await millraceMailbox(redis, { clock: systemClock, retentionS: 7 * DAY_S }).registry.takeOver(0, 'gone')
-      await run('CONFIG SET http-stuck-seconds 1')
-      await sees(page.getByRole('region', { name: 'Mailbox shards in trouble' }).getByText('Waiting since'))
-      await run('CONFIG SET http-stuck-seconds 60')
-      await open('streams?tab=size')
-      await sees('By key prefix')
-      t.equal(
-        await page.evaluate('document.documentElement.scrollWidth'),
-        360,
-        'a narrow page does not scroll sideways',
-      )
-    })
+    await anonymous.open('streams?search=timed')
+    await anonymous.sees(anonymous.row(0, /^timed1/))
+    await server.kill9()
+    await anonymous.sees('Connection lost')
+    const again = await startServer({ args: ['--http-port', String(http.port)], dir })
+    t.teardown(() => again.stop())
+    const client = new Redis(again.port, '127.0.0.1')
+    await client.xadd('timed', '*', 'a', 2).finally(() => client.disconnect())
+    await anonymous.sees(anonymous.row(0, /^timed2/))
+    await anonymous.page.getByRole('alert').waitFor({ state: 'detached' })
+    await viewer.sees('the server has restarted')
+  })
 
-    await t.test('a replica shows the main pages, and offers no action', async t => {
-      const replica = await startHttp(t, ['--replicaof', '127.0.0.1', String(server.port)])
-      await replica.http.reaches('ready')
-      const view = await visit(t, browser, originOf(replica.http.port))
-      await tour(view, 2)
-      await view.sees('Read-only')
-      await view.open('job?stream=q&id=a')
-      await view.sees('Failures, newest first')
-      await view.sees('Read-only')
-    })
+  await t.test("a host adds up its shards' streams", needsEtcd, async t => {
+    const host = await TestHost.reserve(t)
+    await host.start(2, ['--http-port', String(host.httpPort)])
+    await host.withClient(seed)
+    const view = await visit(t, browser, originOf(host.httpPort))
+    await tour(view, 2)
+    await view.open('mailboxes')
+    await view.sees(/no owner has opened it here/i)
+  })
 
-    await t.test('a proxy serves it over HTTPS and under a path', NEEDS_OPENSSL, async t => {
-      const files = tempDir(t)
-      makeCertificates(files)
-      const [cert, key] = ['server.crt', 'server.key'].map(name => readFileSync(join(files, name)))
-      let isDown = false
-      const proxy = createServer({ cert, key }, (incoming, reply) => {
-        if (isDown) return void reply.writeHead(502).end('<h1>Bad Gateway</h1>')
-        const { method, headers, url } = incoming
-        const options = { host: '127.0.0.1', port: http.port, method, headers, path: url!.replace('/ops', '') }
-        const sent = request(options, answer => answer.pipe(reply.writeHead(answer.statusCode!, answer.headers)))
-        incoming.pipe(sent.on('error', () => reply.destroy()))
-      })
-      await once(proxy.listen(0, '127.0.0.1'), 'listening')
-      t.teardown(() => proxy.close().closeAllConnections())
-      const view = await visit(t, browser, `https://127.0.0.1:${(proxy.address() as AddressInfo).port}`, '/ops/')
-      await view.open('')
-      await view.button('Log in').click()
-      await view.page.getByLabel('Password').press('Enter')
-      await view.sees('Log out')
-      t.has(await view.page.context().cookies(), [{ secure: true, httpOnly: true }])
-      await tour(view, 2)
-      await view.button('Pause').click()
-      await view.dialog.locator('.primary').click()
-      await view.sees('Paused the group')
-      isDown = true
-      await view.sees('Connection lost')
-    })
-
-    await t.test('old data is marked while the server is frozen or gone, and then renewed', async t => {
-      await run('ACL SETUSER viewer on >look ~* +@read +@connection')
-      const anonymous = await visit(t, browser, originOf(http.port))
-      const viewer = await visit(t, browser, originOf(http.port))
-      await viewer.page.request.post('/api/login', { data: { user: 'viewer', password: 'look' } })
-      await viewer.open('entry?stream=s&id=1-0')
-      await viewer.sees('Show in stream')
-      await anonymous.open('cluster')
-      await anonymous.sees('Serving')
-      process.kill(server.pid, 'SIGSTOP')
-      try {
-        for (const { sees } of [anonymous, viewer]) await sees('What you see is out of date')
-        t.equal(await anonymous.page.getByText('Serving').count(), 0)
-      } finally {
-        process.kill(server.pid, 'SIGCONT')
-      }
-      await anonymous.sees('Serving')
-
-      await anonymous.open('streams?search=timed')
-      await anonymous.sees(anonymous.row(0, /^timed1/))
-      await server.kill9()
-      await anonymous.sees('Connection lost')
-      const again = await startServer({ args: ['--http-port', String(http.port)], dir })
-      t.teardown(() => again.stop())
-      const client = new Redis(again.port, '127.0.0.1')
-      await client.xadd('timed', '*', 'a', 2).finally(() => client.disconnect())
-      await anonymous.sees(anonymous.row(0, /^timed2/))
-      await anonymous.page.getByRole('alert').waitFor({ state: 'detached' })
-      await viewer.sees('the server has restarted')
-    })
-
-    await t.test("a host adds up its shards' streams", needsEtcd, async t => {
-      const host = await TestHost.reserve(t)
-      await host.start(2, ['--http-port', String(host.httpPort)])
-      await host.withClient(seed)
-      const view = await visit(t, browser, originOf(host.httpPort))
-      await tour(view, 2)
-      await view.open('mailboxes')
-      await view.sees(/no owner has opened it here/i)
-    })
-
-    await t.test('a node of a cluster shows its own streams, and says where another is', needsEtcd, async t => {
-      const cluster = await startCluster(t, { shards: 0, create: false, args: ['--cluster-node-timeout', '120000'] })
-      const start = () => onFreePort(port => cluster.addNode(['--http-port', String(port)]))
-      const nodes = await Promise.all([start(), start()])
-      const created = await cluster.cli(
-        'create',
-        '--timeout',
-        '200',
-        '--replicas',
-        '0',
-        ...nodes.map(([{ address }]) => address),
-      )
-      t.equal(created.status, 0, 'created', created)
-      for (const [, api] of nodes) await eventually(async () => (await api.get('/api/cluster')).ok)
-      const client = new Cluster([nodes[0][0].address], { maxRedirections: 1000 })
-      await seed(client).finally(() => client.disconnect())
-      const hasIt = (await nodes[0][1].status('/api/stream?db=0&stream=orders:{b}')) === 200
-      const view = await visit(t, browser, originOf(nodes[hasIt ? 0 : 1][1].port))
-      await tour(view, 1)
-      await view.open('stream?stream=orders:{a}')
-      await view.sees('On another node')
-    })
-  },
-)
+  await t.test('a node of a cluster shows its own streams, and says where another is', needsEtcd, async t => {
+    const cluster = await startCluster(t, { shards: 0, create: false, args: ['--cluster-node-timeout', '120000'] })
+    const start = () => onFreePort(port => cluster.addNode(['--http-port', String(port)]))
+    const nodes = await Promise.all([start(), start()])
+    const created = await cluster.cli(
+      'create',
+      '--timeout',
+      '200',
+      '--replicas',
+      '0',
+      ...nodes.map(([{ address }]) => address),
+    )
+    t.equal(created.status, 0, 'created', created)
+    for (const [, api] of nodes) await eventually(async () => (await api.get('/api/cluster')).ok)
+    const client = new Cluster([nodes[0][0].address], { maxRedirections: 1000 })
+    await seed(client).finally(() => client.disconnect())
+    const hasIt = (await nodes[0][1].status('/api/stream?db=0&stream=orders:{b}')) === 200
+    const view = await visit(t, browser, originOf(nodes[hasIt ? 0 : 1][1].port))
+    await tour(view, 1)
+    await view.open('stream?stream=orders:{a}')
+    await view.sees('On another node')
+  })
+})

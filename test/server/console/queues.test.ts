@@ -10,7 +10,7 @@ import { encodeValue } from '../../../client/src/delivery/jobs/job-values.js'
 import { needsEtcd } from '../../cluster/harness.js'
 import { TestHost } from '../../cluster/host/fixture.js'
 import { startInProcess } from '../../support/in-process.js'
-import { SLOW } from '../../support/slow.js'
+import '../../support/slow-setup.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { Http, startHttp } from '../http/fixture.js'
 import { endJobs, failAll, jobsLike } from '../http/sample-queue.js'
@@ -79,7 +79,7 @@ async function writePastDay(t: Test): Promise<string> {
   return dir
 }
 
-t.test('a job queue in the console', { ...SLOW, skip }, async t => {
+t.test('a job queue in the console', { skip }, async t => {
   const { http, redis, run } = await startHttp(t, [], await writePastDay(t))
   const { page, problems } = await openConsole(t, http)
   const textOf = (selector: string, hasText: string) => page.locator(selector, { hasText }).innerText()
@@ -229,24 +229,20 @@ t.test('a job queue in the console', { ...SLOW, skip }, async t => {
   t.same(problems, [])
 })
 
-t.test(
-  "one customer's failures are retried on each shard of a host",
-  { ...SLOW, skip: skip || needsEtcd.skip },
-  async t => {
-    const host = await TestHost.reserve(t)
-    await host.start(2, ['--http-port', String(host.httpPort)])
-    const http = new Http(host.httpPort)
-    const { page, problems } = await openConsole(t, http)
-    for (const queue of ['a', 'b']) {
-      await host.withClient(redis => failJobs(redis, queue, 'night'))
-      await retryForAcme(page, queue, [6, 0])
-      t.same(await waitingIn(http, queue), NIGHT_OF_ACME)
-    }
-    const shards = (await http.text('/metrics')).matchAll(/^millrace_queue_failures_total{.*shard="(\d)".* 12$/gm)
-    t.same(
-      Array.from(shards, match => match[1]),
-      ['0', '1'],
-    )
-    t.same(problems, [])
-  },
-)
+t.test("one customer's failures are retried on each shard of a host", { skip: skip || needsEtcd.skip }, async t => {
+  const host = await TestHost.reserve(t)
+  await host.start(2, ['--http-port', String(host.httpPort)])
+  const http = new Http(host.httpPort)
+  const { page, problems } = await openConsole(t, http)
+  for (const queue of ['a', 'b']) {
+    await host.withClient(redis => failJobs(redis, queue, 'night'))
+    await retryForAcme(page, queue, [6, 0])
+    t.same(await waitingIn(http, queue), NIGHT_OF_ACME)
+  }
+  const shards = (await http.text('/metrics')).matchAll(/^millrace_queue_failures_total{.*shard="(\d)".* 12$/gm)
+  t.same(
+    Array.from(shards, match => match[1]),
+    ['0', '1'],
+  )
+  t.same(problems, [])
+})

@@ -5,8 +5,7 @@ import { join } from 'node:path'
 import type { Worker } from 'node:worker_threads'
 import t from 'tap'
 import { Logins } from '../../../src/http/backend/logins.js'
-import '../../support/own-process.js'
-import { SLOW } from '../../support/slow.js'
+import '../../support/slow-setup.js'
 import { makeCertificates, NEEDS_OPENSSL } from '../../unit/net/tls/fixture.js'
 import { closingPort } from '../../support/closing-port.js'
 import { startInProcess } from '../../support/in-process.js'
@@ -16,7 +15,7 @@ import { tempDir } from '../../support/temp-dir.js'
 import { Proxy, startNode } from '../replication/harness.js'
 import { eventually, Http, metric, onFreePort, startHttp } from './fixture.js'
 
-t.test('an embedded server', SLOW, async t => {
+t.test('an embedded server', async t => {
   const built = (path: string) => import(new URL(`../../../dist/${path}`, import.meta.url).href)
   const millrace: typeof import('../../../src/index.js') = await built('index.js')
   const { Loading }: typeof import('../../../src/recovery/loading.js') = await built('recovery/loading.js')
@@ -95,7 +94,7 @@ t.test('an embedded server', SLOW, async t => {
   t.equal(workers.at(-1)!.threadId, -1, 'closing ends the thread')
 })
 
-t.test('HTTPS follows the tls- directives', { ...SLOW, ...NEEDS_OPENSSL }, async t => {
+t.test('HTTPS follows the tls- directives', NEEDS_OPENSSL, async t => {
   const dir = tempDir(t)
   makeCertificates(dir)
   const flags = '--http-tls yes --tls-cert-file server.crt --tls-key-file server.key --tls-ca-cert-file ca.crt'
