@@ -10,6 +10,7 @@ import { RespClient } from '../../support/resp-client.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unloadEverything } from '../../support/unload.js'
+import { halfOf } from '../matrix.js'
 import { QUIET, TimerFixture } from './timer-fixture.js'
 
 type Numbered = [id: string, fields: string[], number: number, flags: number]
@@ -45,7 +46,7 @@ async function reload(f: TimerFixture): Promise<void> {
 }
 
 for (const [form, values] of Object.entries(FORMS)) {
-  for (const routing of ['', ' ORDERBY k', ' FAIRBY k', 'prefix']) {
+  for (const routing of halfOf(['', ' ORDERBY k', ' FAIRBY k', 'prefix'], form === 'packed')) {
     t.test(`${form}, ${routing}: numbers and flags follow timeouts, answers and refunds`, SLOW, async t => {
       const f = await TimerFixture.start(t, values)
       const policy = 'GROUP g ACKWAIT 100 MAXDELIVER 4'

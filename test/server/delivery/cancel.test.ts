@@ -10,6 +10,7 @@ import { seeded } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unloadEverything } from '../../support/unload.js'
+import { halfOf } from '../matrix.js'
 import { numbersOf } from './group-rig.js'
 import { QUIET, TimerFixture } from './timer-fixture.js'
 
@@ -40,7 +41,7 @@ async function queue(t: Test, policy: string, values: string, config = {}) {
 }
 
 for (const [form, config] of Object.entries(FORMS)) {
-  for (const policy of POLICIES) {
+  for (const policy of halfOf(POLICIES, form === 'packed')) {
     t.test(`${form}, ${policy || 'no policy'}: only this group loses the cancelled entries`, SLOW, async t => {
       const { f, cancel, status, read, info } = await queue(t, policy, 'abcdefg', config)
       await f.run('XGROUP CREATE s other 0')

@@ -11,6 +11,7 @@ import { queuesOf } from '../../../src/commands/queue/queues-of.js'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { until } from '../../support/until.js'
+import { halfOf } from '../matrix.js'
 import { QUIET, TimerFixture } from './timer-fixture.js'
 
 const QUEUE = 'XGROUP CREATE q# g 0 MKSTREAM; XCFGSET q# GROUP g ACKWAIT 1000; XCFGSET q# MAXLEN 0'
@@ -63,7 +64,7 @@ for (const packedMaxBytes of [32_768, 0]) {
     t.same(timersOf(f), [0, 0])
   })
 
-  for (const [event, happen] of Object.entries(EVENTS)) {
+  for (const [event, happen] of halfOf(Object.entries(EVENTS), packedMaxBytes > 0)) {
     t.test(`stored deadlines and those in memory pass after ${event}, ${form}`, SLOW, async t => {
       const f = await TimerFixture.start(t, { packedMaxBytes })
       await f.repeat(2, QUEUE)

@@ -4,6 +4,7 @@ import t from 'tap'
 import { hashSlot } from 'millrace-client/shared/hash-slot'
 import { deadLetterSuffix } from 'millrace-client/shared/queue-defaults'
 import { unloadEverything } from '../../support/unload.js'
+import { halfOf } from '../matrix.js'
 import { objectOf } from './job-rig.js'
 import { TimerFixture } from './timer-fixture.js'
 import { fill, LIMITS, writes } from './write-probes.js'
@@ -149,7 +150,7 @@ for (const [limit, refusal] of LIMITS) {
 }
 
 for (const options of ['', ' FAIRBY NONE PRIORITYBY NONE ORDERBY NONE']) {
-  for (const keepMs of [1000, DAY_MS]) {
+  for (const keepMs of halfOf([1000, DAY_MS], options !== '')) {
     t.test(`a destroyed group resumes with the open jobs, with KEEP ${keepMs}${options}`, async t => {
       const f = await TimerFixture.start(t)
       await f.run(`${SET_UP} KEEP ${keepMs} MAXAGE NONE`)

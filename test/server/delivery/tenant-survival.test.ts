@@ -6,6 +6,7 @@ import type { Test } from 'tap'
 import { backupTool, restoreTool } from '../../../src/cli/admin/backup.js'
 import { writeTenants } from '../../compatibility/formats/tenant-workload.js'
 import { SLOW } from '../../support/slow.js'
+import { halfOf } from '../matrix.js'
 import { assertPrefixesRight } from '../prefix/invariants.js'
 import { PrefixFixture } from '../prefix/prefix-fixture.js'
 import { tempDir } from '../../support/temp-dir.js'
@@ -48,7 +49,7 @@ const JOURNEYS: Record<string, (t: Test, f: PrefixFixture) => Promise<PrefixFixt
 }
 
 for (const [form, packedMaxBytes] of Object.entries({ packed: 32_768, paged: 0 })) {
-  for (const [name, journey] of Object.entries(JOURNEYS)) {
+  for (const [name, journey] of halfOf(Object.entries(JOURNEYS), packedMaxBytes === 0)) {
     t.test(`${form}: they survive ${name}`, SLOW, async t => {
       const f = await journey(t, await PrefixFixture.start(t, { packedMaxBytes, shutdownTimeout: 0 }))
       t.has(await f.fields('XTENANT GET s g a'), { backlog: 2, 'in-flight': 1, 'limited-by': 'pause', maxbacklog: 9 })

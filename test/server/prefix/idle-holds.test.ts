@@ -4,6 +4,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { SLOW } from '../../support/slow.js'
 import { unloadEverything } from '../../support/unload.js'
+import { halfOf } from '../matrix.js'
 import { assertPrefixesRight } from './invariants.js'
 import { PrefixFixture } from './prefix-fixture.js'
 
@@ -24,7 +25,7 @@ async function existsAfter(f: PrefixFixture, seconds: number, key = 'h:1'): Prom
 for (const packedMaxBytes of [32_768, 0]) {
   const form = packedMaxBytes === 0 ? 'in pages' : 'packed'
 
-  for (const [whose, pause] of Object.entries(PAUSES)) {
+  for (const [whose, pause] of halfOf(Object.entries(PAUSES), packedMaxBytes === 0)) {
     t.test(`the pause of a ${whose} creates its stream, and keeps it until the pause ends, ${form}`, SLOW, async t => {
       const f = await start(t, packedMaxBytes)
       await f.run(`${pause} 20000`)

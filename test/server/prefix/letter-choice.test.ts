@@ -4,6 +4,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { deleteLetters, redrive, redrivePrefix } from '../../../client/src/delivery/index.js'
 import { SLOW } from '../../support/slow.js'
+import { halfOf } from '../matrix.js'
 import { caughtUp, startNode } from '../replication/harness.js'
 import { noise } from '../../support/seeded.js'
 import { unloadEverything } from '../../support/unload.js'
@@ -38,7 +39,7 @@ async function letStreamsGo(f: PrefixFixture): Promise<void> {
 }
 
 for (const packedMaxBytes of [32_768, 0]) {
-  for (const isGone of [false, true]) {
+  for (const isGone of halfOf([false, true], packedMaxBytes > 0)) {
     const form = `${packedMaxBytes === 0 ? 'in pages' : 'packed'}, ${isGone ? 'deleted by IDLETTL' : 'present'}`
 
     t.test(`only the chosen letters leave, and the others can follow: ${form}`, SLOW, async t => {

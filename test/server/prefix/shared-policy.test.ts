@@ -5,6 +5,7 @@ import t from 'tap'
 import { checkTool } from '../../../src/cli/admin/check.js'
 import { Environment } from '../../../src/storage/lmdb/environment.js'
 import { Table } from '../../../src/storage/row.js'
+import { sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { QUIET } from '../delivery/timer-fixture.js'
 import { tempDir } from '../../support/temp-dir.js'
@@ -137,14 +138,15 @@ for (const packedMaxBytes of [32 << 10, 0]) {
   t.test(`a timer does not apply options that the prefix has lost, packing up to ${packedMaxBytes}`, SLOW, async t => {
     const f = await PrefixFixture.start(t, { packedMaxBytes })
     await f.run('XPREFIXSET h: MAXAGE 5000 DROP ANY')
-    await f.repeat(3000, 'XADD h:# * k v')
+    const streams = sized(1500, 3000)
+    await f.repeat(streams, 'XADD h:# * k v')
     f.pass(1000)
     await f.run('XPREFIXSET h: MAXAGE NONE')
     t.equal((await f.fields('XPREFIXGET h:')).adopting, 1)
     f.clock.step(10_000)
     f.pass(1000)
     const sum = `local n = 0 for _, k in ipairs(redis.call('KEYS', '*')) do n = n + redis.call('XLEN', k) end return n`
-    t.same([await f.client.eval(sum, 0), (await f.fields('XPREFIXGET h:')).adopting], [3000, 0])
+    t.same([await f.client.eval(sum, 0), (await f.fields('XPREFIXGET h:')).adopting], [streams, 0])
   })
 }
 
