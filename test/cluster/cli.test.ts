@@ -13,10 +13,10 @@ import { Gateway } from '../../src/cluster/etcd/gateway.js'
 import { SLOW } from '../support/slow.js'
 import { WatchedProcess } from '../support/watched-process.js'
 import { makeCertificates, NEEDS_OPENSSL } from '../unit/net/tls/fixture.js'
-import { startServer } from '../support/start-server.js'
+import { startInProcess } from '../support/in-process.js'
 import { tempDir } from '../support/temp-dir.js'
 import { NodeClient } from './client.js'
-import { ClusterNode, needsEtcd, runCli, startCluster, startEtcd, until } from './harness.js'
+import { LightNode, needsEtcd, runCli, startCluster, startEtcd, until } from './harness.js'
 import { reservePort } from '../support/ports.js'
 
 const PATIENT = ['--cluster-node-timeout', '600000']
@@ -55,7 +55,7 @@ t.test('mistakes that need no cluster', SLOW, async t => {
 
 t.test('one shard', { ...SLOW, ...needsEtcd }, async t => {
   const usedDir = tempDir(t)
-  const cluster = await startCluster(t, { replicas: 1, create: false, args: PATIENT })
+  const cluster = await startCluster(t, { replicas: 1, create: false, args: PATIENT, light: true })
   const [a, b] = cluster.nodes
   const create = (...args: string[]) => cluster.cli('create', '--replicas', '1', a.address, ...args)
   const status = async (): Promise<ClusterStatus> => JSON.parse((await cluster.cli('status', '--json')).out)
@@ -65,19 +65,19 @@ t.test('one shard', { ...SLOW, ...needsEtcd }, async t => {
     t.match(await create('redis://:secret@host'), refused(/HOST:PORT, not '...@host'/))
     t.match(await create(`127.0.0.1:${await reservePort()}`), refused(/cannot connect.*ECONNREFUSED/))
     t.match(await create(b.address, '--name', 'other', '--timeout', '0'), refused(/has not registered in this etcd/))
-    const single = await startServer({ dir: usedDir })
-    t.teardown(() => single.kill9())
+    const single = await startInProcess(t, usedDir)
     t.match(await create(`127.0.0.1:${single.port}`), refused(/is not in cluster mode/))
     await redisCli('-p', String(single.port), 'SET', 'k', 'v')
     await redisCli('-p', String(single.port), 'XPREFIXSET', 'p:', 'GROUP', 'g')
-    await single.stop()
+    await single.server.close()
     const used = await cluster.addNode(['--dir', usedDir])
     t.match(await create(used.address), refused(/is not empty/))
     t.match(await create(used.address, '--keep-data'), refused(/is not empty/))
     await used.kill()
     const definedDir = tempDir(t)
-    const alone = await startServer({ dir: definedDir })
-    await redisCli('-p', String(alone.port), 'XPREFIXSET', 'p:', 'GROUP', 'g').finally(() => alone.stop())
+    const alone = await startInProcess(t, definedDir)
+    await redisCli('-p', String(alone.port), 'XPREFIXSET', 'p:', 'GROUP', 'g')
+    await alone.server.close()
     const defined = await cluster.addNode(['--dir', definedDir])
     t.match(await create(defined.address), refused(/has prefix definitions/))
     await defined.kill()
@@ -183,7 +183,7 @@ t.test('passwords and TLS on every link', { ...SLOW, skip: needsEtcd.skip || NEE
   const [a, b] = await Promise.all(
     ['a', 'b'].map(async name => {
       const port = await reservePort()
-      const node = new ClusterNode(name, port, join(dir, name), [...directives, '--tls-port', String(port)])
+      const node = new LightNode(name, port, join(dir, name), [...directives, '--tls-port', String(port)])
       t.teardown(() => node.kill())
       return node.start().then(() => node)
     }),

@@ -1,4 +1,4 @@
-// A cluster of real processes on loopback, for tests and benchmarks. It is killed and removed at teardown.
+// A cluster on loopback, for tests and benchmarks. It is killed and removed at teardown.
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -11,17 +11,22 @@ import type { ShardRecord } from '../../src/cluster/records.js'
 import { ClusterStore } from '../../src/cluster/store.js'
 import type { Topology } from '../../src/cluster/topology.js'
 import { RespClient } from '../support/resp-client.js'
+import { sized } from '../support/seeded.js'
 import type { SmallDisk } from '../support/small-disk.js'
 import { removeDir, tempDir } from '../support/temp-dir.js'
 import type { Teardown } from '../support/temp-dir.js'
 import { WatchedProcess } from '../support/watched-process.js'
 import { NodeClient } from './client.js'
 import type { Argument } from './client.js'
+import type { EmbeddedServer } from './embedded-server.js'
 import { reservePort } from '../support/ports.js'
 import { Network } from './network.js'
 import { until } from '../support/until.js'
 
 export const needsEtcd = { skip: findOnPath('etcd') === undefined && 'etcd is not installed' }
+
+/** With more threads, Go's scheduler spins at every request. */
+const ETCD = ['env', 'GOMAXPROCS=1', 'GOGC=400', 'etcd']
 
 /** Errors that say that the command did not run, and may succeed later or elsewhere. */
 export const REFUSED = /^(MOVED|CLUSTERDOWN|TRYAGAIN|NOREPLICAS|LOADING|MASTERDOWN) /
@@ -100,7 +105,7 @@ export async function startEtcd(t: Teardown, { members = 1, scheme = 'http', arg
       `--listen-peer-urls=http://127.0.0.1:${peerPorts[i]}`,
       `--initial-cluster=${peerUrls.map((url, n) => `member${n}=${url}`).join(',')}`,
     ]
-    const member = Object.assign(new WatchedProcess(`etcd${i}`, ['etcd', ...own, ...flags], ETCD_READY), place)
+    const member = Object.assign(new WatchedProcess(`etcd${i}`, [...ETCD, ...own, ...flags], ETCD_READY), place)
     t.teardown(() => member.kill())
     return member
   })
@@ -167,6 +172,40 @@ export class ClusterNode extends WatchedProcess {
   }
 }
 
+/** A node inside this process. It cannot be paused. */
+class EmbeddedNode extends ClusterNode {
+  #server: Promise<EmbeddedServer> | undefined
+  #running: EmbeddedServer | undefined
+
+  override async start(): Promise<void> {
+    this.#server ??= this.#start()
+    await this.#server
+  }
+
+  async #start(): Promise<EmbeddedServer> {
+    // Benchmarks use this harness too, and need no server in their process.
+    const { startEmbedded } = await import('./embedded-server.js')
+    await this.closed
+    const args = this.command.slice(this.command.indexOf('--bind'))
+    return (this.#running = await startEmbedded(args, line => (this.log += line)))
+  }
+
+  override async kill(signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
+    // A fault at a chosen point needs a running server to end before this call returns.
+    const server = this.#running ?? (await this.#server?.catch(() => undefined))
+    this.#server = this.#running = undefined
+    if (server !== undefined) this.closed = signal === 'SIGKILL' ? server.crash() : server.stop()
+    await super.kill(signal)
+  }
+
+  override pause(): void {
+    throw new Error(`${this.name} needs a process of its own to be paused`)
+  }
+}
+
+/** For cases that do not test the process. At full size, it is a process all the same. */
+export const LightNode = sized<typeof ClusterNode>(EmbeddedNode, ClusterNode)
+
 export interface ClusterOptions {
   /** Default 1. */
   readonly shards?: number
@@ -176,6 +215,8 @@ export interface ClusterOptions {
   readonly etcdArgs?: string[]
   /** Directives for every node. */
   readonly args?: readonly string[]
+  /** All nodes, or those with these numbers, are LightNodes. The spares are counted after the others. */
+  readonly light?: true | readonly number[]
   /** Options of Node.js for every node. */
   readonly nodeOptions?: readonly string[]
   /** The dist/millrace.js of another release, which the nodes run until upgrade(). */
@@ -218,11 +259,12 @@ export class TestCluster {
 
   /** Starts one more spare, without proxies. */
   async addNode(args: readonly string[] = [], port?: number): Promise<ClusterNode> {
-    const { nodeOptions, disks, release } = this.options
+    const { nodeOptions, disks, release, light } = this.options
+    const Node = light === true || light?.includes(this.#added) ? LightNode : ClusterNode
     const disk = disks?.[this.#added]
     const name = `node${this.#added++}`
     const all = ['--cluster-enabled', 'yes', '--cluster-etcd', this.etcd.urls, ...(this.options.args ?? []), ...args]
-    const node = new ClusterNode(
+    const node = new Node(
       name,
       port ?? (await reservePort()),
       join(this.#dir, name),

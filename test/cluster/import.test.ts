@@ -26,7 +26,7 @@ const LARGE = `local value = string.rep('x', 2 ^ 20)
 
 t.test('import', { ...SLOW, skip: needsEtcd.skip || REDIS7.skip }, async t => {
   const [cluster, redis] = await Promise.all([
-    startCluster(t, { shards: 2, replicas: 0, args: ['--cluster-node-timeout', '600000'] }),
+    startCluster(t, { shards: 2, replicas: 0, args: ['--cluster-node-timeout', '600000'], light: true }),
     startRedis(t, REDIS7),
   ])
   const [dir, scratch] = [tempDir(t), tempDir(t)]

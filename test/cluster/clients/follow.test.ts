@@ -37,7 +37,7 @@ t.test('routing, holds and a change of owner', { ...SLOW, ...needsEtcd }, async 
 })
 
 t.test('a client follows its stream through a slot move without a gap', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
-  const cluster = await startCluster(t, { spares: 1, args: PATIENT })
+  const cluster = await startCluster(t, { spares: 1, args: PATIENT, light: true })
   const [[first], [second]] = [cluster.nodes, cluster.spares]
   const [before, after] = [new Follower(t, first), new Follower(t, second)]
   await before.run('XFOLLOW STREAMS a b 0 0; XADD b 1 f v')

@@ -9,7 +9,7 @@ import { needsEtcd, startCluster } from '../harness.js'
 import { LONG, must, PATIENT } from '../recovery/support.js'
 
 t.test('records, waits and dead letters follow the queue', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
-  const cluster = await startCluster(t, { replicas: 1, spares: 1, args: PATIENT })
+  const cluster = await startCluster(t, { replicas: 1, spares: 1, args: PATIENT, light: true })
   const [[first, second], [added]] = [cluster.nodes, cluster.spares]
   const redis = new Cluster([{ host: '127.0.0.1', port: first.port }], { keyPrefix: 'app:', maxRedirections: 1000 })
   const queue = new JobQueue<number, number>('mail', { redis: redis.on('error', () => undefined) })
@@ -61,7 +61,7 @@ t.test('records, waits and dead letters follow the queue', { ...SLOW, ...needsEt
 })
 
 t.test('calls leave a frozen primary, in order', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
-  const cluster = await startCluster(t, { replicas: 2 })
+  const cluster = await startCluster(t, { replicas: 2, light: [1, 2] })
   const primary = await cluster.primaryOf('mail')
   const redis = new Cluster([{ host: '127.0.0.1', port: primary.port }]).on('error', () => undefined)
   const queue = new JobQueue('mail', { redis })

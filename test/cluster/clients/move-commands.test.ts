@@ -16,7 +16,7 @@ const commandsOn = (from: string, to: string) => [
 ]
 
 t.test('moves are routed by both keys, and follow their slot and its primary', { ...SLOW, ...needsEtcd }, async t => {
-  const cluster = await startCluster(t, { shards: 2, replicas: 2 })
+  const cluster = await startCluster(t, { shards: 2, replicas: 1, light: true })
   await cluster.healthy()
   const call = (command: string) => cluster.call('{a}', ...command.split(' '))
   const first = await cluster.primaryOf('{a}')

@@ -22,6 +22,7 @@ t.test('two nodes with TLS', { skip: needsEtcd.skip || NEEDS_OPENSSL.skip, timeo
   const cluster = await startCluster(t, {
     shards: 0,
     create: false,
+    light: [0],
     args: [...files, ...patience, ...flags.split(' ')],
   })
   const tlsPorts = [await reservePort(), await reservePort()]

@@ -1,4 +1,4 @@
-// Stock clients, Redis' tools, BullMQ and our libraries on a cluster of real processes.
+// Stock clients, Redis' tools, BullMQ and our libraries on a cluster.
 
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
@@ -169,7 +169,12 @@ const CASES: Record<string, (t: Test, cluster: TestCluster) => Promise<void>> = 
 
 t.setTimeout(600_000)
 t.test('a cluster of two shards', { ...SLOW, ...needsEtcd, timeout: 600_000 }, async t => {
-  const cluster = await startCluster(t, { shards: 2, replicas: 1, args: ['--cluster-node-timeout', '120000'] })
+  const cluster = await startCluster(t, {
+    shards: 2,
+    replicas: 1,
+    args: ['--cluster-node-timeout', '120000'],
+    light: true,
+  })
   for (const node of cluster.nodes) {
     await until(
       'it sees all nodes',

@@ -8,7 +8,7 @@ import { needsEtcd, startCluster, until } from '../harness.js'
 import { LONG, move, PATIENT, setTimeouts } from '../recovery/support.js'
 
 t.test('no entry is missed or repeated, and none is a gap', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
-  const cluster = await startCluster(t, { shards: 2, replicas: 1, args: PATIENT })
+  const cluster = await startCluster(t, { shards: 2, replicas: 1, args: PATIENT, light: true })
   const [first, second, , replica] = cluster.nodes
   const redis = new Cluster([{ host: '127.0.0.1', port: first.port }], { keyPrefix: 'p:', lazyConnect: true })
   const { listen } = openGateway(t, redis)

@@ -8,6 +8,7 @@ import * as mail from '../../../client/src/mailbox/index.js'
 import { MessageStorage, RedisBackend } from '../../../client/src/queue/index.js'
 import { RedisAuthority, Worker } from '../../../client/src/worker/index.js'
 import { serviceOf } from '../../../client/test/mailbox/contract/service.js'
+import { sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
 import type { ClusterNode } from '../harness.js'
@@ -139,7 +140,7 @@ async function startLoad(name: string, redis: Cluster, signal: AbortSignal) {
 
 t.test('applications receive all that was acknowledged', { ...SLOW, ...needsEtcd }, async t => {
   const args = ['--cluster-node-timeout', String(NEVER)]
-  const cluster = await startCluster(t, { replicas: 2, spares: 1, proxied: true, args })
+  const cluster = await startCluster(t, { replicas: 2, spares: 1, proxied: true, args, light: true })
   const { nodes, spares, network, etcd } = cluster
   const stop = new AbortController()
   const loads = await Promise.all(
@@ -170,10 +171,12 @@ t.test('applications receive all that was acknowledged', { ...SLOW, ...needsEtcd
 
   await survives('no fault')
   for (let round = 0; round < ROUNDS; round++) {
-    const killed = await failOver(primary => primary.kill())
-    await killed.start()
-    await survives('kill -9')
-    await cluster.healthy()
+    if (sized(false, true)) {
+      const killed = await failOver(primary => primary.kill())
+      await killed.start()
+      await survives('kill -9')
+      await cluster.healthy()
+    }
     let heal!: () => void
     await failOver(primary => (heal = network.partition([primary], [...nodes, ...etcd.members])))
     heal()

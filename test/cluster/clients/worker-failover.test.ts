@@ -8,7 +8,7 @@ import { needsEtcd, startCluster, until } from '../harness.js'
 import { LONG, PATIENT, setTimeouts, shows } from '../recovery/support.js'
 
 t.test('workers follow a failover from their only seed, which hangs', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
-  const [seed, replica] = (await startCluster(t, { replicas: 1, args: PATIENT })).nodes
+  const [seed, replica] = (await startCluster(t, { replicas: 1, args: PATIENT, light: [1] })).nodes
   const redis = new Cluster([{ host: '127.0.0.1', port: seed.port }]).on('error', () => undefined)
   t.teardown(() => redis.disconnect())
   const runs: string[] = []

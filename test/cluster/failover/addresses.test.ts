@@ -3,7 +3,7 @@
 import { createServer } from 'node:net'
 import t from 'tap'
 import { SLOW } from '../../support/slow.js'
-import { ClusterNode, needsEtcd, startCluster, until } from '../harness.js'
+import { LightNode, needsEtcd, startCluster, until } from '../harness.js'
 import { reservePort } from '../../support/ports.js'
 
 const KEYS = ['a', 'b']
@@ -12,7 +12,7 @@ t.test(
   'a cluster keeps its data, members and slots when all nodes change address',
   { ...SLOW, ...needsEtcd },
   async t => {
-    const cluster = await startCluster(t, { shards: 2, replicas: 1 })
+    const cluster = await startCluster(t, { shards: 2, replicas: 1, light: true })
     const args = ['--cluster-enabled', 'yes', '--cluster-etcd', cluster.etcd.urls]
     const layout = async (): Promise<unknown> => {
       const { shards, nodes, ranges } = await cluster.topology()
@@ -32,7 +32,7 @@ t.test(
       }
       await Promise.all(cluster.nodes.map(node => node.kill(signal)))
       for (const [i, { name, dir }] of cluster.nodes.entries()) {
-        const node = (cluster.nodes[i] = new ClusterNode(name, to[i], dir, args))
+        const node = (cluster.nodes[i] = new LightNode(name, to[i], dir, args))
         t.teardown(() => node.kill())
       }
       await Promise.all(cluster.nodes.map(node => node.start()))

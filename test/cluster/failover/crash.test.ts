@@ -40,8 +40,8 @@ async function firewall(t: Test, primary: ClusterNode, replica: ClusterNode) {
   return { open, reject }
 }
 
-async function shardOf(t: Test, replicas: number) {
-  const cluster = await startCluster(t, { replicas, args: [...PATIENT, '--repl-timeout', '3600'] })
+async function shardOf(t: Test, replicas: number, light?: true) {
+  const cluster = await startCluster(t, { replicas, light, args: [...PATIENT, '--repl-timeout', '3600'] })
   const ids = await add(cluster, 'q', 10)
   const epoch = async () => (await cluster.shardOf('q')).epoch
   const presenceOf = async (id: string) => (await cluster.topology()).presence.get(id)
@@ -133,7 +133,7 @@ t.test('a shard of three', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
 })
 
 t.test('a shard of two', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
-  const { cluster, epoch, roles, hasAll, hasActed, presenceOf, idOf } = await shardOf(t, 1)
+  const { cluster, epoch, roles, hasAll, hasActed, presenceOf, idOf } = await shardOf(t, 1, true)
 
   await t.test('keeps its primary when the link is reset', LONG, async t => {
     const [[primary, replica], before] = [await roles(), await epoch()]

@@ -1,4 +1,4 @@
-// One shard of three real nodes. No timeout fires unless a case shortens it on the nodes that are to act.
+// One shard of three nodes. No timeout fires unless a case shortens it on the nodes that are to act.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
@@ -38,6 +38,7 @@ t.test('a shard', { ...SLOW, ...needsEtcd, timeout: 1_200_000 }, async t => {
   const cluster = await startCluster(t, {
     replicas: 2,
     proxied: true,
+    light: true,
     args: ['--cluster-node-timeout', String(NEVER), '--repl-timeout', '3600'],
   })
   const { network, nodes, etcd } = cluster

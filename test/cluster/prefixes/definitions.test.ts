@@ -12,7 +12,7 @@ const STORED_DEFINITION = `{"prefix":"stored:","settings":{"maxlen":100},"groups
   {"ackWait":30000,"backoffMax":50,"backoffMin":5,"deadLetter":"dead","maxPending":1}}]}`
 
 t.test('definitions', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
-  const cluster = await startCluster(t, { shards: 2, spares: 1, args: PATIENT })
+  const cluster = await startCluster(t, { shards: 2, spares: 1, args: PATIENT, light: true })
   const [[low, high], [spare], [etcd]] = [cluster.nodes, cluster.spares, cluster.etcd.members]
   const have = (nodes: ClusterNode[], ...prefixes: string[]) =>
     until(`all have ${prefixes}`, async () =>

@@ -18,6 +18,7 @@ import {
 import type { Entry } from '../../../client/src/delivery/index.js'
 import { runProgramOf } from '../../support/document-program.js'
 import { documentedRights } from '../../support/restricted-client.js'
+import { sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { ROOT } from '../../support/sources.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
@@ -25,9 +26,11 @@ import type { ClusterNode } from '../harness.js'
 import { LONG, must, PATIENT, setTimeouts, shows } from '../recovery/support.js'
 
 const USERS = Array.from({ length: 40 }, (_, i) => `user${i}`)
+/** One move's worth, with the stream 'one' and some streams of each prefix. */
+const SOME_SLOTS = '13312-14335'
 
 t.test('one queue over all shards', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
-  const cluster = await startCluster(t, { replicas: 1, spares: 1, args: PATIENT })
+  const cluster = await startCluster(t, { replicas: 1, spares: 1, args: PATIENT, light: [0] })
   const [[first, second], [added]] = [cluster.nodes, cluster.spares]
   const seeds = cluster.nodes.map(({ port }) => ({ host: '127.0.0.1', port }))
   const options = { keyPrefix: 'app:', maxRedirections: 1000, slotsRefreshInterval: 2000 }
@@ -70,7 +73,7 @@ t.test('one queue over all shards', { ...SLOW, ...needsEtcd, ...LONG }, async t 
   await through('a planned failover', () => must(cluster, 'failover', second.address))
   await through('a new shard', async () => {
     await must(cluster, 'add', added.address)
-    await must(cluster, 'rebalance')
+    await must(cluster, 'rebalance', ...sized(['--slots', SOME_SLOTS, '--to', added.address], []))
   })
   await t.test('figures are those of all shards', async t => {
     t.ok((await added.call<number>('DBSIZE')) > 0 && (await second.call<number>('DBSIZE')) > 0)

@@ -13,7 +13,7 @@ import type { ReadReply } from './support.js'
 const HOUR_MS = 3_600_000
 
 t.test('prefix groups and slot moves', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
-  const cluster = await startCluster(t, { spares: 1, proxied: true, args: PATIENT })
+  const cluster = await startCluster(t, { spares: 1, proxied: true, args: PATIENT, light: true })
   const [[first], [second]] = [cluster.nodes, cluster.spares]
   const add = (key: string, ...values: string[]) =>
     Promise.all(values.map(value => cluster.call<string>(key, 'XADD', key, `${value}-0`, 'n', value)))

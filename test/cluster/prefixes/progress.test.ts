@@ -11,7 +11,7 @@ import { entriesIn, fields, HIGH, LOW, read } from './support.js'
 import type { ReadReply } from './support.js'
 
 t.test('prefix groups', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
-  const cluster = await startCluster(t, { shards: 2, proxied: true, args: PATIENT })
+  const cluster = await startCluster(t, { shards: 2, proxied: true, args: PATIENT, light: true })
   const [low, high] = cluster.nodes
   const define = (line: string) => low.call('XPREFIXSET', ...line.split(' '))
 

@@ -19,7 +19,7 @@ async function run(tool: ToolRun, ...args: string[]): Promise<string> {
 }
 
 t.test('backups', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
-  const cluster = await startCluster(t, { shards: 2, replicas: 1, args: PATIENT })
+  const cluster = await startCluster(t, { shards: 2, replicas: 1, args: PATIENT, light: true })
   const { nodes } = cluster
   const addresses = nodes.map(({ address }) => address)
   const [early, ofSource, ofTarget] = ['early', 'source', 'target'].map(name => join(tempDir(t), name))

@@ -16,21 +16,22 @@ import { add, idsOf, LONG, must, PATIENT, setTimeouts, shows, statusOf } from '.
 const QUIET = { out: () => undefined, err: () => undefined }
 
 async function deadShard(t: Test) {
-  const cluster = await startCluster(t, { replicas: 1, args: PATIENT })
+  const cluster = await startCluster(t, { replicas: 1, args: PATIENT, proxied: true, light: true })
   await cluster.healthy()
   const [good, bad] = cluster.nodesOf(await cluster.shardOf('q'))
   const text = randomBytes(64).toString('hex')
   const ids = await add(cluster, 'q', 1, text)
   ids.push(...(await add(cluster, 'q', 600, 'v'.repeat(100))))
   await bad.call('SAVE')
-  // Suspended, it keeps its link, so the primary journals the next write and waits for it.
-  bad.pause()
+  // It keeps its link, so the primary journals the next write and waits for it.
+  const heal = cluster.network.partition([good], [bad])
   const before = Number((await good.info()).cluster_journal_offset)
   const unconfirmed = new NodeClient(good.port).call('SET', 'unconfirmed', 1).catch(String)
   await until('it is journaled', async () => Number((await good.info()).cluster_journal_offset) > before)
   await good.kill()
   await bad.kill()
   await unconfirmed
+  heal()
   corruptStore(bad.dir, text)
   await bad.start()
   await bad.call('SCRUB')

@@ -7,7 +7,7 @@ import { add, idsOf, killAll, LONG, move, must, PATIENT, replaceEtcd, setTimeout
 import { snapshot, startAll, statusOf } from './support.js'
 
 t.test('a snapshot from before a failover', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
-  const cluster = await startCluster(t, { replicas: 1, args: PATIENT })
+  const cluster = await startCluster(t, { replicas: 1, args: PATIENT, light: true })
   const [old, next] = cluster.nodes
   const ids = await add(cluster, 'q', 10)
   const restore = await snapshot(cluster)
@@ -45,7 +45,7 @@ t.test('a snapshot from before a failover', { ...SLOW, ...needsEtcd, ...LONG }, 
 })
 
 t.test('an old primary that has served from a snapshot', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
-  const cluster = await startCluster(t, { replicas: 1, args: PATIENT })
+  const cluster = await startCluster(t, { replicas: 1, args: PATIENT, light: true })
   const [old, next] = cluster.nodes
   await add(cluster, 'q', 10)
   const restore = await snapshot(cluster)
@@ -75,7 +75,7 @@ t.test('an old primary that has served from a snapshot', { ...SLOW, ...needsEtcd
 })
 
 t.test('a snapshot from before a move', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
-  const cluster = await startCluster(t, { shards: 2, args: PATIENT, proxied: true })
+  const cluster = await startCluster(t, { shards: 2, args: PATIENT, proxied: true, light: true })
   const { nodes, network, etcd } = cluster
   const ids = await add(cluster, 'q', 10)
   const restore = await snapshot(cluster)
@@ -121,7 +121,7 @@ t.test('a snapshot from before a move', { ...SLOW, ...needsEtcd, ...LONG }, asyn
 })
 
 t.test('a snapshot with an older in-sync set needs no operator', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
-  const cluster = await startCluster(t, { replicas: 2, args: PATIENT })
+  const cluster = await startCluster(t, { replicas: 2, args: PATIENT, light: true })
   const [primary, replica, stale] = cluster.nodes
   const ids = await add(cluster, 'q', 10)
   const restore = await snapshot(cluster)

@@ -13,7 +13,7 @@ import { reservePort } from '../../support/ports.js'
 import { add, idsOf, LONG, must, PATIENT, setTimeouts, shows, statusOf } from './support.js'
 
 t.test('a shard of three', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
-  const cluster = await startCluster(t, { replicas: 2, args: PATIENT })
+  const cluster = await startCluster(t, { replicas: 2, args: PATIENT, light: true })
   const { nodes } = cluster
   const text = randomBytes(64).toString('hex')
   const ids = [
@@ -99,6 +99,7 @@ t.test('an etcd over its quota shows in the status and the metrics', { ...SLOW, 
   const cluster = await startCluster(t, {
     etcdArgs: ['--quota-backend-bytes=1000000'],
     args: ['--http-port', `${port}`],
+    light: true,
   })
   const metrics = async () => (await fetch(`http://127.0.0.1:${port}/metrics`)).text()
   t.match(await metrics(), /^millrace_cluster_etcd_writable 1$/m)

@@ -20,7 +20,7 @@ t.test(
   'a node that lost its tail is not elected, however long it is alone',
   { ...SLOW, ...needsEtcd, ...LONG },
   async t => {
-    const cluster = await startCluster(t, { replicas: 1, args })
+    const cluster = await startCluster(t, { replicas: 1, args, light: [1] })
     const [cut, whole] = cluster.nodes
     const ids = await add(cluster, 'q', 200)
     await killAll(cluster.nodes)
@@ -39,11 +39,11 @@ t.test(
 )
 
 t.test('the only copy serves without its tail only by force', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
-  const cluster = await startCluster(t, { args })
+  const cluster = await startCluster(t, { args, light: true })
   const [node] = cluster.nodes
   // Without a pipeline, each entry has a record of its own.
   const ids: string[] = []
-  while (ids.length < 200) ids.push(...(await add(cluster, 'q', 1)))
+  while (ids.length < 200) ids.push(await node.call('XADD', 'q', '*', 'f', 'v'))
   await node.kill()
   cutJournal(node)
   // The evidence outlasts a further restart.
@@ -67,7 +67,7 @@ t.test(
   'a rollback that leaves no evidence on the node is found by its replica',
   { ...SLOW, ...needsEtcd, ...LONG },
   async t => {
-    const cluster = await startCluster(t, { replicas: 1, args })
+    const cluster = await startCluster(t, { replicas: 1, args, light: true })
     const [rolledBack, whole] = cluster.nodes
     const ids = await add(cluster, 'q', 10)
     const copy = `${rolledBack.dir}.copy`
@@ -92,7 +92,7 @@ t.test(
 )
 
 t.test('a replica takes no write, whatever replica-read-only says', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
-  const cluster = await startCluster(t, { replicas: 1, args: [...PATIENT, '--replica-read-only', 'no'] })
+  const cluster = await startCluster(t, { replicas: 1, args: [...PATIENT, '--replica-read-only', 'no'], light: true })
   const [primary, replica] = cluster.nodes
   const ids = await add(cluster, 'q', 10)
   await t.rejects(replica.call('FLUSHALL'), /^READONLY /)

@@ -1,6 +1,7 @@
 // What the tests of evidence, recovery and health share.
 
-import { cpSync, rmSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { rmSync } from 'node:fs'
 import { hashSlot } from 'millrace-client/shared/hash-slot'
 import { until } from '../harness.js'
 import type { ClusterNode, TestCluster } from '../harness.js'
@@ -45,12 +46,15 @@ export const move = (cluster: TestCluster, key: string, to: ClusterNode) =>
 
 export const statusOf = async (cluster: TestCluster) => JSON.parse((await cluster.cli('status', '--json')).out)
 
+/** Unlike cpSync(), this skips the 128 MB that etcd preallocates. */
+const copyEtcd = (from: string, to: string) => execFileSync('cp', ['-aT', '--sparse=always', from, to])
+
 /** Copies the data of the one etcd member, and returns how to put that back. */
 export async function snapshot(cluster: TestCluster): Promise<() => Promise<void>> {
   const [member] = cluster.etcd.members
   const copy = `${member.dir}.${(await cluster.topology()).revision}`
   await member.kill('SIGTERM')
-  cpSync(member.dir, copy, { recursive: true })
+  copyEtcd(member.dir, copy)
   await member.start()
   return () => replaceEtcd(cluster, copy)
 }
@@ -60,7 +64,7 @@ export async function replaceEtcd(cluster: TestCluster, copy?: string): Promise<
   const [member] = cluster.etcd.members
   await member.kill()
   rmSync(member.dir, { recursive: true })
-  if (copy !== undefined) cpSync(copy, member.dir, { recursive: true })
+  if (copy !== undefined) copyEtcd(copy, member.dir)
   await member.start()
   await cluster.topology()
 }

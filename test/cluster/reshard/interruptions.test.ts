@@ -1,16 +1,17 @@
 // Default dead letters and long commands meet a slot move and a failover.
 
 import t from 'tap'
+import { sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { NodeClient } from '../client.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
 import { fields } from '../prefixes/support.js'
 import { add, LONG, move, must, PATIENT } from '../recovery/support.js'
 
-const PENDING = 4000
+const PENDING = sized(1500, 4000)
 
 t.test('a slot move and a failover lose no entry', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
-  const cluster = await startCluster(t, { replicas: 1, spares: 1, args: PATIENT })
+  const cluster = await startCluster(t, { replicas: 1, spares: 1, args: PATIENT, light: true })
   const [[first, replica], [other]] = [cluster.nodes, cluster.spares]
   await cluster.healthy()
   await must(cluster, 'add', other.address)

@@ -11,7 +11,7 @@ const library = (name: string, fn: string, value = 1): string =>
   `#!lua name=${name}\nredis.register_function('${fn}', function() return ${value} end)`
 
 t.test('function libraries', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
-  const cluster = await startCluster(t, { spares: 1, proxied: true, args: PATIENT })
+  const cluster = await startCluster(t, { spares: 1, proxied: true, args: PATIENT, light: true })
   const [[source], [target]] = [cluster.nodes, cluster.spares]
   await must(cluster, 'add', target.address)
   const load = (node: ClusterNode, code: string) => node.call('FUNCTION', 'LOAD', 'REPLACE', code)

@@ -1,4 +1,4 @@
-// `cluster add`, `rebalance` and `remove` over real processes, with faults at chosen points of a move.
+// `cluster add`, `rebalance` and `remove`, with faults at chosen points of a move.
 
 import t from 'tap'
 import { hashSlot } from 'millrace-client/shared/hash-slot'
@@ -15,7 +15,7 @@ const LIBRARY =
 const SLOT_MAP = Buffer.from('/millrace/default/slots').toString('base64')
 
 t.test('resharding', { ...SLOW, ...needsEtcd }, async t => {
-  const c = await startCluster(t, { spares: 2, proxied: true, args: ['--cluster-node-timeout', '60000'] })
+  const c = await startCluster(t, { spares: 2, proxied: true, args: ['--cluster-node-timeout', '60000'], light: true })
   const [[first], [second, third]] = [c.nodes, c.spares]
   const cli = async (name: string, ...args: string[]): Promise<string> => {
     const { status, out, err } = await c.cli(name, '--timeout', '600', ...args)

@@ -6,7 +6,7 @@ import { needsEtcd, startCluster, until } from '../harness.js'
 
 t.test('replica changes', needsEtcd, async t => {
   // No replica can log in, so none catches up.
-  const c = await startCluster(t, { spares: 2, args: ['--masterauth', 'wrong'] })
+  const c = await startCluster(t, { spares: 2, args: ['--masterauth', 'wrong'], light: true })
   const [[primary], [second, third]] = [c.nodes, c.spares]
   await until('all nodes have registered', async () => (await c.topology()).nodes.size === 3)
 
