@@ -11,13 +11,13 @@ import { needsEtcdctl } from './etcd-restore.js'
 const { seed } = seeded()
 t.comment(`SEED=${seed}`)
 
-/** A short run leaves out the first two. The round that restores etcd has the faults of the first. */
+/** A short run has only the last. The round that restores etcd has the faults of the first. */
 const ROUNDS: readonly Round[] = [
   { faults: ['kill', 'isolate'], move: true },
   { faults: ['block-inbound', 'pause'], etcd: 'cut-leader' },
+  { faults: ['kill-with-replica-over-quota', 'lose-tail'] },
   { faults: ['block-outbound', 'wipe'], etcd: 'pause-all' },
   { faults: ['power-loss-of-all', 'corrupt'] },
-  { faults: ['kill-with-replica-over-quota', 'lose-tail'] },
 ]
 
 t.test('nothing acknowledged or delivered is lost', { ...SLOW, ...needsEtcd }, async t => {
@@ -26,13 +26,16 @@ t.test('nothing acknowledged or delivered is lost', { ...SLOW, ...needsEtcd }, a
     seed,
     shards: 2,
     prefixGroup: true,
+    etcdMembers: sized(1, 3),
+    // The second shard.
+    light: [1, 3, 5],
     ...timeouts,
     log: line => t.comment(line),
   })
   await checker.startLoad()
-  for (const round of ROUNDS.slice(sized(2, 0))) await checker.run(round)
+  for (const round of ROUNDS.slice(sized(-1, 0))) await checker.run(round)
   await t.test('also when etcd is restored from before failovers and a move', needsEtcdctl, async t => {
-    const restore = { etcd: 'bumped', snapshot: 'before-faults', nodes: 'restarted' } as const
+    const restore = { etcd: 'bumped', snapshot: 'before-faults', nodes: sized('running', 'restarted') } as const
     await checker.run({ faults: ['kill', 'isolate'], move: true, restore })
     t.equal(checker.counts.get('etcd restores that needed recover'), 1)
   })

@@ -8,7 +8,7 @@ import type { SmallDisk } from '../../support/small-disk.js'
 import { tempDir } from '../../support/temp-dir.js'
 import type { Teardown } from '../../support/temp-dir.js'
 import { startCluster, until } from '../harness.js'
-import type { ClusterNode, TestCluster } from '../harness.js'
+import type { ClusterNode, ClusterOptions, TestCluster } from '../harness.js'
 import { DISK_FAULTS, SMALL_DISK_FAULTS } from './disk-faults.js'
 import { ETCD_FAULTS } from './etcd-faults.js'
 import { restoreEtcd, saveSnapshot } from './etcd-restore.js'
@@ -30,6 +30,10 @@ export interface CheckerOptions {
   readonly args?: readonly string[]
   /** One for each node. SMALL_DISK_FAULTS need them. */
   readonly disks?: readonly SmallDisk[]
+  /** Default 3, which ETCD_FAULTS need. */
+  readonly etcdMembers?: number
+  /** As in ClusterOptions. These nodes can neither be paused nor lose unsynced records. */
+  readonly light?: ClusterOptions['light']
   /** Adds a prefix group to the load, and a new definition to every round. */
   readonly prefixGroup?: boolean
   readonly log: (line: string) => void
@@ -106,7 +110,8 @@ export class Checker {
   static async start(t: Teardown, options: CheckerOptions): Promise<Checker> {
     const timeoutMs = options.recoveryTimeoutMs ?? options.nodeTimeoutMs
     const args = ['--cluster-node-timeout', String(timeoutMs), ...(options.args ?? [])]
-    const layout = { shards: options.shards, replicas: 2, etcdMembers: 3, proxied: true }
+    const { etcdMembers = 3, light } = options
+    const layout = { shards: options.shards, replicas: 2, etcdMembers, proxied: true, light }
     const cluster = await startCluster(t, { ...layout, args, nodeOptions: RECORD_SYNCS, disks: options.disks })
     const candidates = Array.from({ length: 1000 }, (_, i) => `{${i}}`)
     const { ranges } = await cluster.topology()

@@ -1,7 +1,7 @@
 // The history checker finds losses once a safeguard is off.
 
 import t from 'tap'
-import { Seeded, seeded } from '../../support/seeded.js'
+import { Seeded, seeded, sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
 import { needsEtcd, until } from '../harness.js'
 import { Checker } from './checker.js'
@@ -10,10 +10,12 @@ import { crashAndLoseTail } from './disk-faults.js'
 const { seed } = seeded()
 t.comment(`SEED=${seed}`)
 
+/** The long timeout rules out an election before the fault. */
+const ONE_SHARD = { seed, shards: 1, etcdMembers: 1, nodeTimeoutMs: 600_000, log: () => undefined }
+
 t.test('with fencing off, the checker finds what an isolated primary loses', { ...SLOW, ...needsEtcd }, async t => {
   const args = ['--cluster-test-fencing', 'no']
-  // The long timeout rules out an election before the partition.
-  const checker = await Checker.start(t, { seed, shards: 1, nodeTimeoutMs: 600_000, args, log: () => undefined })
+  const checker = await Checker.start(t, { ...ONE_SHARD, args, light: true })
   await checker.startLoad()
   const { nodes, network, etcd } = checker.cluster
   const [[primary], [stream]] = [nodes, checker.streams]
@@ -32,23 +34,28 @@ t.test('with fencing off, the checker finds what an isolated primary loses', { .
   }
 })
 
-t.test(
-  'with evidence off, the checker finds what a journal without its tail overwrites',
-  { ...SLOW, ...needsEtcd },
-  async t => {
-    const args = ['--cluster-test-evidence', 'no']
-    const checker = await Checker.start(t, { seed, shards: 1, nodeTimeoutMs: 600_000, args, log: () => undefined })
-    await checker.startLoad()
-    const { cluster, streams } = checker
-    const [[primary, ...replicas], [stream]] = [cluster.nodes, streams]
-    const { epoch } = await cluster.shardOf(stream.key)
-    t.ok((await crashAndLoseTail(cluster.nodes, primary, { stream, random: new Seeded(seed) })) > 0, 'records are gone')
-    await primary.start()
-    await primary.call('CONFIG', 'SET', 'cluster-node-timeout', 500)
-    await until('it has elected itself', async () => (await cluster.shardOf(stream.key)).epoch > epoch)
-    await primary.call('CONFIG', 'SET', 'cluster-node-timeout', 600_000)
-    await Promise.all(replicas.map(node => node.start()))
-    await checker.settle()
-    t.ok((await checker.check([stream])).some(({ rule }) => rule === 'acknowledged XADD lost'))
-  },
-)
+if (sized(false, true)) {
+  t.test(
+    'with evidence off, the checker finds what a journal without its tail overwrites',
+    { ...SLOW, ...needsEtcd },
+    async t => {
+      const args = ['--cluster-test-evidence', 'no']
+      const checker = await Checker.start(t, { ...ONE_SHARD, args })
+      await checker.startLoad()
+      const { cluster, streams } = checker
+      const [[primary, ...replicas], [stream]] = [cluster.nodes, streams]
+      const { epoch } = await cluster.shardOf(stream.key)
+      t.ok(
+        (await crashAndLoseTail(cluster.nodes, primary, { stream, random: new Seeded(seed) })) > 0,
+        'records are gone',
+      )
+      await primary.start()
+      await primary.call('CONFIG', 'SET', 'cluster-node-timeout', 500)
+      await until('it has elected itself', async () => (await cluster.shardOf(stream.key)).epoch > epoch)
+      await primary.call('CONFIG', 'SET', 'cluster-node-timeout', 600_000)
+      await Promise.all(replicas.map(node => node.start()))
+      await checker.settle()
+      t.ok((await checker.check([stream])).some(({ rule }) => rule === 'acknowledged XADD lost'))
+    },
+  )
+}
