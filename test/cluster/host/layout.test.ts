@@ -6,9 +6,9 @@ import t from 'tap'
 import { backupTool, restoreTool } from '../../../src/cli/admin/backup.js'
 import { ClusterStore } from '../../../src/cluster/store.js'
 import { planOf } from '../../../src/cluster/reshard/plan.js'
-import { RespClient } from '../../support/resp-client.js'
+import { startInProcess } from '../../support/in-process.js'
+import { sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
-import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { NodeClient } from '../client.js'
 import { needsEtcd, runCli, startEtcd, until } from '../harness.js'
@@ -24,7 +24,7 @@ t.test('a host keeps its data', { ...SLOW, ...needsEtcd }, async t => {
     return Number(bytes) / MIB
   }
 
-  for (const step of [/etcd: .*starting/, /shard-\d: .*Listening on/, /Primary in epoch/]) {
+  for (const step of [/etcd: .*starting/, ...sized([], [/shard-\d: .*Listening on/]), /Primary in epoch/]) {
     await host.start(2, ['--loglevel', 'verbose'], step)
     await host.crash()
   }
@@ -86,14 +86,15 @@ t.test('a host keeps its data', { ...SLOW, ...needsEtcd }, async t => {
 })
 
 t.test('a single server becomes a host, and the host joins another', { ...SLOW, ...needsEtcd }, async t => {
+  const shards = sized(1, 2)
   const [first, second] = await Promise.all([TestHost.reserve(t), TestHost.reserve(t)])
-  const single = await startServer({ dir: join(first.dir, 'shard-0') })
-  const client = await RespClient.connect(single.port)
+  const single = await startInProcess(t, join(first.dir, 'shard-0'))
+  const client = await single.connect()
   for (const key of ['a', 'b']) await client.text('SET', key, key)
-  await single.stop()
-  await first.start(2)
-  await first.balanced(2)
-  t.same(await first.slotCounts(), [8192, 8192])
+  await single.server.close()
+  await first.start(shards)
+  await first.balanced(shards)
+  t.same(await first.slotCounts(), Array(shards).fill(16384 / shards))
   await first.write()
   await first.stop()
 
@@ -101,24 +102,23 @@ t.test('a single server becomes a host, and the host joins another', { ...SLOW, 
   const cli = async (name: string, ...args: string[]): Promise<void> =>
     void t.has(await runCli([name, '--etcd', urls, ...args]), { status: 0 }, name)
   first.args = second.args = ['--cluster-etcd', urls]
-  await first.start(2)
-  await second.start(3)
-  await cli('add', '--shard', first.address(0), second.address(0))
-  await cli('add', '--shard', first.address(1), second.address(1))
-  await cli('add', second.address(2))
-  await cli('rebalance', '--slots', '0-1023', '--to', second.address(2))
+  await first.start(shards)
+  await second.start(shards + 1)
+  for (let i = 0; i < shards; i++) await cli('add', '--shard', first.address(i), second.address(i))
+  await cli('add', second.address(shards))
+  await cli('rebalance', '--slots', '0-1023', '--to', second.address(shards))
   await cli('status', '--wait')
   await first.write()
 
   t.equal(await first.stop(), 0)
   t.same(await second.lengths(), [2], 'the other host has taken over')
   t.same(await second.withClient(redis => Promise.all([redis.get('a'), redis.get('b')])), ['a', 'b'])
-  await first.start(2)
+  await first.start(shards)
   await cli('status', '--wait')
   t.match(first.process.log, /has nodes of other hosts/)
   await first.stop()
 
   first.args = []
-  await first.start(2, [], /replicas may know more/)
+  await first.start(shards, [], /replicas may know more/)
   t.notMatch(first.process.log, /ready on/, 'its old etcd does not let it serve beside the other host')
 })
