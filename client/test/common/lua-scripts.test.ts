@@ -7,9 +7,9 @@ import { Redis } from 'ioredis'
 import t from 'tap'
 import { UsageError } from '../../src/shared/usage-error.js'
 import { LuaScripts } from '../../src/common/lua-scripts.js'
+import { startLightServer } from '../../../test/support/light-server.js'
 import { startRedisServer } from '../../../test/support/redis-server.js'
 import { SLOW } from '../../../test/support/slow.js'
-import { startServer } from '../../../test/support/start-server.js'
 import { tempDir, type Teardown } from '../../../test/support/temp-dir.js'
 
 function folder(t: Teardown, files: Readonly<Record<string, string>>): string {
@@ -46,7 +46,7 @@ t.test('a part that is not there is named', async t => {
 
 const servers = [
   { name: 'redis-server', start: () => startRedisServer() },
-  { name: 'Millrace', start: () => startServer() },
+  { name: 'Millrace', start: () => startLightServer() },
 ]
 for (const { name, start } of servers) {
   t.test(name, SLOW, async t => {

@@ -6,6 +6,7 @@ import { Cluster as Cluster5, Redis as Redis5 } from 'ioredis5'
 import t from 'tap'
 import type { Test } from 'tap'
 import { JobQueue } from '../../src/delivery/index.js'
+import { sized } from '../../../test/support/seeded.js'
 import { SLOW } from '../../../test/support/slow.js'
 import { until } from '../../../test/support/until.js'
 import { NEEDS_OPENSSL } from '../../../test/unit/net/tls/fixture.js'
@@ -16,6 +17,8 @@ const CODES = {
   expired: 'CERT_HAS_EXPIRED',
   misnamed: 'ERR_TLS_CERT_ALTNAME_INVALID',
 } as const
+/** What a short run leaves to the other version of ioredis. */
+const LEFT_OUT: Record<string, string> = { 5: 'misnamed', 6: 'stranger' }
 const UNTRUSTED = { code: CODES.stranger }
 const ADDED = { isNew: true }
 
@@ -52,6 +55,7 @@ for (const [version, Client] of Object.entries({ 6: Cluster, 5: Cluster5 as unkn
     const open = await prepare(t, Client)
 
     for (const [certificate, code] of Object.entries(CODES) as [keyof typeof CODES, string][]) {
+      if (certificate === sized(LEFT_OUT[version], undefined)) continue
       await t.test(`calls reject from the start, until the certificate is replaced: ${certificate}`, async t => {
         const { nodes, queues } = await open(t, { lazyConnect: false })
         const [queue] = queues

@@ -1,12 +1,16 @@
 // A client's quit() waits for the adds that were called before it.
 
-import { Cluster } from 'ioredis'
+import { once } from 'node:events'
+import { Cluster, Redis } from 'ioredis'
+import { Cluster as Cluster5, Redis as Redis5 } from 'ioredis5'
 import t from 'tap'
 import type { Test } from 'tap'
 import { add, addMany } from '../../src/delivery/index.js'
-import { startDeployment } from '../../../test/support/deployments.js'
-import type { DeploymentName } from '../../../test/support/deployments.js'
+import { needsEtcd, startCluster } from '../../../test/cluster/harness.js'
+import { startInProcess } from '../../../test/support/in-process.js'
+import { sized } from '../../../test/support/seeded.js'
 import { SLOW } from '../../../test/support/slow.js'
+import { tempDir } from '../../../test/support/temp-dir.js'
 import { until } from '../../../test/support/until.js'
 import { queue, relay } from './queue.js'
 
@@ -20,26 +24,47 @@ const CALLS = {
   plain: (redis, key) => addMany(redis, key, jobsOf(1100)),
 }
 
-async function quitsAfterAdds(t: Test, name: DeploymentName) {
-  const deployment = await startDeployment(name)
-  t.teardown(() => deployment.stop())
-  const observer = await deployment.connect()
-  for (const ioredis of [5, 6] as const) {
-    for (const how of ['client', 'connect'] as const) {
-      const keyPrefix = `${ioredis}:${how}:`
-      const redis = await deployment[how]({ ioredis, keyPrefix })
-      const calls = Object.entries(CALLS).map(async ([key, call]) => ({ key, ends: await call(redis, key) }))
-      t.equal(await redis.quit(), 'OK')
-      for (const { key, ends } of await Promise.all(calls)) {
-        const stored = (await observer.xrange(keyPrefix + key, '-', '+')).map(([, [, n]]) => n)
-        t.equal(stored.join(), [...ends.keys()].join(), keyPrefix + key)
-      }
+const host = '127.0.0.1'
+const CLIENTS = [5, 6].flatMap(ioredis => [false, true].map(isConnected => ({ ioredis, isConnected })))
+/** Each version and each state once. */
+const COVERING = [CLIENTS[1], CLIENTS[2]]
+
+async function quitsAfterAdds(t: Test, clients: typeof CLIENTS, create: (ioredis: number, keyPrefix: string) => Redis) {
+  const open = (ioredis: number, keyPrefix = ''): Redis => {
+    const client = create(ioredis, keyPrefix).on('error', () => undefined)
+    t.teardown(() => client.disconnect())
+    return client
+  }
+  const observer = open(6)
+  for (const { ioredis, isConnected } of clients) {
+    const keyPrefix = `${ioredis}:${isConnected}:`
+    const redis = open(ioredis, keyPrefix)
+    if (isConnected) await once(redis, 'ready')
+    const calls = Object.entries(CALLS).map(async ([key, call]) => ({ key, ends: await call(redis, key) }))
+    t.equal(await redis.quit(), 'OK')
+    for (const { key, ends } of await Promise.all(calls)) {
+      const stored = (await observer.xrange(keyPrefix + key, '-', '+')).map(([, [, n]]) => n)
+      t.equal(stored.join(), [...ends.keys()].join(), keyPrefix + key)
     }
   }
 }
 
-t.test('every earlier job is added once and in order', t => quitsAfterAdds(t, 'millrace'))
-t.test('every earlier job is added once and in order on a cluster', SLOW, t => quitsAfterAdds(t, 'millrace-cluster'))
+t.test('every earlier job is added once and in order', async t => {
+  const { port } = await startInProcess(t, tempDir(t))
+  await quitsAfterAdds(t, sized(COVERING, CLIENTS), (ioredis, keyPrefix) => {
+    const Client = (ioredis === 5 ? Redis5 : Redis) as typeof Redis
+    return new Client({ host, port, keyPrefix })
+  })
+})
+
+t.test('every earlier job is added once and in order on a cluster', { ...SLOW, ...needsEtcd }, async t => {
+  const { nodes } = await startCluster(t, { shards: 3, light: true })
+  const seeds = nodes.map(({ port }) => ({ host, port }))
+  await quitsAfterAdds(t, CLIENTS, (ioredis, keyPrefix) => {
+    const Client = (ioredis === 5 ? Cluster5 : Cluster) as typeof Cluster
+    return new Client(seeds, { keyPrefix, slotsRefreshTimeout: 30_000 }) as unknown as Redis
+  })
+})
 
 t.test('quit() waits across a reset, and calls its callback', async t => {
   const { f, redis } = await queue(t)

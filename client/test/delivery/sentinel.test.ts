@@ -6,6 +6,7 @@ import { getPrefixGroup, JobQueue, setPrefixGroup, Worker } from '../../src/deli
 import { NodeClient } from '../../../test/cluster/client.js'
 import { until } from '../../../test/cluster/harness.js'
 import { startSentinel } from '../../../test/support/deployments.js'
+import { startLightServer } from '../../../test/support/light-server.js'
 import { findRedisServer } from '../../../test/support/redis-server.js'
 import { SLOW } from '../../../test/support/slow.js'
 import { startServer } from '../../../test/support/start-server.js'
@@ -16,7 +17,7 @@ const host = '127.0.0.1'
 const NEEDS_SENTINEL = { ...SLOW, skip: binary === undefined && 'redis-server is not installed' }
 
 t.test('through a failover', NEEDS_SENTINEL, async t => {
-  const nodes = await Promise.all([startServer(), startServer()])
+  const nodes = await Promise.all([startLightServer(), startLightServer()])
   const servers = [...nodes, await startSentinel(binary!, nodes[0].port, tempDir(t))]
   const [old, next, sentinel] = servers.map(({ port }) => new NodeClient(port))
   const direct = new Redis(next.port, host)
@@ -46,7 +47,7 @@ t.test('through a failover', NEEDS_SENTINEL, async t => {
 })
 
 t.test('a JobQueue leaves a frozen primary', NEEDS_SENTINEL, async t => {
-  const [old, next] = await Promise.all([startServer(), startServer()])
+  const [old, next] = await Promise.all([startServer(), startLightServer()])
   const monitor = await startSentinel(binary!, old.port, tempDir(t))
   const [sentinel, direct] = [monitor, next].map(({ port }) => new NodeClient(port))
   const queue = new JobQueue('q', { redis: { sentinels: [{ host, port: monitor.port }], name: 'primary' } })
@@ -66,7 +67,7 @@ t.test('a JobQueue leaves a frozen primary', NEEDS_SENTINEL, async t => {
 })
 
 t.test('all queues share one subscription, and heed only the failovers of their primary', NEEDS_SENTINEL, async t => {
-  const [old, next] = await Promise.all([startServer(), startServer()])
+  const [old, next] = await Promise.all([startLightServer(), startLightServer()])
   const monitor = await startSentinel(binary!, old.port, tempDir(t))
   const [sentinel, direct, replica] = [monitor, old, next].map(({ port }) => new NodeClient(port))
   const redis = () => ({ sentinels: [{ host, port: monitor.port }], name: 'primary' })

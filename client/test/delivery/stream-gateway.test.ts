@@ -8,7 +8,7 @@ import { StreamGateway, UsageError } from '../../src/delivery/index.js'
 import type { StreamEntry } from '../../src/delivery/index.js'
 import { caughtUp, Proxy, startNode, until } from '../../../test/server/replication/harness.js'
 import type { Node } from '../../../test/server/replication/harness.js'
-import { seeded, Seeded } from '../../../test/support/seeded.js'
+import { seeded, Seeded, sized } from '../../../test/support/seeded.js'
 import { SLOW } from '../../../test/support/slow.js'
 import { unloadEverything } from '../../../test/support/unload.js'
 import { openGateway, range } from './gateway-listeners.js'
@@ -318,7 +318,7 @@ t.test('random listeners miss no entry without a gap, among removals and lost co
   const { listen, proxy } = await setUp(t)
   const listeners: (ReturnType<typeof listen> & { from: number; callEnds: number[] })[] = []
   let last = 0
-  for (let step = 0; step < 400; step++) {
+  for (let step = 0; step < sized(200, 400); step++) {
     await add(last + 1, (last += rng.between(1, 5)))
     const from = rng.between(1, last)
     const after = rng.pick([undefined, async () => {}, () => new Promise(resolve => setTimeout(resolve, 7))])

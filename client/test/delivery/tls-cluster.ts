@@ -8,6 +8,7 @@ import { connect, createServer } from 'node:net'
 import type { AddressInfo, Socket } from 'node:net'
 import { join } from 'node:path'
 import { createSecureContext, TLSSocket } from 'node:tls'
+import type { SecureContext } from 'node:tls'
 import Parser from 'redis-parser'
 import type { Test } from 'tap'
 import { hashSlot } from '../../src/shared/hash-slot.js'
@@ -61,8 +62,7 @@ class TlsNode {
   #accept(socket: Socket): void {
     this.accepted++
     if (this.state === 'down') return void socket.destroy()
-    const [cert, key] = ['crt', 'key'].map(type => this.cluster.read(`${this.state}.${type}`))
-    const near = new TLSSocket(socket, { isServer: true, secureContext: createSecureContext({ cert, key }) })
+    const near = new TLSSocket(socket, { isServer: true, secureContext: this.cluster.contextOf(this.state) })
     const far = connect({ host, port: this.cluster.serverPort, noDelay: true })
     const reset = (): void => void (near.destroy(), far.destroy(), this.#sockets.delete(near))
     this.#sockets.add(near)
@@ -96,6 +96,7 @@ export class TlsCluster {
   readonly nodes = [0, 1, 2].map(() => new TlsNode(this))
   /** The first has the key '{b}', and the second has '{a}'. */
   readonly primaries = this.nodes.slice(0, 2)
+  readonly #contexts = new Map<Certificate, SecureContext>()
 
   private constructor(
     private readonly dir: string,
@@ -113,6 +114,11 @@ export class TlsCluster {
       one.teardown(() => cluster.nodes.forEach(node => (node.server.close(), node.restart('down'))))
       return cluster
     }
+  }
+
+  contextOf(name: Certificate): SecureContext {
+    const create = () => createSecureContext({ cert: this.read(`${name}.crt`), key: this.read(`${name}.key`) })
+    return this.#contexts.getOrInsertComputed(name, create)
   }
 
   read(file: string): Buffer {

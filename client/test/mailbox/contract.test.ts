@@ -3,8 +3,10 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { onEachDeployment } from '../../../test/support/deployments.js'
+import type { DeploymentName } from '../../../test/support/deployments.js'
+import { sized } from '../../../test/support/seeded.js'
 import { appendCases } from './contract/append-cases.js'
-import type { Backend } from './contract/harness.js'
+import type { Backend, Layout } from './contract/harness.js'
 import { memoryBackend, serverBackend } from './contract/harness.js'
 import { removalCases } from './contract/removal-cases.js'
 import { safetyCases } from './contract/safety-cases.js'
@@ -12,6 +14,12 @@ import { scanCases } from './contract/scan-cases.js'
 import { registryCases, watermarkCases } from './contract/watermark-cases.js'
 
 const CASES_MIN = 80
+/** model.test.ts and retention.test.ts run the other layouts on Millrace. */
+const SHORT_RUN: Partial<Record<DeploymentName, Layout[]>> = {
+  millrace: ['commands'],
+  redis8: ['streams'],
+  valkey: ['scripts'],
+}
 const cases = [...appendCases, ...scanCases, ...watermarkCases, ...registryCases, ...safetyCases, ...removalCases]
 
 t.test('the contract has its cases, each named once', async t => {
@@ -31,7 +39,8 @@ await contract(t, memoryBackend())
 await onEachDeployment(t, 'the contract', async (t, deployment) => {
   const client = await deployment.connect()
   const durability = deployment.name.startsWith('millrace') ? undefined : 'trusted'
-  await contract(t, serverBackend('day buckets', client, 'scripts', durability))
-  await contract(t, serverBackend('streams', client, 'streams', durability))
-  if (durability === undefined) await contract(t, serverBackend('commands', client, 'commands'))
+  const all: Layout[] = durability === undefined ? ['scripts', 'streams', 'commands'] : ['scripts', 'streams']
+  for (const layout of sized(SHORT_RUN[deployment.name] ?? all, all)) {
+    await contract(t, serverBackend(layout === 'scripts' ? 'day buckets' : layout, client, layout, durability))
+  }
 })

@@ -9,9 +9,9 @@ import { systemClock } from '../../src/shared/clock.js'
 import { convertWatermarks } from '../../src/mailbox/convert-watermarks.js'
 import { redisMailbox } from '../../src/mailbox/mailbox-backend.js'
 import { runMailboxTool } from '../../../src/cli/admin/mailbox.js'
+import { startLightServer } from '../../../test/support/light-server.js'
 import { startRedisServer } from '../../../test/support/redis-server.js'
 import { SLOW } from '../../../test/support/slow.js'
-import { startServer } from '../../../test/support/start-server.js'
 import { encodeBlob, encodeLane } from './contract/blobs.js'
 
 const WM = 'wm:{7}'
@@ -175,7 +175,7 @@ async function tool(t: Test, client: Redis, port: number): Promise<void> {
 
 for (const { name, start } of [
   { name: 'redis-server', start: () => startRedisServer() },
-  { name: 'Millrace', start: () => startServer() },
+  { name: 'Millrace', start: () => startLightServer() },
 ]) {
   t.test(name, SLOW, async t => {
     const server = await start()

@@ -8,9 +8,9 @@ import type { Test } from 'tap'
 import { MailboxError } from '../../src/mailbox/mailbox-error.js'
 import { runScripts } from '../../src/mailbox/mailbox-scripts.js'
 import type { MailboxCall } from '../../src/mailbox/mailbox-scripts.js'
+import { startLightServer } from '../../../test/support/light-server.js'
 import { startRedisServer } from '../../../test/support/redis-server.js'
 import { SLOW } from '../../../test/support/slow.js'
-import { startServer } from '../../../test/support/start-server.js'
 import { encodeLane } from './contract/blobs.js'
 
 const WM = 'wm:{7}'
@@ -150,7 +150,7 @@ async function failsClosed(t: Test, client: Redis, damages: readonly Damage[]): 
 
 const servers = [
   { name: 'redis-server', start: () => startRedisServer() },
-  { name: 'Millrace', start: () => startServer() },
+  { name: 'Millrace', start: () => startLightServer() },
 ]
 for (const { name, start } of servers) {
   t.test(name, SLOW, async t => {

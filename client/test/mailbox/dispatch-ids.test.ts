@@ -12,15 +12,15 @@ import {
   millraceMailbox,
   streamsMailbox,
 } from '../../src/mailbox/index.js'
+import { startLightServer } from '../../../test/support/light-server.js'
 import { Seeded, SEED } from '../../../test/support/seeded.js'
 import { SLOW } from '../../../test/support/slow.js'
-import { startServer } from '../../../test/support/start-server.js'
 import { drain, serviceOf } from './contract/service.js'
 
 const WINDOW = { dedupWindowMs: 1000 }
 const BYTE = Buffer.alloc(1)
 
-const server = await startServer()
+const server = await startLightServer()
 const redis = new Redis(server.port, '127.0.0.1')
 t.teardown(async () => {
   redis.disconnect()

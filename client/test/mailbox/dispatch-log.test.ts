@@ -6,9 +6,9 @@ import type { Test } from 'tap'
 import type { DispatchLog } from '../../src/mailbox/dispatch-log.js'
 import { MemoryDispatchLog } from '../../src/mailbox/memory-dispatch-log.js'
 import { StreamDispatchLog } from '../../src/mailbox/stream-dispatch-log.js'
+import { startLightServer } from '../../../test/support/light-server.js'
 import { startRedisServer } from '../../../test/support/redis-server.js'
 import { SLOW } from '../../../test/support/slow.js'
-import { startServer } from '../../../test/support/start-server.js'
 import { callsDuring } from './contract/service.js'
 
 const event = { ordinal: 1, messageId: 'm', payload: Buffer.from([0, 255, 13]) }
@@ -64,7 +64,7 @@ t.test('in memory', async t => {
 
 for (const { name, start } of [
   { name: 'redis-server', start: () => startRedisServer() },
-  { name: 'Millrace', start: () => startServer() },
+  { name: 'Millrace', start: () => startLightServer() },
 ]) {
   t.test(name, SLOW, async t => {
     const server = await start()

@@ -16,17 +16,17 @@ import {
   systemClock,
 } from '../../src/mailbox/index.js'
 import { until } from '../../../test/server/replication/harness.js'
-import { Seeded, SEED } from '../../../test/support/seeded.js'
+import { startLightServer } from '../../../test/support/light-server.js'
+import { Seeded, SEED, sized } from '../../../test/support/seeded.js'
 import '../../../test/support/slow-setup.js'
-import { startServer } from '../../../test/support/start-server.js'
-import { memoryBackend, MOVABLE_CLOCK, serverBackend } from './contract/harness.js'
+import { memoryBackend, serverBackend } from './contract/harness.js'
 import type { World } from './contract/harness.js'
 import { drain, serviceOf } from './contract/service.js'
 
-const STEPS = Number(process.env.MODEL_OPS ?? 250) * 6
+const STEPS = Number(process.env.MODEL_OPS ?? sized(150, 250)) * 6
 const USERS = ['a', 'b', 'c']
 
-const server = await startServer(MOVABLE_CLOCK)
+const server = await startLightServer()
 const clients: Redis[] = []
 const connect = (): Redis => clients[clients.push(new Redis(server.port, '127.0.0.1')) - 1]
 const redis = connect()

@@ -20,7 +20,7 @@ import { MemoryDispatchLog } from '../../src/mailbox/memory-dispatch-log.js'
 import { StreamDispatchLog } from '../../src/mailbox/stream-dispatch-log.js'
 import { lowestOf } from '../../src/mailbox/watermarks.js'
 import { Proxy } from '../../../test/server/replication/harness.js'
-import { Seeded, seeded } from '../../../test/support/seeded.js'
+import { Seeded, seeded, sized } from '../../../test/support/seeded.js'
 import '../../../test/support/slow-setup.js'
 import { startServer } from '../../../test/support/start-server.js'
 import { tempDir } from '../../../test/support/temp-dir.js'
@@ -31,7 +31,7 @@ import type { World } from './contract/harness.js'
 const OPS = Number(process.env.MODEL_OPS ?? 250)
 const USERS = Array.from({ length: 10 }, (_, i) => `user:${i}`)
 const MOVING = new Set(USERS.filter((_, i) => i % 2 === 0).map(laneOf))
-const KILLS = 3
+const KILLS = sized(2, 3)
 const OLD = 7
 const NEW = 8
 const DAY_MS = 86_400_000
@@ -330,6 +330,8 @@ async function check(t: Test, w: World, log: Service['log'], kill?: Kill): Promi
 }
 
 for (const backend of await allBackends(t)) {
+  // A short run has each layout once.
+  if (backend.name.startsWith('redis-server') && sized(true, false)) continue
   t.test(backend.name, async t => check(t, await backend.world(), new MemoryDispatchLog()))
 }
 

@@ -12,8 +12,8 @@ import { Materializer } from '../../src/mailbox/materializer.js'
 import { MemoryDispatchLog } from '../../src/mailbox/memory-dispatch-log.js'
 import { rebuildUser } from '../../src/mailbox/rebuild-user.js'
 import { StreamDispatchLog } from '../../src/mailbox/stream-dispatch-log.js'
+import { startLightServer } from '../../../test/support/light-server.js'
 import { SLOW } from '../../../test/support/slow.js'
-import { startServer } from '../../../test/support/start-server.js'
 import { tempDir } from '../../../test/support/temp-dir.js'
 import { serviceOf } from './contract/service.js'
 
@@ -21,7 +21,7 @@ const SHARD = 7
 const event = (n: number) => ({ ordinal: 0, messageId: `m${n}`, payload: Buffer.from(`p${n}`) })
 
 t.test('on a server: the index is lost, the log brings everything back, once', SLOW, async t => {
-  const server = await startServer()
+  const server = await startLightServer()
   t.teardown(async () => void (await server.stop()))
   const client = new Redis(server.port, '127.0.0.1')
   t.teardown(() => client.disconnect())
@@ -50,7 +50,7 @@ for (const backEnd of [millraceMailbox, redisMailbox, streamsMailbox]) {
   t.test(`${backEnd.name} mends a corrupt page from a trimmed log`, SLOW, async t => {
     const dir = tempDir(t)
     const start = async () => {
-      const server = await startServer({ dir })
+      const server = await startLightServer({ dir })
       const client = new Redis(server.port, '127.0.0.1')
       const stop = async () => (client.disconnect(), void (await server.stop()))
       const mailbox = backEnd(client, { clock: systemClock, retentionS: 7 * 86_400 })

@@ -18,10 +18,11 @@ import {
   systemClock,
 } from '../../src/mailbox/index.js'
 import type { Materializer, StreamsMailboxStore } from '../../src/mailbox/index.js'
-import { CLIENT_VARIANTS, onEachDeployment } from '../../../test/support/deployments.js'
+import { onEachDeployment } from '../../../test/support/deployments.js'
 import type { Deployment } from '../../../test/support/deployments.js'
 import { documentedRights, restrictedClient } from '../../../test/support/restricted-client.js'
 import { until } from '../../../test/support/until.js'
+import { COVERING_VARIANTS } from '../common/client-variants.js'
 import { BYTES, drain, serviceOf } from './contract/service.js'
 
 const PLACE = { shard: 0, user: 'u', epoch: 1 }
@@ -114,7 +115,7 @@ async function failsWithoutWriting(t: Test, deployment: Deployment, admin: Redis
 
 await onEachDeployment(t, 'mailboxes', async (t, deployment) => {
   const admin = await deployment.connect()
-  for (const variant of CLIENT_VARIANTS) {
+  for (const variant of COVERING_VARIANTS) {
     await deployment.onEveryNode('SCRIPT', 'FLUSH')
     await t.test(JSON.stringify(variant), async t => useEverything(t, deployment, await deployment.connect(variant)))
   }

@@ -1,5 +1,5 @@
-// Ten processes (producers that distribute, consumers) and the server, killed at random between any two steps: what was
-// said to be stored is in every queue that wants it, exactly once, and is confirmed. CHAOS_MESSAGES messages (800).
+// Processes (producers that distribute, consumers) and the server, killed at random between any two steps: what was
+// said to be stored is in every queue that wants it, exactly once, and is confirmed. CHAOS_MESSAGES sets the size.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ChildProcess } from 'node:child_process'
@@ -7,14 +7,14 @@ import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { MessageStorage, RedisBackend } from '../../src/queue/index.js'
 import { havoc, MortalProcesses, MortalServer } from '../../../test/support/chaos.js'
-import { seeded } from '../../../test/support/seeded.js'
+import { seeded, sized } from '../../../test/support/seeded.js'
 import { SLOW } from '../../../test/support/slow.js'
 import { tempDir } from '../../../test/support/temp-dir.js'
 
-const PRODUCERS = 4
-const CONSUMERS = 6
-const COUNT = Math.ceil(Number(process.env.CHAOS_MESSAGES ?? 800) / PRODUCERS)
-const KILLS = Math.max(12, Math.floor((COUNT * PRODUCERS) / 500))
+const PRODUCERS = sized(2, 4)
+const CONSUMERS = sized(2, 6)
+const COUNT = Math.ceil(Number(process.env.CHAOS_MESSAGES ?? sized(400, 800)) / PRODUCERS)
+const KILLS = Math.max(sized(7, 12), Math.floor((COUNT * PRODUCERS) / 500))
 const PROGRAM = fileURLToPath(new URL('chaos-queue.mjs', import.meta.url))
 
 interface Told {

@@ -3,8 +3,11 @@
 import { MessageStorage } from '../../src/queue/index.js'
 import type { Cases } from './contract.js'
 import { eventually, texts } from './contract.js'
+import { sized } from '../../../test/support/seeded.js'
 
 const QUICK = { pollMs: 20, upkeepMs: 50 }
+/** Many times the slices of the cases that use it. */
+const MANY = sized(60, 300)
 
 export const distributionCases: Cases = {
   'distribution offers every message to every filter': async (t, { storage }) => {
@@ -74,7 +77,7 @@ export const distributionCases: Cases = {
   },
   'a restart in mid-distribution goes on above the watermark': async (t, { place, name, storage }) => {
     const queue = await storage.declareQueue('q')
-    await storage.publishMany(Array.from({ length: 300 }, (_, i) => String(i + 1)))
+    await storage.publishMany(Array.from({ length: MANY }, (_, i) => String(i + 1)))
     let first = true
     const stopping = new AbortController()
     const distribution = await storage.distribute({
@@ -89,13 +92,13 @@ export const distributionCases: Cases = {
     await eventually('the first slice is enqueued', async () => !first)
     await distribution.stop()
     const before = await queue.counts()
-    t.ok(before.total > 0 && before.total < 300, `stopped at ${before.total}`)
+    t.ok(before.total > 0 && before.total < MANY, `stopped at ${before.total}`)
     const heir = await MessageStorage.open(name, place.backend())
     await heir.distribute(QUICK)
-    await eventually('all are enqueued', async () => (await queue.counts()).total === 300)
+    await eventually('all are enqueued', async () => (await queue.counts()).total === MANY)
     t.same(
       texts(await queue.fetch(500)),
-      Array.from({ length: 300 }, (_, i) => String(i + 1)),
+      Array.from({ length: MANY }, (_, i) => String(i + 1)),
     )
     await heir.dispose()
   },
@@ -104,19 +107,20 @@ export const distributionCases: Cases = {
     const others = await Promise.all([1, 2].map(() => MessageStorage.open(name, place.backend())))
     for (const each of [storage, ...others]) await each.distribute({ ...QUICK, sliceMessages: 10 })
     await Promise.all(
-      [storage, ...others].map((each, p) => each.publishMany(Array.from({ length: 200 }, (_, i) => `${p}-${i}`))),
+      [storage, ...others].map((each, p) => each.publishMany(Array.from({ length: MANY }, (_, i) => `${p}-${i}`))),
     )
     for (const queue of queues) {
-      await eventually('all are enqueued', async () => (await queue.counts()).total >= 600)
+      await eventually('all are enqueued', async () => (await queue.counts()).total >= 3 * MANY)
       const bodies = texts(await queue.fetch(1000))
-      t.equal(new Set(bodies).size, 600)
-      t.equal(bodies.length, 600)
+      t.equal(new Set(bodies).size, 3 * MANY)
+      t.equal(bodies.length, 3 * MANY)
     }
     for (const other of others) await other.dispose()
   },
   'a queue that is far behind does not starve the others': async (t, { storage }) => {
+    const backlog = sized(100, 1000)
     const behind = await storage.declareQueue('behind')
-    await storage.publishMany(Array.from({ length: 1000 }, (_, i) => String(i)))
+    await storage.publishMany(Array.from({ length: backlog }, (_, i) => String(i)))
     const ahead = await storage.declareQueue('ahead', { from: 'end' })
     let behindWhenAhead = -1
     const seen = { behind: 0, ahead: 0 }
@@ -129,9 +133,9 @@ export const distributionCases: Cases = {
         if (queue === 'ahead') behindWhenAhead = seen.behind
       },
     })
-    await eventually('the far one has all', async () => (await behind.counts()).total === 1001)
+    await eventually('the far one has all', async () => (await behind.counts()).total === backlog + 1)
     t.equal((await ahead.counts()).total, 1)
-    t.ok(behindWhenAhead <= 20, `the other was served after ${behindWhenAhead} of 1,001`)
+    t.ok(behindWhenAhead <= 20, `the other was served after ${behindWhenAhead} of ${backlog + 1}`)
   },
   'a filter that throws holds its own queue and loses nothing': async (t, { storage }) => {
     const [bad, good] = [await storage.declareQueue('bad'), await storage.declareQueue('good')]

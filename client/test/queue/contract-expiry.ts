@@ -2,6 +2,7 @@
 
 import type { Case, Cases } from './contract.js'
 import { eventually, fill } from './contract.js'
+import { sized } from '../../../test/support/seeded.js'
 
 async function bodies({ storage }: Case): Promise<string[]> {
   const found: string[] = []
@@ -27,15 +28,16 @@ export const expiryCases: Cases = {
     t.equal(await at.storage.messageCount(), 5)
   },
   'the last N are kept, in the storage and in each queue': async (t, at) => {
+    const expiring = sized(510, 1190)
     const queue = await at.storage.declareQueue('q')
-    await fill(at, 'q', 1200)
+    await fill(at, 'q', expiring + 10)
     const [first] = await queue.fetch()
     await first.confirm()
     await at.storage.setPolicy({ kind: 'last', count: 10 })
-    t.same(await at.storage.expire(), { stored: 1190, queued: 1190 }, 'more than one slice')
+    t.same(await at.storage.expire(), { stored: expiring, queued: expiring }, 'more than one slice')
     t.same(
       await bodies(at),
-      Array.from({ length: 10 }, (_, i) => String(1191 + i)),
+      Array.from({ length: 10 }, (_, i) => String(expiring + 1 + i)),
     )
     t.same(await queue.counts(), { total: 10, idle: 10, consuming: 0, confirmed: 0, dropped: 0 })
     t.same(await at.storage.expire(), { stored: 0, queued: 0 }, 'nothing more is due')
@@ -86,13 +88,15 @@ export const expiryCases: Cases = {
     t.same(told, [2])
   },
   'distribution passes over a long gap of expired messages': async (t, at) => {
-    await at.storage.publishMany(Array.from({ length: 2000 }, (_, i) => String(i + 1)))
+    // More than two slices of the distribution.
+    const count = sized(600, 2000)
+    await at.storage.publishMany(Array.from({ length: count }, (_, i) => String(i + 1)))
     await at.storage.setPolicy({ kind: 'last', count: 1 })
     await at.storage.expire()
     const queue = await at.storage.declareQueue('q')
     await at.storage.distribute({ pollMs: 20 })
     await eventually('the last one is enqueued', async () => (await queue.counts()).total === 1)
-    t.equal((await queue.fetch())[0].storageUid, 2000)
+    t.equal((await queue.fetch())[0].storageUid, count)
   },
   'the upkeep of distribution applies policy and leases by itself': async (t, at) => {
     const queue = await at.storage.declareQueue('q', { leaseMs: 1 })

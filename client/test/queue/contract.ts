@@ -11,6 +11,7 @@ import { isolationCases } from './contract-isolation.js'
 import { leaseCases } from './contract-leases.js'
 import { roundTripCases } from './contract-round-trips.js'
 import { workCases } from './contract-work.js'
+import { sized } from '../../../test/support/seeded.js'
 import { until } from '../../../test/support/until.js'
 
 export interface Place {
@@ -233,9 +234,10 @@ const basicCases: Cases = {
     t.equal((await a.counts()).confirmed, 1)
     t.same(await b.counts(), { total: 2, idle: 2, consuming: 0, confirmed: 0, dropped: 0 })
   },
-  'ten storages over the same keys fetch 1,000 messages concurrently, each exactly once': async (t, at) => {
+  'ten storages over the same keys fetch concurrently, each message exactly once': async (t, at) => {
+    const count = sized(200, 1000)
     await at.storage.declareQueue('q')
-    await fill(at, 'q', 1000)
+    await fill(at, 'q', count)
     const storages = await Promise.all(
       Array.from({ length: 10 }, () => MessageStorage.open(at.name, at.place.backend())),
     )
@@ -252,10 +254,10 @@ const basicCases: Cases = {
     )
     t.same(
       taken.flat().sort((a, b) => a - b),
-      Array.from({ length: 1000 }, (_, i) => i + 1),
+      Array.from({ length: count }, (_, i) => i + 1),
     )
     t.ok(taken.filter(uids => uids.length > 0).length > 1, 'more than one took part')
-    t.equal((await (await at.storage.queue('q')).counts()).confirmed, 1000)
+    t.equal((await (await at.storage.queue('q')).counts()).confirmed, count)
   },
   'a destroyed queue is gone with its messages, the storage keeps its own': async (t, at) => {
     const queue = await at.storage.declareQueue('q')

@@ -6,9 +6,10 @@ import type { Test } from 'tap'
 import { destroyStorage, listStorages, MessageStorage, RedisBackend } from '../../src/queue/index.js'
 import type { Delivery, MessageQueue } from '../../src/queue/index.js'
 import { queueKeys, storageKeys } from '../../src/queue/queue-keys.js'
-import { CLIENT_VARIANTS, onEachDeployment } from '../../../test/support/deployments.js'
+import { onEachDeployment } from '../../../test/support/deployments.js'
 import type { Deployment } from '../../../test/support/deployments.js'
 import { textOf } from '../../../test/support/sources.js'
+import { COVERING_VARIANTS } from '../common/client-variants.js'
 import { distributing } from './contract-round-trips.js'
 import { reaches, startWork } from './contract-work.js'
 import { eventually, texts } from './contract.js'
@@ -123,7 +124,7 @@ async function runDamaged(at: Opened, admin: Redis, damage: () => Promise<unknow
 
 const CASES: Record<string, (t: Test, deployment: Deployment) => Promise<void>> = {
   'every client variant': async (t, deployment) => {
-    for (const variant of CLIENT_VARIANTS) {
+    for (const variant of COVERING_VARIANTS) {
       await t.test(JSON.stringify(variant), async t => useEveryStep(t, await open(t, deployment.client(variant), 's')))
     }
   },

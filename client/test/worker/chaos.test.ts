@@ -1,4 +1,4 @@
-// Ten worker processes and a server, killed at random: no job is lost, no effect happens twice, and the dead letters
+// Worker processes and a server, killed at random: no job is lost, no effect happens twice, and the dead letters
 // are exactly those that must be. CHAOS_JOBS jobs (600).
 
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -7,15 +7,15 @@ import { Redis } from 'ioredis'
 import t from 'tap'
 import { listDeadLetters, RedisAuthority } from '../../src/worker/index.js'
 import { havoc, MortalProcesses, MortalServer } from '../../../test/support/chaos.js'
-import { seeded } from '../../../test/support/seeded.js'
+import { seeded, sized } from '../../../test/support/seeded.js'
 import { SLOW } from '../../../test/support/slow.js'
 import { tempDir } from '../../../test/support/temp-dir.js'
 
 const JOBS = Number(process.env.CHAOS_JOBS ?? 600)
-const WORKERS = 10
+const WORKERS = sized(3, 10)
 /** One job in so many fails for good. */
 const POISON_EVERY = 50
-const KILLS = Math.max(15, Math.floor(JOBS / 500))
+const KILLS = Math.max(sized(7, 15), Math.floor(JOBS / 500))
 const BATCH = 100
 const STREAM = '{chaos}:stream'
 const PROGRAM = fileURLToPath(new URL('chaos-worker.mjs', import.meta.url))

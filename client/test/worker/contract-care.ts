@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Case, Cases } from './contract.js'
 import { dieHolding, eventually, GROUP, QUICK } from './contract.js'
+import { sized } from '../../../test/support/seeded.js'
 
 async function consumers({ redis, stream }: Case): Promise<string[]> {
   const rows = (await redis.xinfo('CONSUMERS', stream, GROUP)) as string[][]
@@ -41,9 +42,9 @@ export const careCases: Cases = {
     const ran: string[] = []
     const handler = async (job: { id: string }): Promise<void> => void ran.push(job.id)
     await Promise.all([1, 2, 3].map(() => at.start({ handler, concurrency: 4, idleMs: 60_000, heartbeatMs: 1000 })))
-    const jobs = Array.from({ length: 300 }, (_, i) => `job-${i}`)
+    const jobs = Array.from({ length: sized(90, 300) }, (_, i) => `job-${i}`)
     await at.add(...jobs)
-    await eventually('all are done', async () => ran.length >= 300 && (await at.pending()) === 0)
+    await eventually('all are done', async () => ran.length >= jobs.length && (await at.pending()) === 0)
     t.same([...ran].sort(), [...jobs].sort())
   },
   'a long job is kept by its heartbeats, and is not taken for dead': async (t, at) => {

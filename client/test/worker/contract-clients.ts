@@ -9,8 +9,8 @@ import {
   requeueDeadLetter,
   streamFigures,
 } from '../../src/worker/index.js'
-import { CLIENT_VARIANTS } from '../../../test/support/deployments.js'
 import { documentedRights, restrictedClient } from '../../../test/support/restricted-client.js'
+import { COVERING_VARIANTS } from '../common/client-variants.js'
 import type { Case, Cases } from './contract.js'
 import { all, eventually } from './contract.js'
 
@@ -55,7 +55,7 @@ async function useEverything(t: Test, at: Case, redis: Redis, admin = redis): Pr
 
 export const clientCases: Cases = {
   'every supported client works': async (t, at) => {
-    for (const variant of CLIENT_VARIANTS) {
+    for (const variant of COVERING_VARIANTS) {
       await t.test(JSON.stringify(variant), async t => useEverything(t, at, await at.deployment.connect(variant)))
     }
   },

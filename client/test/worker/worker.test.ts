@@ -3,8 +3,10 @@
 import t from 'tap'
 import { MemoryAuthority, Worker } from '../../src/worker/index.js'
 import { StreamGroup } from '../../src/worker/stream-group.js'
-import { onEachDeployment, startDeployment } from '../../../test/support/deployments.js'
+import { onEachDeployment } from '../../../test/support/deployments.js'
+import { startInProcess } from '../../../test/support/in-process.js'
 import { SLOW } from '../../../test/support/slow.js'
+import { tempDir } from '../../../test/support/temp-dir.js'
 import { workerContract } from './contract.js'
 
 await onEachDeployment(t, 'the contract', (t, deployment) =>
@@ -12,10 +14,9 @@ await onEachDeployment(t, 'the contract', (t, deployment) =>
 )
 
 t.test('a read may block for longer than the commandTimeout of the client', SLOW, async t => {
-  const deployment = await startDeployment('millrace')
-  t.teardown(() => deployment.stop())
-  await deployment.onEveryNode('XGROUP', 'CREATE', 's', 'g', '0', 'MKSTREAM')
-  const target = { host: '127.0.0.1', port: deployment.ports[0], commandTimeout: 50 }
+  const { port, connect } = await startInProcess(t, tempDir(t))
+  await (await connect()).text('XGROUP', 'CREATE', 's', 'g', '0', 'MKSTREAM')
+  const target = { host: '127.0.0.1', port, commandTimeout: 50 }
   const group = new StreamGroup(target, 's', 'g', 'c', true, 60_000)
   t.teardown(() => group.close())
   t.same(await group.read(1, 200, 60_000), [])

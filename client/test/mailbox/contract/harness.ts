@@ -12,8 +12,8 @@ import { mailboxSeq } from '../../../src/mailbox/mailbox-seq.js'
 import type { MailboxSeq } from '../../../src/mailbox/mailbox-seq.js'
 import type { BetweenReads, MailboxPlace, ScannedEvent } from '../../../src/mailbox/mailbox-store.js'
 import type { MemoryMailboxStore } from '../../../src/mailbox/memory-store.js'
+import { startLightServer } from '../../../../test/support/light-server.js'
 import { startRedisServer } from '../../../../test/support/redis-server.js'
-import { startServer } from '../../../../test/support/start-server.js'
 import type { Teardown } from '../../../../test/support/temp-dir.js'
 
 /** A mailbox of its own for one case; shard 7 is open in `epoch`. */
@@ -87,7 +87,7 @@ export function memoryBackend(): Backend {
 }
 
 const LAYOUTS = { scripts: redisMailbox, streams: streamsMailbox, commands: millraceMailbox }
-type Layout = keyof typeof LAYOUTS
+export type Layout = keyof typeof LAYOUTS
 
 export function serverBackend(name: string, client: Redis, layout: Layout, durability?: 'trusted'): Backend {
   let worlds = 0
@@ -185,7 +185,7 @@ async function finished(hook: { between: BetweenReads | undefined }, parts: Part
 export async function allBackends(t: Teardown): Promise<Backend[]> {
   // The registry counts an epoch only when it is on the disk: so this redis-server syncs each write.
   const redis = await startRedisServer(['--appendonly', 'yes', '--appendfsync', 'always'])
-  const millrace = await startServer(MOVABLE_CLOCK)
+  const millrace = await startLightServer()
   const clients = [redis, millrace].map(({ port }) => new RedisClient(port, '127.0.0.1'))
   t.teardown(async () => {
     for (const client of clients) client.disconnect()
