@@ -20,6 +20,12 @@ export const RELEASE_TESTS = [
 /** @type {(file: string) => boolean} */
 export const isForRelease = file => RELEASE_TESTS.some(path => file.startsWith(path))
 
+/** The quick run leaves these suites to the slow one: clusters, HTTP, the examples and the libraries for Redis. */
+const SLOW_SUITES = /^(test\/(cluster|server\/(console|http)|project\/examples)|client\/test\/(mailbox|queue|worker))\//
+
+/** @type {(file: string) => boolean} */
+export const isInSlowSuite = file => SLOW_SUITES.test(file)
+
 /** Returns paths relative to `root`, as `folder` is. */
 export function testFiles(root, folder) {
   return readdirSync(join(root, folder), { recursive: true })

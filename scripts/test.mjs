@@ -19,6 +19,7 @@ import {
   hasSlowCases,
   hasSlowSetup,
   isForRelease,
+  isInSlowSuite,
   isRandomized,
   needsOwnProcess,
   testFiles,
@@ -35,7 +36,8 @@ const RECORD_FILE = process.env.TEST_RECORD || join(root, '.tap/cases.json')
 /** Loading and warming the server's code is a large part of what the slow cases of these suites cost. */
 const SUITES_OF_SHORT_FILES = new Set([
   'client/test/mailbox',
-  ...['delivery', 'prefix'].map(name => `test/server/${name}`),
+  'test/compatibility/wire',
+  ...['cli', 'delivery', 'http', 'prefix', 'replication'].map(name => `test/server/${name}`),
   ...['commands', 'rdb', 'recovery', 'storage', 'types'].map(name => `test/unit/${name}`),
 ])
 
@@ -72,14 +74,18 @@ function modeOf({ positionals, values }) {
   }
 }
 
-function selectedFiles({ positionals }) {
+function selectedFiles({ positionals, values }) {
   const files = (positionals.length > 0 ? positionals : ['client/test', 'test'])
     .map(path => relative(root, resolvePath(root, path)))
     .flatMap(path => {
       if (!existsSync(join(root, path))) refuse(`${path} does not exist`)
       return path.endsWith('.ts') ? path : testFiles(root, path)
     })
-  const isWanted = { quick: file => !hasSlowSetup(root, file), slow: file => hasSlowCases(root, file), all: () => true }
+  const isWanted = {
+    quick: file => !hasSlowSetup(root, file) && (values.redis8 || !isInSlowSuite(file)),
+    slow: file => hasSlowCases(root, file) || isInSlowSuite(file),
+    all: () => true,
+  }
   return [...new Set(files)].filter(file => isWanted[cases](file) && (cases === 'all' || !isForRelease(file)))
 }
 
@@ -137,7 +143,8 @@ function build() {
 /** @param {Run} next */
 async function run({ files, suffix, variables }) {
   const began = performance.now()
-  const env = { MILLRACE_VERIFY_CHECKPOINTS: '1', ...process.env, ...variables, TEST_CASES: cases }
+  const env = { MILLRACE_VERIFY_CHECKPOINTS: '1', ...process.env, ...variables }
+  env.TEST_CASES = cases === 'slow' && isInSlowSuite(files[0]) ? 'all' : cases
   // A test that starts this runner must not write over this run's record.
   delete env.TEST_RECORD
   // Reading these takes longer than all the rest of Node's startup, and only the installs leave the machine.
@@ -190,6 +197,6 @@ writeFileSync(RECORD_FILE, JSON.stringify(record))
 if (cpuOfFiles.size > 1) console.log(`\ncostliest files, in CPU time:\n${costliestFiles().join('\n')}`)
 if (total.skips.length > 0) console.log(`\nskipped:\n  ${total.skips.join('\n  ')}`)
 if (total.failures.length > 0) console.log(`\nfailed:\n  ${total.failures.join('\n  ')}`)
-if (process.argv.length === 2) console.log('\nnpm test -- --slow runs the cases that are marked as slow.')
+if (process.argv.length === 2) console.log('\nnpm test -- --slow runs the slow cases and suites.')
 console.log(summary(total))
 process.exit(total.failures.length === 0 && total.passed > 0 ? 0 : 1)
