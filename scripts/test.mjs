@@ -35,7 +35,8 @@ const COSTLIEST_SHOWN = 10
 const RECORD_FILE = process.env.TEST_RECORD || join(root, '.tap/cases.json')
 /** Loading and warming the server's code is a large part of what the slow cases of these suites cost. */
 const SUITES_OF_SHORT_FILES = new Set([
-  'client/test/mailbox',
+  ...['delivery', 'mailbox'].map(name => `client/test/${name}`),
+  ...['clients', 'prefixes', 'reshard'].map(name => `test/cluster/${name}`),
   'test/compatibility/wire',
   ...['cli', 'delivery', 'http', 'prefix', 'replication'].map(name => `test/server/${name}`),
   ...['commands', 'rdb', 'recovery', 'storage', 'types'].map(name => `test/unit/${name}`),
