@@ -13,8 +13,8 @@ export interface MappedFileAddon {
 export const MAPPED_BYTES_MIN = 8 << 20
 
 /**
- * As readFileSync(), of a file that nobody else writes to. If the file is truncated later, accessing the lost part
- * ends the process.
+ * As readFileSync(), of a file that nobody else writes to. Writing to the result ends the process, and so does reading
+ * a part that was truncated meanwhile.
  */
 export function mappedFile(path: string): Buffer {
   return withFile(path, 'r', fd => {

@@ -2,6 +2,7 @@
 // a deadline or use another key.
 
 import type { CommandTable } from '../commands/table/table.js'
+import type { Request } from '../resp/request.js'
 import type { TypeName } from '../types/key-value.js'
 
 export interface Deferral {
@@ -22,6 +23,16 @@ const DEFERRALS: readonly [names: string, deferral: Deferral][] = [
   ['sadd', { type: 'set', inPages: true, grows: true }],
   ['lpush rpush', { type: 'list', inPages: true, grows: true }],
 ]
+
+/** The options of an XADD end before this argument. */
+const OPTIONS_END = 12
+
+/** Such an XADD or XTRIM may change more than fits in memory, and a deferred effect cannot wait for a checkpoint. */
+export function mayTrimReferences(request: Request): boolean {
+  const end = Math.min(request.argc, OPTIONS_END)
+  for (let i = 2; i < end; i++) if (request.is(i, 'DELREF') || request.is(i, 'ACKED')) return true
+  return false
+}
 
 /** By CommandEntry.index. */
 export function deferralsOf(table: CommandTable): (Deferral | undefined)[] {

@@ -15,14 +15,14 @@ import { Mark, NO_RECORD } from '../keyspace/key-records.js'
 import type { RecordRef } from '../keyspace/key-records.js'
 import type { Database, KeyEntry, Keyspace } from '../keyspace/keyspace.js'
 import type { Generation } from '../keyspace/generation.js'
-import { RECORD } from '../native/journal-write.js'
 import { parseOne } from '../resp/request-parser.js'
 import { Request } from '../resp/request.js'
 import type { DeferredSizes } from '../storage/checkpoint/checkpoint-coordinator.js'
 import type { Store } from '../storage/store.js'
 import { EFFECT, effectEnd, nowMsAt, sequenceAt } from '../storage/wal/journal-record.js'
+import type { RecordReader } from '../storage/wal/record-reader.js'
 import { typeByCode } from '../types/types.js'
-import { deferralsOf } from './deferrable-commands.js'
+import { deferralsOf, mayTrimReferences } from './deferrable-commands.js'
 import type { Deferral } from './deferrable-commands.js'
 import { DeferredEffects, LINK_BYTES } from './deferred-effects.js'
 import type { Replay } from './replay.js'
@@ -68,18 +68,7 @@ export class DeferredReplay implements DeferredSizes {
     this.#deferrals = deferralsOf(parts.executor.table)
   }
 
-  /** As ApplyInPlace: runs or defers each effect of a record. @throws CorruptionError */
-  apply(segment: Buffer, recordAt: number): void {
-    const end = recordAt + segment.readUInt32LE(recordAt + RECORD.LENGTH)
-    for (let at = recordAt + RECORD.BODY; at < end; at = effectEnd(segment, at)) {
-      const database = segment.readUInt32LE(at + EFFECT.DATABASE)
-      if (this.#defer(database, segment, recordAt, at)) continue
-      this.#parts.keyspace.releaseCursors()
-      run(this.#replay, database, segment, recordAt, at)
-    }
-  }
-
-  /** Runs all deferred effects, in short steps. apply() may continue after the last step. @throws CorruptionError */
+  /** Runs all deferred effects, in short steps. defer() may continue after the last step. @throws CorruptionError */
   *drain(): Generator<void, void, undefined> {
     for (const generation of this.#generations) {
       const { chains } = generation.deferred!
@@ -113,17 +102,18 @@ export class DeferredReplay implements DeferredSizes {
     task.wake()
   }
 
-  #defer(database: number, segment: Buffer, recordAt: number, at: number): boolean {
+  /** Defers the reader's current effect, if that can be done. */
+  defer({ database, bytes: segment, recordAt, from: bodyAt, to: end }: RecordReader): boolean {
     const request = this.#request
-    const end = effectEnd(segment, at)
-    if (parseOne(segment, at + EFFECT.BODY, request, end) !== end) return false
+    const at = bodyAt - EFFECT.BODY
+    if (parseOne(segment, bodyAt, request, end) !== end) return false
     const command = this.#parts.executor.table.lookup(request)
     const deferral = command?.takes(request.argc) === true ? this.#deferrals[command.index] : undefined
     const generation = this.#parts.keyspace.databases[database]?.generation
     if (deferral === undefined || generation === undefined) return false
     const [from, length] = [request.starts[command!.argsAt], request.lengths[command!.argsAt]]
     const ref = generation.directory.findBytes(hashBytes(segment, from, length), segment, from, length)
-    if (ref === NO_RECORD || !allows(deferral, generation, ref)) return false
+    if (ref === NO_RECORD || !allows(deferral, request, generation, ref)) return false
     // The ready set and the timers of packed streams must be exact from the start.
     const db = deferral.type === 'stream' ? this.#parts.keyspace.databases[database] : undefined
     const queues = db && queuesOf(db)
@@ -234,8 +224,10 @@ function run(replay: Replay, database: number, segment: Buffer, recordAt: number
   replay.runEffect(database, segment, at + EFFECT.BODY, effectEnd(segment, at))
 }
 
-function allows({ type, inPages }: Deferral, { directory: { records } }: Generation, ref: RecordRef): boolean {
-  return typeByCode(records.typeCode(ref))!.name === type && (inPages || records.has(ref, Mark.Packed))
+function allows({ type, inPages }: Deferral, request: Request, { directory }: Generation, ref: RecordRef): boolean {
+  const { records } = directory
+  if (typeByCode(records.typeCode(ref))!.name !== type) return false
+  return records.has(ref, Mark.Packed) || (inPages && (type !== 'stream' || !mayTrimReferences(request)))
 }
 
 /** The size of a packed record that is not dirty yet. */

@@ -3,10 +3,12 @@
 import type { Clock } from 'millrace-client/shared/clock'
 import { queuesOf } from '../commands/queue/queues-of.js'
 import type { Config } from '../config/config.js'
+import type { ReplayPoint } from '../storage/wal/recovery.js'
 import { carriedEffects } from './carried-effects.js'
 import { ClaimRestore } from './claim-restore.js'
 import { DeferredReplay } from './deferred-replay.js'
 import type { DeferredParts } from './deferred-replay.js'
+import { EffectReplay } from './effect-replay.js'
 import type { Loading } from './loading.js'
 import { quarantineInto } from './quarantine.js'
 import type { QuarantineParts } from './quarantine.js'
@@ -46,27 +48,21 @@ export function* recoverySteps(
     parts.onReplay(replay)
     const start = store.replayStart
     let keepFrom = start.sequence
-    for (const record of yield* carriedEffects(start.dir, start.sequence)) {
+    for (const record of yield* carriedEffects(start.dir, start)) {
       replay.run(record)
       keepFrom = Math.min(keepFrom, record.sequence)
     }
-    const steps = store.replaying(
-      record => replay.run(record),
-      (segment, at) => deferred.apply(segment, at),
-      keepFrom,
-    )
+    const applier = new EffectReplay(parts, replay, deferred)
+    const steps = store.replaying(applier, keepFrom)
     let step = steps.next()
     for (; step.done !== true; step = steps.next()) {
       const point = step.value
       yield loading?.journalRead(point.bytes)
       parts.budget.enforce()
-      if (loading === undefined || !store.needsCheckpointAt(point, deferred)) continue
-      for (const drained of deferred.drain()) {
-        parts.budget.enforce()
-        yield drained
+      if (loading !== undefined && store.needsCheckpointAt(point, deferred)) {
+        yield* checkpointAt(point, parts, deferred, rejected)
       }
-      rejected.sync()
-      yield store.checkpointAt(point).then(committed => (committed ? rejected.checkpointed() : undefined))
+      applier.paused()
     }
     records = step.value
   } finally {
@@ -77,6 +73,20 @@ export function* recoverySteps(
   deferred.finishInBackground(() => rejected.finish())
   void claims.finishInBackground()
   return records
+}
+
+function* checkpointAt(
+  point: ReplayPoint,
+  { store, budget }: RecoveredParts,
+  deferred: DeferredReplay,
+  rejected: RejectedEffects,
+): Generator<void | Promise<void>, void, undefined> {
+  for (const drained of deferred.drain()) {
+    budget.enforce()
+    yield drained
+  }
+  rejected.sync()
+  yield store.checkpointAt(point).then(committed => (committed ? rejected.checkpointed() : undefined))
 }
 
 function warnOfHiddenKeys({ keyspace, log }: RecoveredParts): void {

@@ -29,7 +29,6 @@ import { firstFreeId } from './lmdb/first-free-id.js'
 import { CheckpointThread } from './checkpoint/checkpoint-thread.js'
 import { Journal } from './wal/journal.js'
 import type { FsyncPolicy } from './wal/journal.js'
-import type { JournalRecord } from './wal/journal-record.js'
 import { listSegments, systemFiles } from './wal/journal-segment.js'
 import type { JournalFiles } from './wal/journal-segment.js'
 import { CommandBuffers } from './cache/command-buffers.js'
@@ -40,14 +39,14 @@ import { ColdAccess } from './cache/cold-access.js'
 import { PageMiss } from './cache/page-misses.js'
 import type { RowRef } from './cache/page-misses.js'
 import { recoveryBytes, recoveryOf } from './wal/recovery.js'
-import type { ApplyInPlace, ReplayPoint } from './wal/recovery.js'
+import type { Apply, ReplayPoint } from './wal/recovery.js'
 import { DeletionKind } from './lmdb/pending-deletions.js'
 import { idKey, Table } from './row.js'
 import type { Row, StoreObject } from './row.js'
 import { ReadViews } from './lmdb/read-view.js'
 import type { BorrowedRow, Rows, RowsView } from './rows.js'
 import { decodePosition, EMPTY_POSITION, POSITION_KEY } from './lmdb/store-position.js'
-import type { StorePosition } from './lmdb/store-position.js'
+import type { JournalPosition, StorePosition } from './lmdb/store-position.js'
 import { CheckpointCoordinator } from './checkpoint/checkpoint-coordinator.js'
 import type { CheckpointEvents, DeferredSizes } from './checkpoint/checkpoint-coordinator.js'
 import type { DirtyLimits } from './checkpoint/dirty-memory.js'
@@ -233,16 +232,12 @@ export class Store implements Rows {
    * @param keepFrom see RecoveryOptions
    * @throws CorruptionError, UsageError
    */
-  *replaying(
-    apply: (record: JournalRecord) => void,
-    applyInPlace?: ApplyInPlace,
-    keepFrom?: number,
-  ): Generator<ReplayPoint, number, undefined> {
+  *replaying(apply: Apply, keepFrom?: number): Generator<ReplayPoint, number, undefined> {
     assert(this.sink.opened === undefined, 'the journal was replayed already')
     const { log, clock, journalFiles } = this.#options
     const retain = (path: string): boolean => this.backlog.take(path)
     const secureCheckpoint = (): void => rewriteMetaPages(this.#environment.path, this.#environment.pageBytes)
-    const options = { keepFrom, retain, applyInPlace, secureCheckpoint }
+    const options = { keepFrom, retain, secureCheckpoint }
     const recovered = yield* recoveryOf(this.#dir.journal, this.#coordinator.position, log, apply, options)
     // This comes last, so that the previous release can still open a directory whose replay has failed.
     upgradeFormat(this.#dir.path)
@@ -265,16 +260,18 @@ export class Store implements Rows {
     return recovered.records
   }
 
-  /** The journal's directory, and the first record that no checkpoint contains. */
-  get replayStart(): { dir: string; sequence: number } {
-    return { dir: this.#dir.journal, sequence: this.#coordinator.position.sequence }
+  /** The journal's directory, and the position of the last checkpoint. */
+  get replayStart(): { dir: string } & JournalPosition {
+    const { sequence, effect } = this.#coordinator.position
+    return { dir: this.#dir.journal, sequence, effect }
   }
 
   needsCheckpointAt(point: ReplayPoint, deferred: DeferredSizes): boolean {
-    return point.sequence > this.#coordinator.position.sequence && this.#coordinator.isDueInReplay(point, deferred)
+    const isAhead = point.effect !== undefined || point.sequence > this.#coordinator.position.sequence
+    return isAhead && this.#coordinator.isDueInReplay(point, deferred)
   }
 
-  /** A checkpoint during replay, which must have run every record before `point` and wait. True when committed. */
+  /** A checkpoint during replay, which must have run every effect before `point` and wait. True when committed. */
   checkpointAt(point: ReplayPoint): Promise<boolean> {
     if (this.checkpoints.completed === 0) {
       // The next startup reads through the records before `point`, and must find them after a power cut.
@@ -522,9 +519,9 @@ export class Store implements Rows {
 
   /** As checkpoint(), for a tool that leaves the journal unreplayed. False if it has failed. */
   async checkpointInPlace(): Promise<boolean> {
-    const { sequence, history = [] } = this.#coordinator.position
+    const { sequence, effect, history = [] } = this.#coordinator.position
     const hasChanges = this.#dirty.count + this.#ids.queuedCount > 0 || this.packed.hasChanges
-    return !hasChanges || this.#coordinator.checkpointAt({ sequence, history, bytes: 0 })
+    return !hasChanges || this.#coordinator.checkpointAt({ sequence, effect, history, bytes: 0 })
   }
 
   /** Of the changes since the last snapshot point. */

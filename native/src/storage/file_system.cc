@@ -47,11 +47,12 @@ int ProbeFileMap(int fd, size_t bytes) {
   return 0;
 }
 
-// A private mapping as a Buffer, or undefined unless all of it could be read into memory.
+// A mapping as a Buffer, or undefined unless all of it could be read into memory. It is read-only, because a writable
+// one counts against RLIMIT_DATA.
 napi_value MapFile(napi_env env, int fd, size_t length) {
   napi_value result = nullptr;
 #ifdef MADV_POPULATE_READ
-  void* data = mmap(nullptr, length, PROT_READ | PROT_WRITE, MAP_PRIVATE, fd, 0);
+  void* data = mmap(nullptr, length, PROT_READ, MAP_PRIVATE, fd, 0);
   if (data == MAP_FAILED) return nullptr;
   const auto unmap = [](napi_env, void* at, void* size) { munmap(at, reinterpret_cast<size_t>(size)); };
   if (madvise(data, length, MADV_POPULATE_READ) != 0) munmap(data, length);

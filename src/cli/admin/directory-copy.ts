@@ -41,6 +41,7 @@ import { listSegments } from '../../storage/wal/journal-segment.js'
 import { lostCheckpoint, readTrimMark } from '../../storage/wal/trim-mark.js'
 import { LOCK_NAME } from '../../storage/lock.js'
 import { EMPTY_POSITION } from '../../storage/lmdb/store-position.js'
+import type { JournalPosition } from '../../storage/lmdb/store-position.js'
 import { storeFailureText } from '../../storage/system-error.js'
 import { purgeBackup } from './copy-purge.js'
 import { checkJournal, latestPosition } from './journal-check.js'
@@ -130,11 +131,12 @@ async function copyInto(draft: string, places: DirectoryPaths, output: ToolOutpu
     const trimMark = readTrimMark(places.journal)
     await copyStore(places.store, copy.store, output)
     held.poll()
-    const position = await positionOf(copy.store)
+    const start = await positionOf(copy.store)
+    const position = start.sequence
     const evidence = readEvidence(places.path)
-    const journalBytes = held.copyTo(copy.journal, position)
+    const journalBytes = held.copyTo(copy.journal, start)
     const slots = slotsOf(evidence)
-    const { findings, records } = checkJournal(copy.journal, () => position, true)
+    const { findings, records } = checkJournal(copy.journal, () => start, true)
     if (position + records < trimMark) throw new CorruptionError(lostCheckpoint(position, trimMark))
     const hasMoved = slots !== slotsOf(readEvidence(places.path))
     if (findings.length === 0 && !hasMoved) {
@@ -171,9 +173,10 @@ async function copyStore(from: string, to: string, output: ToolOutput): Promise<
   syncPath(to)
 }
 
-export async function positionOf(store: string): Promise<number> {
-  if (!existsSync(join(store, DATA_FILE))) return EMPTY_POSITION.sequence
-  return using(UncachedEnvironment.open(store, 'paced'), environment => latestPosition(environment).sequence)
+export async function positionOf(store: string): Promise<JournalPosition> {
+  if (!existsSync(join(store, DATA_FILE))) return EMPTY_POSITION
+  const { sequence, effect } = await using(UncachedEnvironment.open(store, 'paced'), latestPosition)
+  return { sequence, effect }
 }
 
 /** What else lies in the directory: its format, and files that the configuration keeps there (users). */
@@ -219,10 +222,10 @@ class HeldSegments {
   }
 
   /** Copies what a start from `position` reads; returns the bytes. */
-  copyTo(folder: string, position: number): number {
+  copyTo(folder: string, { sequence, effect }: JournalPosition): number {
     const firsts = [...this.#fds.keys()].sort((a, b) => a - b)
     // Replay from inside a segment may need settings and staged arguments of earlier ones.
-    const needed = firsts.slice(Math.max(firsts.indexOf(position), 0))
+    const needed = effect === undefined ? firsts.slice(Math.max(firsts.indexOf(sequence), 0)) : firsts
     let sum = 0
     // The newest first: what it holds now is the end of the copy, and those before it are closed for good.
     for (const first of needed.reverse()) {

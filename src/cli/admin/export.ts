@@ -18,7 +18,7 @@ import { UncachedEnvironment } from '../../storage/lmdb/uncached-environment.js'
 import { DATA_FILE } from '../../storage/lmdb/store-files.js'
 import { countStoredKeys } from '../../keyspace/stored-keys.js'
 import { copyDirectory, positionOf } from './directory-copy.js'
-import { checkJournal } from './journal-check.js'
+import { checkJournal, requireWholeRecords } from './journal-check.js'
 import { Progress } from './progress.js'
 import { tool } from './tool-arguments.js'
 import type { Flags } from './tool-arguments.js'
@@ -83,6 +83,7 @@ async function currentStore(dir: string, copy: string, options: Options, output:
 }
 
 function write(environment: UncachedEnvironment, file: string, options: Options, output: ToolOutput) {
+  requireWholeRecords(environment)
   const omitted = new Set<string>()
   const onLoss = (what: string, where: string): void => {
     if (what === VERSION_DEPENDENT) throw new UsageError(`Cannot export ${where} without --target: it has ${what}.`)

@@ -2,7 +2,7 @@
 // version. It changes nothing, and works beside a running server.
 
 import { isDeepStrictEqual } from 'node:util'
-import { CorruptionError } from '../../base/errors.js'
+import { CorruptionError, UsageError } from '../../base/errors.js'
 import { commandTable } from '../../commands/all-commands.js'
 import { viewCommand } from '../../recovery/replay.js'
 import { Request } from '../../resp/request.js'
@@ -31,6 +31,16 @@ export function latestPosition(environment: Environment): StorePosition {
   environment.refresh()
   const row = environment.read(Table.Server, POSITION_KEY)
   return row === undefined ? EMPTY_POSITION : decodePosition(row)
+}
+
+/** For a tool that reads the store without replaying the journal. @throws UsageError */
+export function requireWholeRecords(environment: Environment): void {
+  const row = environment.read(Table.Server, POSITION_KEY)
+  if (row === undefined || decodePosition(row).effect === undefined) return
+  throw new UsageError(
+    'The last checkpoint holds only part of a command, transaction or script, because it was taken during a startup. ' +
+      'Let the server finish its startup, and try again.',
+  )
 }
 
 /** A running server's checkpoint may delete the segments that `read` needs, so it is retried if the position moved. */

@@ -30,6 +30,8 @@ export class RepairRows implements Rows {
   readonly buffers = new CommandBuffers()
   readonly attempt = new Attempt()
   readonly misses = new ColdAccess(this.attempt)
+  /** The StorePosition.effect that flush() writes. */
+  effect: number | undefined = undefined
   readonly #environment: Environment
   readonly #position: StorePosition
   #nextId: number
@@ -135,7 +137,11 @@ export class RepairRows implements Rows {
       runs.finish()
       // A repaired directory starts a new history.
       const { sequence, checkpoints } = this.#position
-      put(Table.Server, POSITION_KEY, encodePosition({ sequence, checkpoints, nextId: this.#nextId }))
+      put(
+        Table.Server,
+        POSITION_KEY,
+        encodePosition({ sequence, effect: this.effect, checkpoints, nextId: this.#nextId }),
+      )
     })
     this.#environment.refresh()
     this.cache.advance()

@@ -17,6 +17,7 @@ import { Request } from '../../resp/request.js'
 import { placesIn, syncPath, upgradeFormat } from '../../storage/data-directory.js'
 import { Environment } from '../../storage/lmdb/environment.js'
 import { DATA_FILE } from '../../storage/lmdb/store-files.js'
+import type { JournalPosition } from '../../storage/lmdb/store-position.js'
 import { TABLE_NAMES } from '../../storage/lmdb/table-name.js'
 import { RecordBuffer } from '../../storage/wal/journal-record.js'
 import type { JournalRecord } from '../../storage/wal/journal-record.js'
@@ -66,9 +67,13 @@ export async function repairDirectory(from: string, to: string, output: ToolOutp
       if (lost !== undefined) {
         throw new UsageError(`${findingText(lost)}: without this row nothing can be saved. Restore a backup.`)
       }
-      const corruptKeys = new Repair(environment, report, done).run()
+      const repair = new Repair(environment, report, done)
+      const corruptKeys = repair.run()
       const rejected = new RejectedEffects(draft, report.position.checkpoints)
-      copyJournal(places.journal, journal, report.position.sequence, new LostEffects(corruptKeys, rejected), done)
+      const { sequence, effect } = report.position
+      const lostEffects = new LostEffects(corruptKeys, rejected)
+      const kept = copyJournal(places.journal, journal, { sequence, effect }, lostEffects, done)
+      if (effect !== undefined && kept > 0) repair.markRecordBegun()
       rejected.finish()
       environment.refresh()
       const left = checkStore(environment, () => undefined).findings.find(({ recoverable }) => recoverable !== true)
@@ -135,6 +140,12 @@ class Repair {
     this.#deleteWasteLater()
     this.#rows.flush()
     return corrupt
+  }
+
+  /** The store holds part of a record, and the new journal begins with the rest. */
+  markRecordBegun(): void {
+    this.#rows.effect = 0
+    this.#rows.flush()
   }
 
   #key(directoryKey: Buffer): void {
@@ -221,12 +232,14 @@ function isNothing(value: KeyValue): boolean {
   return (value as { count?: number }).count === 0
 }
 
-function copyJournal(from: string, to: string, position: number, lost: LostEffects, done: string[]): void {
+/** Returns the number of records that it has written. */
+function copyJournal(from: string, to: string, start: JournalPosition, lost: LostEffects, done: string[]): number {
+  const position = start.sequence
   const buffer = new RecordBuffer()
   let next = position
   const warnings: string[] = []
   const log = { warning: (message: string) => void warnings.push(message) }
-  const steps = carriedEffects(from, position)
+  const steps = carriedEffects(from, start)
   let step = steps.next()
   while (step.done !== true) step = steps.next()
   const request = new Request()
@@ -240,8 +253,11 @@ function copyJournal(from: string, to: string, position: number, lost: LostEffec
     }
     if (buffer.end()) next++
   }
-  const { records } = recoverJournal(from, position, log, copy, { readOnly: true, syncedTo: 0 })
+  const { records } = recoverJournal(from, start, log, copy, { readOnly: true, syncedTo: 0 })
   for (const warning of warnings) done.push(`journal: ${warning}`)
+  if (start.effect !== undefined && records === 0) {
+    done.push(`journal: record ${position} is lost, and the store keeps a part of its changes`)
+  }
   for (const sentence of lost.sentences()) done.push(sentence)
   if (buffer.used > 0) {
     const fd = systemFiles.create(join(to, segmentName(position)))
@@ -253,4 +269,5 @@ function copyJournal(from: string, to: string, position: number, lost: LostEffec
   }
   syncPath(to)
   done.push(`journal: ${next - position} of ${records} records are kept`)
+  return next - position
 }

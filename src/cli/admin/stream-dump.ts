@@ -29,7 +29,7 @@ import type { Pending } from '../../types/stream/pel/pending.js'
 import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import { partsOf } from '../../types/stream/stream-parts.js'
 import { quoted } from '../../integrity/finding-text.js'
-import { latestPosition, readFromCheckpoint } from './journal-check.js'
+import { latestPosition, readFromCheckpoint, requireWholeRecords } from './journal-check.js'
 import { writePolicies } from './policy-sections.js'
 import { Progress } from './progress.js'
 import { ReadRows } from '../../storage/read-rows.js'
@@ -103,6 +103,7 @@ export function dumpStream(
   path: string,
   output: ToolOutput,
 ): string {
+  requireWholeRecords(environment)
   const rows = new ReadRows(environment)
   const key = new StoredKeys(rows).find(db, name)
   if (key === undefined) throw new UsageError(`Database ${db} has no key ${quoted(name)}.`)

@@ -181,8 +181,8 @@ export class CheckpointCoordinator {
     this.#timer = setInterval(() => this.#poll(), POLL_MS).unref()
     this.#diskTimer = setTimeout(() => this.#pollDisk(), DISK_POLL_MS).unref()
     this.#parts.disk.measure()
-    // Checkpoints made during replay delete no segments.
-    if (this.checkpoints.completed > 0) this.checkpoints.wantSoon()
+    // Checkpoints made during replay delete no segments, and one inside a record is of no use to a tool.
+    if (this.checkpoints.completed > 0 || this.position.effect !== undefined) this.checkpoints.wantSoon()
   }
 
   /** Call after each journal commit: a snapshot point lies between two of them. */
@@ -481,6 +481,7 @@ export class CheckpointCoordinator {
     this.throttle.checkpointStarted(this.checkpoints.lastSeconds * 1e6)
     this.#snapshotPosition = {
       sequence: point?.sequence ?? sink.journal.rotate(),
+      effect: point?.effect,
       nextId: ids.next,
       checkpoints: this.position.checkpoints + 1,
       history: (point ?? sink.journal).history,

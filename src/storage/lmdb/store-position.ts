@@ -5,15 +5,24 @@ import { CorruptionError, UsageError } from '../../base/errors.js'
 import { getU48, putU48 } from '../row.js'
 import type { History } from '../wal/history.js'
 
-export const STORE_VERSION = 2
+/** Only a position inside a record has this version, so earlier releases can open every other store. */
+export const STORE_VERSION = 3
+const BETWEEN_RECORDS_VERSION = 2
 export const POSITION_KEY = Buffer.from('store')
 /** Offsets in the row; version 1 ends at HISTORY. On disk, so frozen. Big-endian, as all numbers in the store. */
 export const POSITION = { VERSION: 0, SEQUENCE: 4, NEXT_ID: 10, CHECKPOINTS: 16, HISTORY: 22, EPOCHS: 42 } as const
 export const STORED_EPOCH = { NUMBER: 0, ID: 4, FIRST: 12, BYTES: 18 } as const
+/** Version 3 ends with StorePosition.effect. */
+const EFFECT_BYTES = 4
 
 export interface StorePosition {
   /** Sequence number of the first journal record that the checkpoint does not contain. */
   readonly sequence: number
+  /**
+   * Present if replay took the checkpoint inside that record. It contains the effects before this index, and may
+   * contain some steps of this one. Only replay may use such a store, since it holds part of an atomic change.
+   */
+  readonly effect?: number | undefined
   /** The next id for an object or a tree; every id in the store is lower. */
   readonly nextId: number
   /** Checkpoints in the life of the data directory, this one included. */
@@ -22,12 +31,16 @@ export interface StorePosition {
   readonly history?: History
 }
 
+export type JournalPosition = Pick<StorePosition, 'sequence' | 'effect'>
+
 export const EMPTY_POSITION: StorePosition = { sequence: 1, nextId: 1, checkpoints: 0 }
 
 export function encodePosition(position: StorePosition): Buffer {
-  const { history = [] } = position
-  const bytes = Buffer.alloc(POSITION.EPOCHS + history.length * STORED_EPOCH.BYTES)
-  bytes.writeUInt32BE(STORE_VERSION, POSITION.VERSION)
+  const { history = [], effect } = position
+  const epochsEnd = POSITION.EPOCHS + history.length * STORED_EPOCH.BYTES
+  const bytes = Buffer.alloc(effect === undefined ? epochsEnd : epochsEnd + EFFECT_BYTES)
+  bytes.writeUInt32BE(effect === undefined ? BETWEEN_RECORDS_VERSION : STORE_VERSION, POSITION.VERSION)
+  if (effect !== undefined) bytes.writeUInt32BE(effect, epochsEnd)
   putU48(bytes, POSITION.SEQUENCE, position.sequence)
   putU48(bytes, POSITION.NEXT_ID, position.nextId)
   putU48(bytes, POSITION.CHECKPOINTS, position.checkpoints)
@@ -47,13 +60,15 @@ export function decodePosition(bytes: Buffer): StorePosition {
   if (version < 1 || version > STORE_VERSION) {
     throw new UsageError(`The store has format version ${version}; this program reads versions 1 to ${STORE_VERSION}.`)
   }
-  const epochs = (bytes.length - POSITION.EPOCHS) / STORED_EPOCH.BYTES
+  const epochsEnd = version > BETWEEN_RECORDS_VERSION ? bytes.length - EFFECT_BYTES : bytes.length
+  const epochs = (epochsEnd - POSITION.EPOCHS) / STORED_EPOCH.BYTES
   const complete = version === 1 ? bytes.length === POSITION.HISTORY : epochs >= 0 && Number.isInteger(epochs)
   if (!complete) throw new CorruptionError('The row "store" of table meta is cut short.')
   return {
     sequence: getU48(bytes, POSITION.SEQUENCE),
     nextId: getU48(bytes, POSITION.NEXT_ID),
     checkpoints: getU48(bytes, POSITION.CHECKPOINTS),
+    ...(epochsEnd < bytes.length && { effect: bytes.readUInt32BE(epochsEnd) }),
     ...(epochs > 0 && { history: decodeHistory(bytes, epochs) }),
   }
 }

@@ -14,6 +14,7 @@ export class RecordReader {
   /** Of the current record. */
   sequence = 0
   nowMs = 0
+  recordAt = 0
   /** Of the current effect, whose command is bytes[from, to). */
   database = 0
   from = 0
@@ -50,6 +51,7 @@ export class RecordReader {
     if (effects > 0 || position !== end) return false
     this.sequence = this.#uint64(at + RECORD.SEQUENCE)
     this.nowMs = this.#uint64(at + RECORD.NOW_MS)
+    this.recordAt = at
     this.to = at + RECORD.BODY
     this.at = end
     return true
@@ -65,6 +67,13 @@ export class RecordReader {
     this.from = to + BODY
     this.to = this.from + view.getUint32(to + LENGTH, true)
     return true
+  }
+
+  /** Passes over `count` effects, or all that are left. Returns how many those were. */
+  skipEffects(count: number): number {
+    let skipped = 0
+    while (skipped < count && this.nextEffect()) skipped++
+    return skipped
   }
 
   /** The current record with its remaining effects, which are slices of `bytes`. */

@@ -10,11 +10,13 @@ import { CorruptionError, UsageError } from '../../base/errors.js'
 import type { Log } from '../../base/log.js'
 import { beginWriteBack, RECORD } from '../../native/journal-write.js'
 import { mappedFile } from '../../native/mapped-file.js'
+import type { StorePosition } from '../lmdb/store-position.js'
 import { continues, withEpoch } from './history.js'
 import type { Epoch, History } from './history.js'
 import { recordBytesAt, sequenceAt } from './journal-record.js'
 import type { JournalRecord } from './journal-record.js'
 import { decodeSegmentHeader, listSegments, SEGMENT_VERSION, segmentEnd, systemFiles } from './journal-segment.js'
+import type { SegmentHeader } from './journal-segment.js'
 import { RecordReader } from './record-reader.js'
 import type { FoundSegment } from './segment-chain.js'
 import { encodeSyncMark, readSyncMark, SYNC_MARK_NAME } from './sync-mark.js'
@@ -32,20 +34,32 @@ export interface Recovered {
 }
 
 /** The first sequence number to replay. Given the checkpoint's history, segments of another history are refused. */
-export type ReplayStart = number | { readonly sequence: number; readonly history?: History }
+export type ReplayStart = number | Pick<StorePosition, 'sequence' | 'effect' | 'history'>
 
-/** A position between two records of a segment. */
+/** A position in a segment, at which a checkpoint may be taken. */
 export interface ReplayPoint {
   /** Journal bytes read so far. */
   readonly bytes: number
-  /** Of the next record. */
+  /** Of the first record that is not replayed completely. */
   readonly sequence: number
+  /** As StorePosition.effect. */
+  readonly effect?: number | undefined
   readonly history: History
 }
 
-type Apply = (record: JournalRecord) => void
-/** Replaces Apply for the verified record at `at` of a long segment. It may keep `segment`. */
-export type ApplyInPlace = (segment: Buffer, at: number) => void
+/** Takes the journal one effect at a time, so that a record of any size can be interrupted. */
+export interface EffectApplier {
+  /**
+   * Applies the reader's current effect. For a long one, it returns the pauses between the remaining steps.
+   * @param mayDefer whether it may keep the reader's bytes, and run the effect later
+   */
+  apply(reader: RecordReader, mayDefer: boolean): Iterable<void> | undefined
+  /** Whether the effects since the last pause have taken so much memory that another is due. */
+  readonly needsPause: boolean
+}
+
+/** A function gets each record without the effects that precede the start. */
+export type Apply = EffectApplier | ((record: JournalRecord) => void)
 type Warnings = Pick<Log, 'warning'>
 type SegmentFile = Pick<FoundSegment, 'first' | 'path'>
 
@@ -58,7 +72,6 @@ export interface RecoveryOptions {
   readonly keepFrom?: number
   /** Is offered each obsolete segment, and returns true if it has moved the file away. */
   readonly retain?: (path: string) => boolean
-  readonly applyInPlace?: ApplyInPlace
   /** Makes sure that the device has the checkpoint, before its segments go. @throws the system's error */
   readonly secureCheckpoint?: () => void
 }
@@ -66,6 +79,8 @@ export interface RecoveryOptions {
 interface Recovery extends RecoveryOptions {
   readonly dir: string
   readonly position: number
+  /** As StorePosition.effect. */
+  readonly effect: number | undefined
   readonly log: Warnings
   readonly apply: Apply
   /** The first record that is not known to be synced; Infinity without a sync mark. */
@@ -77,7 +92,7 @@ const BYTES_PER_STEP = 32 << 10
 /** Verified at a time, so that they are still in the processor's cache when they are replayed. */
 const VERIFIED_BYTES = 2 << 20
 /** Fewer effects are not deferred: they take no time, and an error in them then fails the startup. */
-const IN_PLACE_EFFECTS_MIN = 1000
+const DEFERRED_EFFECTS_MIN = 1000
 
 /** As recoveryOf(), without steps. */
 export function recoverJournal(
@@ -111,8 +126,9 @@ export function* recoveryOf(
   apply: Apply,
   options: RecoveryOptions = {},
 ): Generator<ReplayPoint, Recovered, undefined> {
-  const position = typeof start === 'number' ? start : start.sequence
-  let history = typeof start === 'number' ? [] : (start.history ?? [])
+  const from: Exclude<ReplayStart, number> = typeof start === 'number' ? { sequence: start } : start
+  const { sequence: position, effect } = from
+  let history = from.history ?? []
   const found = listSegments(dir)
   const trimMark = readTrimMark(dir)
   if (position < Math.min(trimMark, found.at(0)?.first ?? Infinity)) {
@@ -123,7 +139,9 @@ export function* recoveryOf(
   removeObsolete(found, options.keepFrom ?? position, options)
   const kept = takeBefore(found, position)
   const mark = readSyncMark(dir)
-  const recovery = { ...options, dir, position, log, apply, syncedTo: options.syncedTo ?? mark ?? Infinity }
+  // Replay syncs a record before it takes a checkpoint inside it.
+  const syncedTo = options.syncedTo ?? Math.max(mark ?? Infinity, effect === undefined ? 0 : position + 1)
+  const recovery = { ...options, dir, position, effect, log, apply, syncedTo }
   if (found.length > 0 && found[0].first > position) {
     if (position < recovery.syncedTo) throw missing(dir, position, found[0].first - 1)
     log.warning(notSynced(`the segments from ${found[0].path} on are dropped`))
@@ -138,13 +156,16 @@ export function* recoveryOf(
       syncFailure ??= failureOf(() => rewriteFrom(file, mark ?? 0))
     }
     const segment = new SegmentReplay(recovery, file, found.slice(i + 1), history)
-    for (const at of segment.run()) yield { bytes: bytesBefore + at, sequence: segment.next, history: segment.history }
+    for (const at of segment.run()) {
+      yield { bytes: bytesBefore + at, sequence: segment.next, effect: segment.effect, history: segment.history }
+    }
     next = segment.next
     history = segment.history
     bytesBefore += segment.intactBytes
     if (segment.intactBytes > 0) segments.push({ ...file, bytes: segment.intactBytes })
     if (segment.wasTruncated) break
   }
+  requireBegunRecord(recovery, next)
   const nextSequence = Math.max(next, position)
   // After a crash these records may be only in the kernel's cache. New records must not become durable without them.
   if (options.readOnly !== true && (mark === undefined || mark < nextSequence)) {
@@ -152,6 +173,15 @@ export function* recoveryOf(
   }
   const records = nextSequence - position
   return { nextSequence, segments, history, records, ...(records > 0 && syncFailure && { syncFailure }) }
+}
+
+/** The store may hold part of a record, whose rest must then be in the journal. @throws CorruptionError */
+function requireBegunRecord({ dir, position, effect, syncedTo }: Recovery, next: number): void {
+  if (effect === undefined || next > position || syncedTo === 0) return
+  throw new CorruptionError(
+    `The store holds part of record ${position}, which is missing or corrupt in ${dir}. Restore a backup, or keep ` +
+      'that part with "millrace check --repair".',
+  )
 }
 
 /** Deletes the segments that a crash has left behind their checkpoint, and removes them from `found`. */
@@ -200,6 +230,8 @@ class SegmentReplay {
   intactBytes = 0
   /** The sequence number after the last record read. */
   next: number
+  /** During a pause inside record `next`: as StorePosition.effect. */
+  effect: number | undefined = undefined
   /** The later segments were deleted too. */
   wasTruncated = false
   readonly #recovery: Recovery
@@ -225,12 +257,8 @@ class SegmentReplay {
     this.#bytes = readSegment(path, recovery)
   }
 
-  /** Yields the offset of the next record after each step. */
-  *run(): Generator<number, void, undefined> {
-    const { position, apply, applyInPlace } = this.#recovery
-    const bytes = this.#bytes
-    const header = decodeSegmentHeader(bytes)
-    if (header === undefined) return this.#endAt(0, this.#first)
+  /** @throws UsageError, CorruptionError */
+  #checkHeader(header: SegmentHeader): void {
     if (header.version < 1 || header.version > SEGMENT_VERSION) {
       throw new UsageError(
         `The journal segment ${this.#path} has format version ${header.version}; ` +
@@ -240,30 +268,49 @@ class SegmentReplay {
     if (header.first !== this.#first) {
       throw new CorruptionError(`The journal segment ${this.#path} begins with record ${header.first}: it was renamed.`)
     }
+  }
+
+  /** Yields the offset of what comes next, after each step. */
+  *run(): Generator<number, void, undefined> {
+    const { position, apply } = this.#recovery
+    const bytes = this.#bytes
+    const header = decodeSegmentHeader(bytes)
+    if (header === undefined) return this.#endAt(0, this.#first)
+    this.#checkHeader(header)
     const firstReplayed = Math.max(this.#first, position)
     const reader = new RecordReader(bytes, header.bytes, header.version)
+    const applier = typeof apply === 'function' ? undefined : apply
     let [next, verifiedTo, stepAt, effects] = [this.#first, reader.at, reader.at, 0]
     while (next < this.#limit) {
       const { at } = reader
       if (at === verifiedTo && header.version === SEGMENT_VERSION) {
         verifiedTo += addon.intactRecordBytes(bytes, at, next, VERIFIED_BYTES)
-        if (effects < IN_PLACE_EFFECTS_MIN) effects += effectCount(bytes, at, verifiedTo)
+        if (effects < DEFERRED_EFFECTS_MIN) effects += effectCount(bytes, at, verifiedTo)
       }
-      const isInPlace = applyInPlace !== undefined && at < verifiedTo && effects >= IN_PLACE_EFFECTS_MIN
-      if (isInPlace) reader.at += reader.nextBytes
-      else if (!reader.nextRecord(at < verifiedTo) || reader.sequence !== next) return this.#endAt(at, next)
+      if (!reader.nextRecord(at < verifiedTo) || reader.sequence !== next) return this.#endAt(at, next)
       if (next === firstReplayed && header.epoch !== undefined) this.#enter(header.epoch, next)
       if (next >= position) {
-        if (isInPlace) applyInPlace(bytes, at)
-        else apply(reader.record())
+        let effect = next === position ? reader.skipEffects(this.#recovery.effect ?? 0) : 0
+        if (typeof apply === 'function') apply(reader.record())
+        for (; applier !== undefined && reader.nextEffect(); effect++) {
+          const pauses = applier.apply(reader, effects >= DEFERRED_EFFECTS_MIN)
+          if (pauses !== undefined) for (const _ of pauses) yield this.#pause(next, effect, (stepAt = reader.from))
+          if (reader.to === reader.at || (reader.to - stepAt < BYTES_PER_STEP && !applier.needsPause)) continue
+          yield this.#pause(next, effect + 1, (stepAt = reader.to))
+        }
       }
       next++
-      if (next === this.#limit || (next % RECORDS_PER_STEP !== 0 && reader.at - stepAt < BYTES_PER_STEP)) continue
-      this.next = next
-      yield (stepAt = reader.at)
+      const isDue = next % RECORDS_PER_STEP === 0 || reader.at - stepAt >= BYTES_PER_STEP || applier?.needsPause
+      if (isDue === true && next !== this.#limit) yield this.#pause(next, undefined, (stepAt = reader.at))
     }
     this.intactBytes = reader.at
     this.next = next
+  }
+
+  #pause(next: number, effect: number | undefined, at: number): number {
+    this.next = next
+    this.effect = effect
+    return at
   }
 
   #enter(epoch: Epoch, sequence: number): void {
@@ -279,6 +326,7 @@ class SegmentReplay {
   /** Record `next` is not intact at `at`. That is the end of the journal, a torn tail, or corruption. */
   #endAt(at: number, next: number): void {
     this.next = next
+    requireBegunRecord(this.#recovery, next)
     const isEndOfFile = at === this.#bytes.length && at > 0
     const isFollowed = this.#hasRecordAfter(at, next)
     // A segment that the checkpoint contains may survive its deletion, while the unsynced segment after it is lost.

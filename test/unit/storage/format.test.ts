@@ -134,5 +134,5 @@ t.test('the example of the row store is one', async t => {
   const position = { sequence: 1001, nextId: 42, checkpoints: 3, history }
   t.same(decodePosition(bytes), position)
   t.same(encodePosition(position), bytes)
-  t.throws(() => decodePosition(Buffer.from([0, 0, 0, 9])), /has format version 9; this program reads versions 1 to 2/)
+  t.throws(() => decodePosition(Buffer.from([0, 0, 0, 9])), /has format version 9; this program reads versions 1 to 3/)
 })

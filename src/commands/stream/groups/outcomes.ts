@@ -3,11 +3,12 @@
 
 import type { BulkValue } from '../../../base/bulk.js'
 import { CorruptionError, ReplyError, replyErrors } from '../../../base/errors.js'
+import { untilDone } from '../../../base/steps.js'
 import { compareIds, equalIds, formatId, getId, ID_MIN, isZeroId, putId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Request } from '../../../resp/request.js'
 import { getCount, putCount } from '../../../types/stream/count.js'
-import type { GroupConsumer, StreamGroup, Count } from '../../../types/stream/stream-api.js'
+import type { GroupConsumer, Count } from '../../../types/stream/stream-api.js'
 import { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineStreamCommand, Flag, keysAt } from '../../table/spec.js'
@@ -26,11 +27,20 @@ export const CLAIMED_ENTRY = { ID: 0, DELIVERIES: 16, REMOVED: 24, BYTES: 25 } a
 const UNKNOWN_ENTRIES_READ = -1
 /** An upper bound for the effects on one stream, without their names and entries. */
 const FRAMING_BYTES = 256
+/** No setting, because a delivery that was interrupted must count as long at the next start too. */
+const STEP_ENTRIES = 4096
 
 interface Outcome extends Recipient {
   readonly key: string
   readonly bytes: Buffer
 }
+
+interface Applied extends Outcome {
+  /** The next entry of a claim. */
+  at: number
+}
+
+type GroupOf = Pick<KeyedGroup, 'stream' | 'group'>
 
 /** Makes room for a claim of `entries` and a delivery. @throws ReplyError as CommandContext.reserveEffects() */
 export function reserveOutcomes(ctx: CommandContext, key: string, names: Recipient, entries: number): void {
@@ -103,8 +113,8 @@ export class ClaimOutcome {
   }
 }
 
-function parseOutcome(a: Args): Outcome {
-  const outcome = { key: a.text(), group: a.text(), consumer: a.text(), bytes: a.bytes() }
+function parseOutcome(a: Args): Applied {
+  const outcome = { key: a.text(), group: a.text(), consumer: a.text(), bytes: a.bytes(), at: CLAIMED.ENTRIES }
   const { length } = outcome.bytes
   const complete = a.request.is(0, 'XDELIVERED')
     ? length === DELIVERED.BYTES
@@ -118,11 +128,20 @@ function deliveriesAt(bytes: Buffer, at: number): Count | undefined {
   return bytes[at + CLAIMED_ENTRY.REMOVED] === 1 ? undefined : getCount(bytes, at + CLAIMED_ENTRY.DELIVERIES)
 }
 
-function applyDelivery(group: StreamGroup, consumer: GroupConsumer, bytes: Buffer, nowMs: number): void {
+/** False if a further step is needed. A long delivery goes on from the group's state, as it must after a crash. */
+function applyDelivery(
+  { stream, group }: GroupOf,
+  consumer: GroupConsumer,
+  { bytes }: Applied,
+  nowMs: number,
+): boolean {
   const lastId = getId(bytes, DELIVERED.LAST_ID)
   const count = Number(getCount(bytes, DELIVERED.COUNT))
   const noAck = bytes[DELIVERED.NO_ACK] === 1
-  if (group.deliverUnread(consumer, count, nowMs, noAck) !== count || !equalIds(group.lastDeliveredId, lastId)) {
+  const isLong = count > STEP_ENTRIES && !noAck
+  const left = isLong ? Math.min(stream.countAfter(group.lastDeliveredId) - stream.countAfter(lastId), count) : count
+  if (isLong && left > STEP_ENTRIES && group.deliverUnread(consumer, STEP_ENTRIES, nowMs, false) > 0) return false
+  if (group.deliverUnread(consumer, left, nowMs, noAck) !== left || !equalIds(group.lastDeliveredId, lastId)) {
     throw new CorruptionError(`the stream lacks the ${count} entries that were delivered up to ${formatId(lastId)}`)
   }
   const entriesRead = getCount(bytes, DELIVERED.ENTRIES_READ)
@@ -130,23 +149,36 @@ function applyDelivery(group: StreamGroup, consumer: GroupConsumer, bytes: Buffe
     group.passTo(lastId, entriesRead === UNKNOWN_ENTRIES_READ ? undefined : entriesRead)
   }
   if (!noAck) consumer.setActive(nowMs)
+  return true
 }
 
-function applyClaim(group: StreamGroup, consumer: GroupConsumer, bytes: Buffer, nowMs: number): void {
+/** False if a further step is needed. */
+function applyClaim({ group }: GroupOf, consumer: GroupConsumer, outcome: Applied, nowMs: number): boolean {
+  const { bytes } = outcome
   const lastId = getId(bytes, CLAIMED.LAST_ID)
   if (compareIds(lastId, group.lastDeliveredId) > 0) group.raiseLastDeliveredId(lastId)
   const deliveredMs = Number(getCount(bytes, CLAIMED.TIME))
-  for (let at: number = CLAIMED.ENTRIES; at < bytes.length; at += CLAIMED_ENTRY.BYTES) {
+  const end = Math.min(outcome.at + STEP_ENTRIES * CLAIMED_ENTRY.BYTES, bytes.length)
+  for (let { at } = outcome; at < end; at += CLAIMED_ENTRY.BYTES) {
     const deliveries = deliveriesAt(bytes, at)
     if (deliveries === undefined) group.ack(getId(bytes, at))
     else group.setPending(getId(bytes, at), consumer, deliveredMs, deliveries)
   }
   group.settlePending()
   if (bytes[CLAIMED.ACTIVE] === 1) consumer.setActive(nowMs)
+  outcome.at = end
+  return end === bytes.length
 }
 
 function outcomeCommand(name: string, summary: string, apply: typeof applyClaim): CommandSpec<never> {
-  return defineStreamCommand<Outcome>({
+  const applySome = (ctx: CommandContext, outcome: Applied): boolean => {
+    const { key } = outcome
+    const target = groupOf(withRoom(ctx, key, streamToWrite(ctx, key), outcome.consumer.length), key, outcome.group)
+    const { consumer } = target.group.ensureConsumer(outcome.consumer, ctx.nowMs)
+    consumer.setSeen(ctx.nowMs)
+    return apply(target, consumer, outcome, ctx.nowMs)
+  }
+  return defineStreamCommand<Applied>({
     name,
     arity: 5,
     flags: Flag.Write | Flag.Internal,
@@ -154,17 +186,7 @@ function outcomeCommand(name: string, summary: string, apply: typeof applyClaim)
     since: '7.0.0',
     summary,
     parse: parseOutcome,
-    run(ctx, outcome) {
-      const { key } = outcome
-      const { group } = groupOf(
-        withRoom(ctx, key, streamToWrite(ctx, key), outcome.consumer.length),
-        key,
-        outcome.group,
-      )
-      const { consumer } = group.ensureConsumer(outcome.consumer, ctx.nowMs)
-      consumer.setSeen(ctx.nowMs)
-      apply(group, consumer, outcome.bytes, ctx.nowMs)
-    },
+    run: (ctx, outcome) => untilDone(applySome, ctx, outcome),
   })
 }
 
