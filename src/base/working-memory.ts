@@ -24,9 +24,34 @@ export const SCORED_BYTES = 104
 export const NUMBER_BYTES = 20
 export const MAP_ENTRY_BYTES = 40
 
-function allowance(): number {
+let promisedBytes = 0
+
+/** Keeps `bytes` from all later checks, in place of an earlier promise. They are for storing what has been changed. */
+export function promiseMemory(bytes: number): void {
+  promisedBytes = bytes
+}
+
+/** What the process may still allocate, beside the reserve. */
+export function spareMemory(): number {
+  return unpromisedMemory() - RESERVE_BYTES
+}
+
+/** As spareMemory(), within the heap's limit. */
+export function spareHeap(): number {
+  return freeHeap() - RESERVE_BYTES
+}
+
+function unpromisedMemory(): number {
+  return availableMemory() - promisedBytes
+}
+
+function freeHeap(): number {
   const heap = getHeapStatistics()
-  return (Math.min(heap.heap_size_limit - heap.used_heap_size, availableMemory()) - RESERVE_BYTES) * SHARE
+  return heap.heap_size_limit - heap.used_heap_size
+}
+
+function allowance(): number {
+  return (Math.min(freeHeap(), unpromisedMemory()) - RESERVE_BYTES) * SHARE
 }
 
 /** How many items of `bytesEach` one command may hold. */
@@ -40,7 +65,7 @@ export function fitsInHeap(bytes: number): boolean {
 
 /** Whether buffers of `heldBytes` may grow further. They stop at about half of the memory that was free. */
 export function buffersMayGrow(heldBytes: number): boolean {
-  return heldBytes + RESERVE_BYTES < availableMemory()
+  return heldBytes + RESERVE_BYTES < unpromisedMemory()
 }
 
 /** Whether `bytes` of new buffers would stay within that bound. */

@@ -274,6 +274,7 @@ export class CommandRunner {
     }
     if (keyspace.hasQuarantined) refuseQuarantined(keyspace, command, request, context.db.index)
     if ((command.flags & Flag.Write) !== 0) context.reserveRequest()
+    else if (context.inGroup && command.isData) context.admitToGroup(0, 0)
     if (command.isData) buffers.open((command.flags & Flag.ReadOnly) !== 0)
     let isPaused = false
     if (session.longCommand !== undefined && this.steps.mayResume(session)) isPaused = this.steps.resume(session)

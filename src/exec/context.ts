@@ -6,7 +6,7 @@
 // but its request is never journaled. A key with changes that no effect names is then quarantined.
 
 import { assert } from '../base/assert.js'
-import { ReplyError } from '../base/errors.js'
+import { ReplyError, replyErrors } from '../base/errors.js'
 import { settlePrefixes } from '../commands/queue/prefix/settling.js'
 import { queuesOf } from '../commands/queue/queues-of.js'
 import type { KeyspaceQueues } from '../commands/queue/queues-of.js'
@@ -22,6 +22,7 @@ import { verifiesCheckpoints } from '../storage/checkpoint/snapshot-verifier.js'
 import type { EffectArgument, EffectSink } from '../storage/wal/effects.js'
 import type { Database, Keyspace } from '../keyspace/keyspace.js'
 import { OutputAdmission } from './output-admission.js'
+import { RecordMemory } from './record-memory.js'
 import type { ClientSession } from './clients/session.js'
 import { reserveMemory } from './scheduler/step-driver.js'
 import { argumentsOf, journaledForm } from './staged-arguments.js'
@@ -45,6 +46,7 @@ export class ExecContext implements CommandContext {
   /** Counts the error replies inside scripts and transactions that did not fail themselves. */
   caughtErrors = 0
   readonly output: OutputAdmission
+  readonly memory: RecordMemory
 
   readonly #parts: CommandRunner
   readonly #sink: EffectSink
@@ -73,6 +75,7 @@ export class ExecContext implements CommandContext {
     this.keyspace = parts.keyspace
     this.transaction = transaction
     this.output = new OutputAdmission(parts.server, parts.keyspace.rows)
+    this.memory = new RecordMemory(parts.keyspace.rows, parts.sink)
     this.db = parts.keyspace.database(0)
   }
 
@@ -110,7 +113,7 @@ export class ExecContext implements CommandContext {
   }
   leaveGroup(): void {
     assert(this.#depth > 0, 'a group was entered')
-    this.#depth--
+    if (--this.#depth === 0) this.memory.end()
   }
   /** Something of the running command is in a journal record that is not closed. */
   get recordIsOpen(): boolean {
@@ -224,12 +227,23 @@ export class ExecContext implements CommandContext {
   }
 
   reserveEffects(bytes: number): void {
+    if (this.#depth > 0) this.admitToGroup(bytes, 0)
     if (!this.replaying) this.#sink.reserve?.(bytes)
     this.#reservedBytes += bytes
   }
 
+  /** For a command of a script or transaction. See RecordMemory.admits(). @throws ReplyError OOM */
+  admitToGroup(journalBytes: number, outputBytes: number): void {
+    if (this.replaying || this.memory.admits(journalBytes, outputBytes)) return
+    this.output.refusal = replyErrors.noMemory
+    throw new ReplyError(replyErrors.noMemory)
+  }
+
   reserveOutput(bytes: number): void {
     if (this.replaying) return this.keyspace.rows.noteOutput?.(bytes)
+    if (this.#depth > 0) this.admitToGroup(0, bytes)
+    // A command that pauses lets checkpoints take its output.
+    else if (this.session.longCommand === undefined) this.memory.requireOutput(bytes)
     // A side effect that found no room has left no count.
     const journalBytes = this.#reservedBytes === Infinity ? bytes : this.#reservedBytes
     this.output.reserve(bytes, journalBytes, this.inGroup && (this.#recordOpen || this.session.isScript === true))

@@ -25,7 +25,7 @@ export class TransactionQueue {
   /** A command was refused when it was to be queued: EXEC runs nothing. */
   aborted = false
   /** Estimated size of the queued writes in the journal, where they must fit one record. */
-  #effectBytes = 0
+  effectBytes = 0
 
   /**
    * @param request copied: it outlives the connection's buffer
@@ -34,8 +34,8 @@ export class TransactionQueue {
    */
   add(command: CommandEntry, request: Request, flags = command.flags): string | undefined {
     if (!entriesFit(this.commands.length, 1)) return replyErrors.noMemory
-    if ((command.flags & Flag.Write) !== 0) this.#effectBytes += request.to - request.from + 64
-    if (this.#effectBytes > EFFECTS_BYTES_MAX) return EFFECTS_TOO_LARGE
+    if ((command.flags & Flag.Write) !== 0) this.effectBytes += request.to - request.from + 64
+    if (this.effectBytes > EFFECTS_BYTES_MAX) return EFFECTS_TOO_LARGE
     let copy: Request
     try {
       copy = request.detach()

@@ -75,8 +75,21 @@ export class Transactions implements Transaction {
       session.reply.nullArray()
       return
     }
+    this.#requireMemory(multi, session)
     this.#host.watched.unwatch(session)
     this.#run(multi, session)
+  }
+
+  /** Discards a transaction whose requests alone would not fit. @throws ReplyError */
+  #requireMemory(multi: TransactionQueue, session: ClientSession): void {
+    const { context } = this.#host
+    try {
+      if (!context.replaying) context.memory.requireQueued(multi.effectBytes, multi.indexBytes)
+    } catch (error) {
+      if (!(error instanceof ReplyError)) throw error
+      this.forget(session)
+      throw new ReplyError(`EXECABORT Transaction discarded because of: ${error.message.replace(/^ERR /, '')}`)
+    }
   }
 
   #run(multi: TransactionQueue, session: ClientSession): void {
@@ -106,7 +119,7 @@ export class Transactions implements Transaction {
 
   /**
    * Answers with an error if the user's rules have changed since the command was queued. So it does for a write after
-   * one that did not fit on the disk, which might otherwise delete the source of a copy that was never made.
+   * one that did not fit on the disk or in memory, which might otherwise delete the source of a copy that was never made.
    */
   #mayStillRun({ command, request }: QueuedCommand, session: ClientSession): boolean {
     const { refusal } = this.#host.context.output

@@ -31,6 +31,10 @@ export interface Rows {
   readonly packed?: PackedStore | undefined
   /** Counts stored data that the journal's size does not show. See PendingOutput. */
   noteOutput?(bytes: number): void
+  /** A cheap sum that rises with what commands load, change and journal. Only its differences mean something. */
+  readonly usedBytes?: number
+  /** An estimate of the memory that a checkpoint of the present changes will allocate. */
+  readonly checkpointBytes?: number
   /** Absent where no write is refused for lack of disk space. */
   readonly claims?: SpaceClaims
   /** A new id for an object or a tree; never given out twice in a data directory. */

@@ -59,8 +59,8 @@ export interface CommandContext {
    */
   reserveEffects(bytes: number): void
   /**
-   * Makes room on the disk for `bytes` of new data. A write that can store much more than its request calls this once,
-   * after reserveEffects() and before it changes anything.
+   * Makes room for `bytes` of new data: on the disk, and in memory unless the command pauses between steps. A write
+   * that can store much more than its request calls this once, after reserveEffects() and before it changes anything.
    * @throws ReplyError when they do not fit, but never in a replay
    */
   reserveOutput(bytes: number): void

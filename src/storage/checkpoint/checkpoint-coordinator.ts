@@ -271,6 +271,15 @@ export class CheckpointCoordinator {
     return Math.max(pinned, transaction, this.overflow)
   }
 
+  /** What LMDB will allocate for the changes since the last snapshot point, those of the open record included. */
+  get transactionBytes(): number {
+    const { sink, disk } = this.#parts
+    if (sink.opened === undefined) return 0
+    const { bytes, bufferedBytes, openBytes } = sink.opened
+    const growth = this.#rowGrowth(Math.max(bytes + bufferedBytes + openBytes - this.#snapshotBytes, 0))
+    return this.memory.transactionBytes(growth, disk.treeBytes, this.#loadedRowBytes).all
+  }
+
   get #isDirty(): boolean {
     return this.#parts.dirty.count > 0 || this.#parts.packed.dirtyBytes > 0
   }

@@ -18,6 +18,11 @@ export interface DirtyLimits {
   readonly cacheTriggerBytes?: number
 }
 
+interface TransactionBytes {
+  readonly all: number
+  readonly retained: number
+}
+
 /** The objects around a dirty record or a deletion marker. */
 const RECORD_OVERHEAD_BYTES = 400
 /** What small records may leave empty in their pages, per byte. */
@@ -84,15 +89,20 @@ export class DirtyMemory {
    * @param loadedBytes all data in memory, of which the changes are a part
    */
   transactionRatio(journaledBytes: number, treeBytes: readonly number[], loadedBytes = Infinity): number {
+    const { all, retained } = this.transactionBytes(journaledBytes, treeBytes, loadedBytes)
+    const { transactionBytes, retainedBytes = Infinity } = this.limits
+    return Math.max(all / transactionBytes, retained / retainedBytes)
+  }
+
+  /** The sizes that transactionRatio() compares with their limits. */
+  transactionBytes(journaledBytes: number, treeBytes: readonly number[], loadedBytes: number): TransactionBytes {
     const records = Math.min(this.#recordBytes(journaledBytes), loadedBytes)
     let copied = 0
     for (let i = 0; i < TABLE_COUNT; i++) copied += Math.min(this.#scattered[i] * this.#pageBytes, treeBytes[i])
     const slack = Math.min(journaledBytes, records) * PAGE_SLACK
     const smallCount = this.#dirty.count - this.#large.count
     const small = Math.min(Math.max(records - this.#large.bytes, 0) + slack, smallCount * this.#pageBytes)
-    const { transactionBytes, retainedBytes = Infinity } = this.limits
-    const all = copied + Math.max(records, small) + this.#packed.dirtyStoredBytes
-    return Math.max(all / transactionBytes, (copied + small) / retainedBytes)
+    return { all: copied + Math.max(records, small) + this.#packed.dirtyStoredBytes, retained: copied + small }
   }
 
   #recordBytes(journaledBytes: number): number {

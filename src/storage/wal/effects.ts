@@ -25,6 +25,10 @@ export interface EffectSink {
   readonly usableStaging?: Staging | undefined
   /** Makes room for `bytes` of further effects; absent in a sink without limits. @throws ReplyError when it cannot */
   reserve?(bytes: number): void
+  /** The effects that fit without an allocation. */
+  readonly freeBytes?: number
+  /** What reserve() would allocate. */
+  growthFor?(bytes: number): number
   /**
    * Effects until `end` belong together.
    * @param nowMs the frozen clock of the command

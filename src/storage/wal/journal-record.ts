@@ -95,6 +95,17 @@ export class RecordBuffer {
     if (end > this.bytes.length || end > EFFECTS_BYTES_MAX) this.#growOrRefuse(at, end)
   }
 
+  /** The most that reserve() grants without an allocation. */
+  get freeBytes(): number {
+    return this.bytes.length - this.used - this.openBytes - RESERVE_SLACK_BYTES
+  }
+
+  /** What reserve() would allocate. */
+  growthFor(bytes: number): number {
+    const { freeBytes } = this
+    return bytes <= freeBytes ? 0 : this.#capacityFor(this.bytes.length + bytes - freeBytes)
+  }
+
   #growOrRefuse(at: number, end: number): void {
     if (end > EFFECTS_BYTES_MAX) throw new ReplyError(EFFECTS_TOO_LARGE)
     try {
@@ -244,9 +255,13 @@ export class RecordBuffer {
     }
   }
 
-  #reallocate(at: number, needed: number): void {
+  #capacityFor(needed: number): number {
     const doubled = Math.max(this.bytes.length * 2, needed)
-    const larger = Buffer.allocUnsafeSlow(needed > RECORD_BYTES_MAX ? doubled : Math.min(doubled, RECORD_BYTES_MAX))
+    return needed > RECORD_BYTES_MAX ? doubled : Math.min(doubled, RECORD_BYTES_MAX)
+  }
+
+  #reallocate(at: number, needed: number): void {
+    const larger = Buffer.allocUnsafeSlow(this.#capacityFor(needed))
     this.bytes.copy(larger, 0, 0, at)
     this.bytes = larger
     this.#view = viewOf(larger)

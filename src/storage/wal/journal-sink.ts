@@ -27,6 +27,14 @@ export class JournalSink implements EffectSink {
     this.journal.records.reserve(bytes)
   }
 
+  get freeBytes(): number {
+    return this.opened?.records.freeBytes ?? Infinity
+  }
+
+  growthFor(bytes: number): number {
+    return this.opened?.records.growthFor(bytes) ?? 0
+  }
+
   begin(nowMs: number, mayShare = false): void {
     // A replica applies a record in one step. If commands shared it, blocked readers would miss the states between.
     this.journal.begin(nowMs, mayShare && !this.backlog.enabled)
