@@ -239,11 +239,11 @@ export class ExecContext implements CommandContext {
     throw new ReplyError(replyErrors.noMemory)
   }
 
-  reserveOutput(bytes: number): void {
+  reserveOutput(bytes: number, areSharedZeros = false): void {
     if (this.replaying) return this.keyspace.rows.noteOutput?.(bytes)
     if (this.#depth > 0) this.admitToGroup(0, bytes)
     // A command that pauses lets checkpoints take its output.
-    else if (this.session.longCommand === undefined) this.memory.requireOutput(bytes)
+    else if (this.session.longCommand === undefined && !areSharedZeros) this.memory.requireOutput(bytes)
     // A side effect that found no room has left no count.
     const journalBytes = this.#reservedBytes === Infinity ? bytes : this.#reservedBytes
     this.output.reserve(bytes, journalBytes, this.inGroup && (this.#recordOpen || this.session.isScript === true))

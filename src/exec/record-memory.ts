@@ -9,19 +9,24 @@ import { promiseMemory, spareHeap, spareMemory, UNCHECKED_BYTES } from '../base/
 import type { Rows } from '../storage/rows.js'
 import type { EffectSink } from '../storage/wal/effects.js'
 
-/** The sum leaves out garbage and Lua's memory, so real growth may be several times as large. */
+/** The sum leaves out garbage, so real growth may be several times as large. */
 const CHECKS_PER_SPARE = 8
+/** What each command counts as, so that growth which the sum does not show is measured too. */
+const COMMAND_BYTES = 2048
 /** New data is in memory twice: in its pages, and in the checkpoint's transaction. */
 const OUTPUT_COPIES = 2
 /** A queued write also goes to the journal, and its pages may be partly filled. */
 const QUEUED_COPIES = 4
 
 export class RecordMemory {
+  /** What Lua held at a script's last call. */
+  luaBytes = 0
   /** The sum at which the next measurement is due; 0 before the record's first command. */
   #dueAt = 0
   /** A refusal that smaller commands would get as well. It lasts until end(). */
   #isExhausted = false
   #hasMeasured = false
+  #commands = 0
 
   constructor(
     private readonly rows: Rows,
@@ -30,7 +35,7 @@ export class RecordMemory {
 
   /** Before a command of a script or transaction journals `journalBytes`, and stores `outputBytes` besides. */
   admits(journalBytes: number, outputBytes: number): boolean {
-    const sum = 1 + (this.rows.usedBytes ?? 0)
+    const sum = ++this.#commands * COMMAND_BYTES + (this.rows.usedBytes ?? 0) + this.luaBytes
     if (this.#dueAt === 0) this.#dueAt = sum + UNCHECKED_BYTES
     if (sum + journalBytes + outputBytes < this.#dueAt) return !this.#isExhausted
     if (this.#isExhausted) return false
@@ -43,8 +48,10 @@ export class RecordMemory {
     const left =
       spare - OUTPUT_COPIES * addedBytes - (this.#storingBytes(UNCHECKED_BYTES + journalBytes) - storingBytes)
     if (left < 0 || this.#isExhausted) return false
-    // The journal's buffer must not grow unseen.
-    const stride = Math.min(Math.min(left, heap) / CHECKS_PER_SPARE, (this.sink.freeBytes ?? Infinity) - journalBytes)
+    let stride = Math.min(left, heap) / CHECKS_PER_SPARE
+    const freeBytes = (this.sink.freeBytes ?? Infinity) - journalBytes
+    // The journal's buffer doubles, so it can take much at once.
+    if ((this.sink.growthFor?.(journalBytes + stride) ?? 0) > left / 4) stride = Math.min(stride, freeBytes)
     this.#dueAt = sum + addedBytes + Math.max(stride, UNCHECKED_BYTES)
     return true
   }
@@ -63,7 +70,7 @@ export class RecordMemory {
 
   /** The script or transaction has ended. */
   end(): void {
-    this.#dueAt = 0
+    this.#dueAt = this.#commands = 0
     if (!this.#hasMeasured) return
     this.#hasMeasured = this.#isExhausted = false
     promiseMemory(0)

@@ -222,6 +222,7 @@ export class ScriptCalls {
     }
     if ((command!.flags & Flag.Write) !== 0) this.rules.wrote = true
     if (this.#host.hints.isWatching) this.#host.hints.observe(this.#host.executor.runner.context.db, command!, request)
+    this.#host.executor.runner.context.memory.luaBytes = this.#state.bytes
     const hasFailed = this.#host.retry.call(command!, this.session, request)
     if (hasFailed === undefined) return
     this.#hasFailed = hasFailed

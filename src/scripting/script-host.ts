@@ -49,6 +49,8 @@ export interface ScriptParts {
 
 /** Bound of all that Lua holds. A script that wants more gets "not enough memory". */
 const LUA_BYTES_MAX = 1024 * 1024 * 1024
+/** A run that leaves this much more is collected at once, since the checkpoint of its changes may need the memory. */
+const COLLECTED_BYTES_MIN = 32 * 1024 * 1024
 /** Arguments of EVAL and FCALL in front of the keys: name, script, number of keys. */
 const LEADING_ARGUMENTS = 3
 const NO_SCRIPT = 'NOSCRIPT No matching script. Please use EVAL.'
@@ -296,12 +298,14 @@ export class ScriptHost implements Scripts {
     rules.outOfMemory = outOfMemory
     this.#calls.rules.wrote = false
     const errors = this.#parts.stats.totalErrorReplies
+    const luaBytes = this.memoryBytes
     const result = this.#runInside(executor.runner.context, code, keys)
     this.#hints.ended(code, attempt.reads.blockingCount > blockingCount)
     const failed = typeof result !== 'number' && result.counted
     if (!failed) executor.runner.context.caughtErrors += this.#parts.stats.totalErrorReplies - errors
     if (typeof result === 'number' && this.#retry.miss === undefined) this.#answer(ctx, result)
     this.#calls.end()
+    if (this.memoryBytes - luaBytes > COLLECTED_BYTES_MIN) this.#state!.collect()
     if (this.#retry.end() === 'complete' && typeof result !== 'number') this.#fail(ctx, code, result)
   }
 

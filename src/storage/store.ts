@@ -325,7 +325,7 @@ export class Store implements Rows {
   }
 
   get checkpointBytes(): number {
-    return this.#coordinator.transactionBytes
+    return this.#coordinator.checkpointBytes
   }
 
   get cleanedCheckpoints(): number {

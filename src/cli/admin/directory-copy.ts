@@ -136,7 +136,7 @@ async function copyInto(draft: string, places: DirectoryPaths, output: ToolOutpu
     const evidence = readEvidence(places.path)
     const journalBytes = held.copyTo(copy.journal, start)
     const slots = slotsOf(evidence)
-    const { findings, records } = checkJournal(copy.journal, () => start, true)
+    const { findings, records } = checkJournal(copy.journal, () => start, false)
     if (position + records < trimMark) throw new CorruptionError(lostCheckpoint(position, trimMark))
     const hasMoved = slots !== slotsOf(readEvidence(places.path))
     if (findings.length === 0 && !hasMoved) {

@@ -4,14 +4,13 @@
 import { isDeepStrictEqual } from 'node:util'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import { commandTable } from '../../commands/all-commands.js'
-import { viewCommand } from '../../recovery/replay.js'
+import { parseOne } from '../../resp/request-parser.js'
 import { Request } from '../../resp/request.js'
 import type { Environment } from '../../storage/lmdb/environment.js'
 import { decodePosition, EMPTY_POSITION, POSITION_KEY } from '../../storage/lmdb/store-position.js'
 import type { StorePosition } from '../../storage/lmdb/store-position.js'
 import { Table } from '../../storage/row.js'
-import type { JournalRecord } from '../../storage/wal/journal-record.js'
-import { recoverJournal } from '../../storage/wal/recovery.js'
+import { eachEffect, recoverJournal } from '../../storage/wal/recovery.js'
 import type { ReplayStart } from '../../storage/wal/recovery.js'
 
 export interface JournalReport {
@@ -70,15 +69,14 @@ function readOnce(dir: string, position: ReplayStart, inUse: boolean): JournalRe
   const notes: string[] = []
   const request = new Request()
   const table = commandTable()
-  const check = ({ sequence, effects }: JournalRecord): void => {
-    for (const { bytes } of effects) {
-      if (!viewCommand(request, bytes)) findings.push(`journal record ${sequence} holds something that is no command`)
-      else if (!table.lookup(request)?.takes(request.argc)) {
-        findings.push(`journal record ${sequence} holds a command that this version does not know: ${request.text(0)}`)
-      }
+  const check = eachEffect(({ sequence, bytes, from, to }) => {
+    if (parseOne(bytes, from, request, to) !== to) {
+      findings.push(`journal record ${sequence} holds something that is no command`)
+    } else if (!table.lookup(request)?.takes(request.argc)) {
+      findings.push(`journal record ${sequence} holds a command that this version does not know: ${request.text(0)}`)
     }
-  }
+  })
   const log = { warning: (message: string) => void notes.push(message) }
-  const { records, segments } = recoverJournal(dir, position, log, check, { readOnly: true })
+  const { records, segments } = recoverJournal(dir, position, log, check, { readOnly: true, isIdle: !inUse })
   return { findings, notes: inUse ? [] : notes, records, segments: segments.length }
 }

@@ -253,7 +253,7 @@ function copyJournal(from: string, to: string, start: JournalPosition, lost: Los
     }
     if (buffer.end()) next++
   }
-  const { records } = recoverJournal(from, start, log, copy, { readOnly: true, syncedTo: 0 })
+  const { records } = recoverJournal(from, start, log, copy, { readOnly: true, isIdle: true, syncedTo: 0 })
   for (const warning of warnings) done.push(`journal: ${warning}`)
   if (start.effect !== undefined && records === 0) {
     done.push(`journal: record ${position} is lost, and the store keeps a part of its changes`)

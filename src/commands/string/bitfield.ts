@@ -10,7 +10,7 @@ import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { BAD_OFFSET, checkOffset } from './bitmap.js'
-import { makeRaw, storeZeros, stringAt, stringEntryToWrite, stringOf, stringToChange } from './string-store.js'
+import { isLong, makeRaw, storeZeros, stringAt, stringEntryToWrite, stringOf, stringToChange } from './string-store.js'
 import type { AnyString } from './string-store.js'
 
 const BAD_TYPE = 'ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.'
@@ -113,7 +113,7 @@ function runWrites(ctx: CommandContext, { key, operations, writtenBytes }: Bitfi
   // Cold chunks can be fetched in the background only before the first change.
   for (const operation of operations) readField(before, operation)
   const grows = writtenBytes > (before?.length ?? 0)
-  if (grows) ctx.reserveOutput(writtenBytes - (before?.length ?? 0))
+  if (grows) ctx.reserveOutput(writtenBytes - (before?.length ?? 0), isLong(ctx, writtenBytes))
   let value = before ?? storeZeros(ctx, key, writtenBytes)
   if (grows && entry !== undefined) {
     value = stringToChange(ctx, entry, writtenBytes)

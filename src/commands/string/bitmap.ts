@@ -58,7 +58,7 @@ const setbit = defineBitmapCommand({
     const entry = stringEntryToWrite(ctx, key)
     const before = entry === undefined ? 0 : stringOf(entry).length
     const length = Math.max(before, Math.floor(offset / 8) + 1)
-    if (length > before) ctx.reserveOutput(length - before)
+    if (length > before) ctx.reserveOutput(length - before, isLong(ctx, length))
     if (length === before && bitOf(stringOf(entry!), offset) === Number(bit)) {
       makeRaw(ctx, entry!)
       return ctx.reply.integer(Number(bit))

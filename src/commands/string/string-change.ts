@@ -12,6 +12,7 @@ import type { CommandSpec } from '../table/spec.js'
 import {
   checkLength,
   givenContent,
+  isLong,
   storeContent,
   storeZeros,
   stringEntryToWrite,
@@ -70,7 +71,7 @@ const setrange = defineStringCommand({
     if (chunk.length === 0) return ctx.reply.integer(before)
     checkLength(ctx, offset + chunk.length)
     const length = Math.max(before, offset + chunk.length)
-    if (offset > before) ctx.reserveOutput(length - before)
+    if (offset > before) ctx.reserveOutput(length - before, isLong(ctx, length))
     const value = entry === undefined ? storeZeros(ctx, key, length) : stringToChange(ctx, entry, length)
     value.overwrite(offset, chunk)
     commitChange(ctx, '$', 'setrange', key)

@@ -61,9 +61,10 @@ export interface CommandContext {
   /**
    * Makes room for `bytes` of new data: on the disk, and in memory unless the command pauses between steps. A write
    * that can store much more than its request calls this once, after reserveEffects() and before it changes anything.
+   * @param areSharedZeros they take no memory before a later command writes to them
    * @throws ReplyError when they do not fit, but never in a replay
    */
-  reserveOutput(bytes: number): void
+  reserveOutput(bytes: number, areSharedZeros?: boolean): void
   /**
    * Before the first change of a command in steps: what it would hold if it could not pause, as in a transaction.
    * @throws ReplyError OOM if it cannot pause and that does not fit, but never in a replay

@@ -15,6 +15,8 @@ import type { Batch } from './write-batch.js'
 const BATCHES_IN_FLIGHT_MAX = 2
 /** A bulk load returns to the event loop seldom, and the writer must not run out meanwhile. */
 const BULK_BATCHES_IN_FLIGHT_MAX = 12
+/** A thread's stack, heap and code, as `ulimit -d` counts them. */
+const START_BYTES = 96 << 20
 
 export class CheckpointThread {
   readonly #dir: string
@@ -22,6 +24,8 @@ export class CheckpointThread {
   readonly #watch: SyncWatch | undefined
   #unwatch: (() => void) | undefined
   #worker: Worker | undefined
+  /** What the thread has yet to allocate for its start. */
+  startBytes = START_BYTES
   #batches: MessagePort | undefined
   #counters = new Int32Array(new SharedArrayBuffer(8))
   #batchesSent = 0
@@ -109,6 +113,7 @@ export class CheckpointThread {
     port1.unref()
     const data: WriterData = { dir: this.#dir, batches: port2, counters: this.#counters }
     const worker = startWorker('./checkpoint-writer.js', import.meta.url, data, [port2])
+    worker.once('online', () => (this.startBytes = 0))
     worker.on('message', (message: WriterReply | ReturnReply | SyncNotice) => {
       this.#syncEnded()
       if ('syncBytes' in message) this.#unwatch = this.#watch?.begin(message.syncBytes)

@@ -82,7 +82,7 @@ export interface CheckpointHost {
 export type CheckpointSink = Pick<
   CheckpointThread,
   'warmUp' | 'begin' | 'isBehind' | 'spareMemory' | 'send' | 'returnSome' | 'close'
->
+> & { readonly startBytes?: number }
 
 const enum State {
   Idle,

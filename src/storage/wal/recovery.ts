@@ -66,6 +66,8 @@ type SegmentFile = Pick<FoundSegment, 'first' | 'path'>
 export interface RecoveryOptions {
   /** Reports what a startup would repair, and changes no file. A server may be using the directory. */
   readonly readOnly?: boolean
+  /** With `readOnly`: no server is using it, so none truncates a segment, and each can be mapped. */
+  readonly isIdle?: boolean
   /** Overrides the file SYNCED. With 0, any corruption counts as a torn tail. */
   readonly syncedTo?: number
   /** Keeps the segments from this record on, although it precedes the start. */
@@ -93,6 +95,11 @@ const BYTES_PER_STEP = 32 << 10
 const VERIFIED_BYTES = 2 << 20
 /** Fewer effects are not deferred: they take no time, and an error in them then fails the startup. */
 const DEFERRED_EFFECTS_MIN = 1000
+
+/** For a tool that looks at each effect. Unlike a function for records, it needs no list of a record's effects. */
+export function eachEffect(visit: (reader: RecordReader) => void): EffectApplier {
+  return { apply: reader => void visit(reader), needsPause: false }
+}
 
 /** As recoveryOf(), without steps. */
 export function recoverJournal(
@@ -366,9 +373,9 @@ class SegmentReplay {
 }
 
 /** Without its trailing zeros. A startup maps the file, and begins the write-back that syncAndMark() will wait for. */
-function readSegment(path: string, { readOnly }: RecoveryOptions): Buffer {
+function readSegment(path: string, { readOnly, isIdle }: RecoveryOptions): Buffer {
   if (readOnly !== true) beginWriteBack(path)
-  const bytes = readOnly === true ? readFileSync(path) : mappedFile(path)
+  const bytes = readOnly === true && isIdle !== true ? readFileSync(path) : mappedFile(path)
   return bytes.subarray(0, segmentEnd(bytes))
 }
 

@@ -19,7 +19,7 @@ t.test('another version is refused by its number, a row cut short as damage', as
   bytes.writeUInt32BE(STORE_VERSION + 1)
   t.throws(
     () => decodePosition(bytes),
-    new UsageError('The store has format version 3; this program reads versions 1 to 2.'),
+    new UsageError('The store has format version 4; this program reads versions 1 to 3.'),
   )
   t.throws(() => decodePosition(Buffer.alloc(0)), UsageError)
 })
