@@ -7,7 +7,7 @@ import { availableMemory } from './process-limits.js'
 
 export const UNCHECKED_BYTES = 4 * 1024 * 1024
 /** Left for the young generation, which the heap's limit includes, and for other clients. */
-const RESERVE_BYTES = 64 * 1024 * 1024
+export const RESERVE_BYTES = 64 * 1024 * 1024
 /** The share of free memory that one command may take. */
 const SHARE = 0.7
 /** An array that grows much beyond this ends the process, however large the heap. */
@@ -31,21 +31,11 @@ export function promiseMemory(bytes: number): void {
   promisedBytes = bytes
 }
 
-/** What the process may still allocate, beside the reserve. */
-export function spareMemory(): number {
-  return unpromisedMemory() - RESERVE_BYTES
-}
-
-/** As spareMemory(), within the heap's limit. */
-export function spareHeap(): number {
-  return freeHeap() - RESERVE_BYTES
-}
-
 function unpromisedMemory(): number {
   return availableMemory() - promisedBytes
 }
 
-function freeHeap(): number {
+export function freeHeap(): number {
   const heap = getHeapStatistics()
   return heap.heap_size_limit - heap.used_heap_size
 }

@@ -5,28 +5,37 @@
 // when that has taken a part of what was spare at the last measurement.
 
 import { ReplyError, replyErrors } from '../base/errors.js'
-import { promiseMemory, spareHeap, spareMemory, UNCHECKED_BYTES } from '../base/working-memory.js'
+import { availableMemory } from '../base/process-limits.js'
+import { freeHeap, promiseMemory, RESERVE_BYTES, UNCHECKED_BYTES } from '../base/working-memory.js'
 import type { Rows } from '../storage/rows.js'
 import type { EffectSink } from '../storage/wal/effects.js'
 
 /** The sum leaves out garbage, so real growth may be several times as large. */
 const CHECKS_PER_SPARE = 8
-/** What each command counts as, so that growth which the sum does not show is measured too. */
-const COMMAND_BYTES = 2048
+/** Commands and reads bring the next measurement nearer by this much, for growth that the sum does not show. */
+const COMMAND_BYTES = 2 << 10
+const READ_BYTES = 16 << 10
 /** New data is in memory twice: in its pages, and in the checkpoint's transaction. */
 const OUTPUT_COPIES = 2
 /** A queued write also goes to the journal, and its pages may be partly filled. */
 const QUEUED_COPIES = 4
+/**
+ * For the checkpoint and the reserve, a record must leave at most this multiple of its own growth. Memory that is free
+ * for reuse counts as taken, so a busy server seems nearly full, and would otherwise refuse small scripts.
+ */
+const MARGIN_PER_BYTE = 1.5
 
 export class RecordMemory {
   /** What Lua held at a script's last call. */
   luaBytes = 0
-  /** The sum at which the next measurement is due; 0 before the record's first command. */
+  /** Of the running script or transaction. */
+  #commands = 0
+  /** What was held before its first command. */
+  #startBytes = 0
+  /** The sum at which the next measurement is due. */
   #dueAt = 0
   /** A refusal that smaller commands would get as well. It lasts until end(). */
   #isExhausted = false
-  #hasMeasured = false
-  #commands = 0
 
   constructor(
     private readonly rows: Rows,
@@ -35,53 +44,63 @@ export class RecordMemory {
 
   /** Before a command of a script or transaction journals `journalBytes`, and stores `outputBytes` besides. */
   admits(journalBytes: number, outputBytes: number): boolean {
-    const sum = ++this.#commands * COMMAND_BYTES + (this.rows.usedBytes ?? 0) + this.luaBytes
-    if (this.#dueAt === 0) this.#dueAt = sum + UNCHECKED_BYTES
-    if (sum + journalBytes + outputBytes < this.#dueAt) return !this.#isExhausted
     if (this.#isExhausted) return false
-    this.#hasMeasured = true
-    const storingBytes = this.#storingBytes(UNCHECKED_BYTES)
-    promiseMemory(storingBytes)
-    const [spare, heap] = [spareMemory(), spareHeap()]
-    this.#isExhausted = spare < 0 || heap < 0
-    const addedBytes = journalBytes + outputBytes
-    const left =
-      spare - OUTPUT_COPIES * addedBytes - (this.#storingBytes(UNCHECKED_BYTES + journalBytes) - storingBytes)
-    if (left < 0 || this.#isExhausted) return false
-    let stride = Math.min(left, heap) / CHECKS_PER_SPARE
-    const freeBytes = (this.sink.freeBytes ?? Infinity) - journalBytes
-    // The journal's buffer doubles, so it can take much at once.
-    if ((this.sink.growthFor?.(journalBytes + stride) ?? 0) > left / 4) stride = Math.min(stride, freeBytes)
-    this.#dueAt = sum + addedBytes + Math.max(stride, UNCHECKED_BYTES)
-    return true
+    const heldBytes = (this.rows.usedBytes ?? 0) + this.luaBytes
+    const sum = heldBytes + this.#commands * COMMAND_BYTES + this.rows.attempt.reads.count * READ_BYTES
+    if (this.#commands++ === 0) {
+      this.#startBytes = heldBytes
+      this.#dueAt = sum + UNCHECKED_BYTES
+    }
+    if (sum + journalBytes + outputBytes < this.#dueAt) return true
+    const stride = this.#measure(Math.max(heldBytes - this.#startBytes, 0), journalBytes, outputBytes)
+    if (stride !== undefined) this.#dueAt = sum + journalBytes + outputBytes + Math.max(stride, UNCHECKED_BYTES)
+    return stride !== undefined
   }
 
   /** Before a command that is a record by itself stores `bytes`. @throws ReplyError OOM */
   requireOutput(bytes: number): void {
-    if (bytes > UNCHECKED_BYTES) this.#require(OUTPUT_COPIES * bytes)
+    if (bytes > UNCHECKED_BYTES) this.#require(bytes, OUTPUT_COPIES)
   }
 
   /** Before a transaction whose writes have `bytes`, for which it makes room in the journal. @throws ReplyError */
   requireQueued(bytes: number, indexBytes: number): void {
     if (bytes <= UNCHECKED_BYTES) return
-    this.#require(QUEUED_COPIES * (bytes + indexBytes))
+    this.#require(bytes + indexBytes, QUEUED_COPIES)
     this.sink.reserve?.(bytes + UNCHECKED_BYTES)
   }
 
   /** The script or transaction has ended. */
   end(): void {
-    this.#dueAt = this.#commands = 0
-    if (!this.#hasMeasured) return
-    this.#hasMeasured = this.#isExhausted = false
+    this.#commands = 0
+    this.#isExhausted = false
     promiseMemory(0)
   }
 
-  #require(bytes: number): void {
-    if (bytes + this.#storingBytes(0) > spareMemory()) throw new ReplyError(replyErrors.noMemory)
+  /** Returns how far the sum may grow before the next measurement; undefined if the command does not fit. */
+  #measure(grownBytes: number, journalBytes: number, outputBytes: number): number | undefined {
+    const available = availableMemory()
+    const margin = this.#margin(grownBytes, 0)
+    const heapLeft = freeHeap() - Math.min(grownBytes + UNCHECKED_BYTES, RESERVE_BYTES)
+    promiseMemory(Math.max(margin - RESERVE_BYTES, 0))
+    this.#isExhausted = available < margin || heapLeft < 0
+    const addedBytes = journalBytes + outputBytes
+    const left = available - OUTPUT_COPIES * addedBytes - this.#margin(grownBytes + addedBytes, journalBytes)
+    if (this.#isExhausted || left < 0) return undefined
+    const stride = Math.min(left, heapLeft) / CHECKS_PER_SPARE
+    // The journal's buffer doubles, so it can take much at once.
+    const mayJump = (this.sink.growthFor?.(journalBytes + stride) ?? 0) > left / 4
+    return mayJump ? Math.min(stride, (this.sink.freeBytes ?? Infinity) - journalBytes) : stride
   }
 
-  /** What is yet to be allocated to store the present changes, if `journalBytes` more are journaled. */
-  #storingBytes(journalBytes: number): number {
-    return (this.rows.checkpointBytes ?? 0) + (this.sink.growthFor?.(journalBytes) ?? 0)
+  #require(bytes: number, copies: number): void {
+    if (copies * bytes + this.#margin(bytes, 0) > availableMemory()) throw new ReplyError(replyErrors.noMemory)
+  }
+
+  /** What must stay free to store a record that has grown by `grownBytes`, and journals `journalBytes` more. */
+  #margin(grownBytes: number, journalBytes: number): number {
+    const journalGrowth = this.sink.growthFor?.(journalBytes + UNCHECKED_BYTES) ?? 0
+    const { transactionBytes = 0, writerStartBytes = 0 } = this.rows
+    const estimated = Math.min(transactionBytes + RESERVE_BYTES, MARGIN_PER_BYTE * (grownBytes + UNCHECKED_BYTES))
+    return journalGrowth + writerStartBytes + estimated
   }
 }

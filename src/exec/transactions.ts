@@ -119,7 +119,8 @@ export class Transactions implements Transaction {
 
   /**
    * Answers with an error if the user's rules have changed since the command was queued. So it does for a write after
-   * one that did not fit on the disk or in memory, which might otherwise delete the source of a copy that was never made.
+   * one that did not fit on the disk or in memory, which might otherwise delete the source of a copy that was never
+   * made.
    */
   #mayStillRun({ command, request }: QueuedCommand, session: ClientSession): boolean {
     const { refusal } = this.#host.context.output

@@ -33,8 +33,10 @@ export interface Rows {
   noteOutput?(bytes: number): void
   /** A cheap sum that rises with what commands load, change and journal. Only its differences mean something. */
   readonly usedBytes?: number
-  /** An estimate of the memory that a checkpoint of the present changes will allocate. */
-  readonly checkpointBytes?: number
+  /** An estimate of the memory that LMDB will allocate for a checkpoint of the present changes. */
+  readonly transactionBytes?: number
+  /** What the checkpoint thread has yet to allocate for its start. */
+  readonly writerStartBytes?: number
   /** Absent where no write is refused for lack of disk space. */
   readonly claims?: SpaceClaims
   /** A new id for an object or a tree; never given out twice in a data directory. */

@@ -90,8 +90,6 @@ export interface StoreOptions extends CheckpointEvents {
 /** Returning this much memory takes a few milliseconds. */
 const SWEPT_BYTES_MAX = 32 << 20
 const READ_THREADS = 32
-/** What a read may leave behind outside the cache, such as garbage or a script's copy. */
-const READ_BYTES = 16 << 10
 const NO_NOWAIT =
   "The data directory's file system refuses RWF_NOWAIT, so even records in the kernel's cache are read by threads. " +
   'Cold reads are faster on ext4 or XFS.'
@@ -320,12 +318,15 @@ export class Store implements Rows {
 
   get usedBytes(): number {
     const { cache, sink } = this
-    const readBytes = this.attempt.reads.count * READ_BYTES
-    return cache.bytesUsed + cache.heldBytes + this.dirtyBytes + (sink.opened?.openBytes ?? 0) + readBytes
+    return cache.bytesUsed + cache.heldBytes + this.dirtyBytes + (sink.opened?.openBytes ?? 0)
   }
 
-  get checkpointBytes(): number {
-    return this.#coordinator.checkpointBytes
+  get transactionBytes(): number {
+    return this.#coordinator.transactionBytes
+  }
+
+  get writerStartBytes(): number {
+    return this.#coordinator.writerStartBytes
   }
 
   get cleanedCheckpoints(): number {

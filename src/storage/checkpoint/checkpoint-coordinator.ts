@@ -271,13 +271,17 @@ export class CheckpointCoordinator {
     return Math.max(pinned, transaction, this.overflow)
   }
 
-  /** What a checkpoint will allocate for the changes since the last snapshot point, with those of the open record. */
-  get checkpointBytes(): number {
-    const { sink, disk, writer } = this.#parts
+  get writerStartBytes(): number {
+    return this.#parts.writer.startBytes ?? 0
+  }
+
+  /** What LMDB will allocate for the changes since the last snapshot point, with those of the open record. */
+  get transactionBytes(): number {
+    const { sink, disk } = this.#parts
     if (sink.opened === undefined) return 0
     const { bytes, bufferedBytes, openBytes } = sink.opened
     const growth = this.#rowGrowth(Math.max(bytes + bufferedBytes + openBytes - this.#snapshotBytes, 0))
-    return this.memory.transactionBytes(growth, disk.treeBytes, this.#loadedRowBytes).all + (writer.startBytes ?? 0)
+    return this.memory.transactionBytes(growth, disk.treeBytes, this.#loadedRowBytes).all
   }
 
   get #isDirty(): boolean {
