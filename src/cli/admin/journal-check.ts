@@ -2,16 +2,15 @@
 // version. It changes nothing, and works beside a running server.
 
 import { isDeepStrictEqual } from 'node:util'
-import { CorruptionError } from '../../base/errors.js'
+import { CorruptionError, UsageError } from '../../base/errors.js'
 import { commandTable } from '../../commands/all-commands.js'
-import { viewCommand } from '../../recovery/replay.js'
+import { parseOne } from '../../resp/request-parser.js'
 import { Request } from '../../resp/request.js'
 import type { Environment } from '../../storage/lmdb/environment.js'
 import { decodePosition, EMPTY_POSITION, POSITION_KEY } from '../../storage/lmdb/store-position.js'
 import type { StorePosition } from '../../storage/lmdb/store-position.js'
 import { Table } from '../../storage/row.js'
-import type { JournalRecord } from '../../storage/wal/journal-record.js'
-import { recoverJournal } from '../../storage/wal/recovery.js'
+import { eachEffect, recoverJournal } from '../../storage/wal/recovery.js'
 import type { ReplayStart } from '../../storage/wal/recovery.js'
 
 export interface JournalReport {
@@ -31,6 +30,16 @@ export function latestPosition(environment: Environment): StorePosition {
   environment.refresh()
   const row = environment.read(Table.Server, POSITION_KEY)
   return row === undefined ? EMPTY_POSITION : decodePosition(row)
+}
+
+/** For a tool that reads the store without replaying the journal. @throws UsageError */
+export function requireWholeRecords(environment: Environment): void {
+  const row = environment.read(Table.Server, POSITION_KEY)
+  if (row === undefined || decodePosition(row).effect === undefined) return
+  throw new UsageError(
+    'The last checkpoint holds only part of a command, transaction or script, because it was taken during a startup. ' +
+      'Let the server finish its startup, and try again.',
+  )
 }
 
 /** A running server's checkpoint may delete the segments that `read` needs, so it is retried if the position moved. */
@@ -60,15 +69,14 @@ function readOnce(dir: string, position: ReplayStart, inUse: boolean): JournalRe
   const notes: string[] = []
   const request = new Request()
   const table = commandTable()
-  const check = ({ sequence, effects }: JournalRecord): void => {
-    for (const { bytes } of effects) {
-      if (!viewCommand(request, bytes)) findings.push(`journal record ${sequence} holds something that is no command`)
-      else if (!table.lookup(request)?.takes(request.argc)) {
-        findings.push(`journal record ${sequence} holds a command that this version does not know: ${request.text(0)}`)
-      }
+  const check = eachEffect(({ sequence, bytes, from, to }) => {
+    if (parseOne(bytes, from, request, to) !== to) {
+      findings.push(`journal record ${sequence} holds something that is no command`)
+    } else if (!table.lookup(request)?.takes(request.argc)) {
+      findings.push(`journal record ${sequence} holds a command that this version does not know: ${request.text(0)}`)
     }
-  }
+  })
   const log = { warning: (message: string) => void notes.push(message) }
-  const { records, segments } = recoverJournal(dir, position, log, check, { readOnly: true })
+  const { records, segments } = recoverJournal(dir, position, log, check, { readOnly: true, isIdle: !inUse })
   return { findings, notes: inUse ? [] : notes, records, segments: segments.length }
 }

@@ -181,8 +181,8 @@ export class CheckpointCoordinator {
     this.#timer = setInterval(() => this.#poll(), POLL_MS).unref()
     this.#diskTimer = setTimeout(() => this.#pollDisk(), DISK_POLL_MS).unref()
     this.#parts.disk.measure()
-    // Checkpoints made during replay delete no segments.
-    if (this.checkpoints.completed > 0) this.checkpoints.wantSoon()
+    // Checkpoints made during replay delete no segments, and one inside a record is of no use to a tool.
+    if (this.checkpoints.completed > 0 || this.position.effect !== undefined) this.checkpoints.wantSoon()
   }
 
   /** Call after each journal commit: a snapshot point lies between two of them. */
@@ -269,6 +269,19 @@ export class CheckpointCoordinator {
     const pinned = this.memory.pinnedRatio(growth, this.checkpoints.bytesHeld > 0)
     const transaction = this.memory.transactionRatio(growth, disk.treeBytes, this.#loadedRowBytes)
     return Math.max(pinned, transaction, this.overflow)
+  }
+
+  get writerStartBytes(): number {
+    return this.#parts.writer.startBytes ?? 0
+  }
+
+  /** What LMDB will allocate for the changes since the last snapshot point, with those of the open record. */
+  get transactionBytes(): number {
+    const { sink, disk } = this.#parts
+    if (sink.opened === undefined) return 0
+    const { bytes, bufferedBytes, openBytes } = sink.opened
+    const growth = this.#rowGrowth(Math.max(bytes + bufferedBytes + openBytes - this.#snapshotBytes, 0))
+    return this.memory.transactionBytes(growth, disk.treeBytes, this.#loadedRowBytes).all
   }
 
   get #isDirty(): boolean {
@@ -481,6 +494,7 @@ export class CheckpointCoordinator {
     this.throttle.checkpointStarted(this.checkpoints.lastSeconds * 1e6)
     this.#snapshotPosition = {
       sequence: point?.sequence ?? sink.journal.rotate(),
+      effect: point?.effect,
       nextId: ids.next,
       checkpoints: this.position.checkpoints + 1,
       history: (point ?? sink.journal).history,
