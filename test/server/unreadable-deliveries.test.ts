@@ -1,7 +1,5 @@
 // Each record that a delivery reads fails in turn. The command must then change nothing, or send all that it has taken.
 
-import { syncBuiltinESMExports } from 'node:module'
-import os from 'node:os'
 import t from 'tap'
 import { RowStatus } from '../../src/native/row-file.js'
 import { emptyKernelCache } from '../support/cold-device.js'
@@ -119,17 +117,4 @@ await t.test('a long read leaves alone what an earlier ID of the same stream rea
   await f.run('COPY model large REPLACE')
   const [[, history], [, fresh]]: any = await f.run(`${READ} ann STREAMS large large 0 >`)
   t.same([history.length, fresh[0][0]], [0, '1-0'])
-})
-
-await t.test('a long read sends what it has taken when its other streams do not fit in memory', async t => {
-  const keys = Array.from({ length: 100 }, (_, i) => `other${i}`)
-  await f.run('COPY model large REPLACE; XGROUP CREATE one g 0 MKSTREAM')
-  await f.repeat(2, `XADD one #-0 f ${'z'.repeat(100_000)}`)
-  await f.run(keys.map(key => `COPY one ${key}`).join(';'))
-  const { freemem } = os
-  const setFreemem = (value: () => number): void => void ((os.freemem = value), syncBuiltinESMExports())
-  t.teardown(() => setFreemem(freemem))
-  setFreemem(() => 65 << 20)
-  const reply: any = await f.run(`${READ} ann NOACK STREAMS large ${keys.join(' ')} >${' >'.repeat(keys.length)}`)
-  t.same([reply.length, reply[0][0], reply[0][1].length], [1, 'large', 16])
 })

@@ -23,19 +23,16 @@ for (const [title, options, isInMulti] of [
     await client.lines(keys.flatMap(key => [`XGROUP DESTROY ${key} g`, `XGROUP CREATE ${key} g 0`]))
     const checks = t.capture(process, 'constrainedMemory', process.constrainedMemory)
     if (isInMulti) await client.text('MULTI')
-    const read = await client.text(
-      'XREADGROUP',
-      'GROUP',
-      'g',
-      'c',
-      ...options,
-      'STREAMS',
-      ...keys,
-      ...keys.map(() => '>'),
-    )
+    const request = ['XREADGROUP', 'GROUP', 'g', 'c', ...options, 'STREAMS', ...keys, ...keys.map(() => '>')]
+    const read = await client.text(...request)
     const reply = isInMulti ? await client.text('EXEC') : read
     const { length } = checks()
-    t.equal(reply.match(/^f\r$/gm)?.length, 100 * STREAMS)
-    t.ok(length > 0 && length < STREAMS / 10, `${length} checks`)
+    const entries = reply.match(/^f\r$/gm)!.length
+    // Outside a transaction, the streams share the bound on a delivery.
+    t.ok(
+      isInMulti ? entries === 100 * STREAMS : entries > 40 * STREAMS && entries % STREAMS === 0,
+      `${entries} entries`,
+    )
+    t.ok((length > 0 || !isInMulti) && length < STREAMS / 10, `${length} checks`)
   })
 }

@@ -15,7 +15,7 @@ import { requestOf } from '../../src/resp/request.js'
 import type { LongReply } from '../../src/commands/shared/long-reply.js'
 import type { Request } from '../../src/resp/request.js'
 import { ReplyWriter } from '../../src/resp/reply-writer.js'
-import { runToEnd } from '../../src/storage/cache/step-run.js'
+import { StepRun } from '../../src/storage/cache/step-run.js'
 import type { EffectArgument } from '../../src/storage/wal/effects.js'
 import { effectWords } from './effect-words.js'
 import { AMPLE_DISK } from './ample-disk.js'
@@ -40,6 +40,7 @@ export class FakeContext implements CommandContext {
     keyspace: this.keyspace,
     durability: AMPLE_DISK,
     replication: STANDALONE,
+    followers: { size: 0 },
   } as unknown as Server
   readonly transaction = {} as Transaction
   readonly table: CommandTable
@@ -60,6 +61,7 @@ export class FakeContext implements CommandContext {
   wait: Wait | undefined
 
   #changed = false
+  #awaited: { run: StepRun; promise: Promise<unknown> } | undefined
 
   constructor(commands: readonly CommandSpec<never>[]) {
     this.table = new CommandTable(commands)
@@ -89,10 +91,29 @@ export class FakeContext implements CommandContext {
     else {
       this.#answering(() => {
         const steps = command.spec.run(this, command.spec.parse(new Args(this.request, command.argsAt)) as never)
-        if (steps !== undefined) runToEnd(steps, this.rows.attempt)
+        if (steps !== undefined) this.#run(new StepRun(steps, this.rows.attempt))
       })
     }
     if (this.#changed && this.effects.length === 0) this.effects.push(wordsOf(this.request))
+    return this.#taken()
+  }
+
+  #run(run: StepRun): void {
+    for (let wait = run.begin(); !run.isDone; wait = run.advance()) {
+      if (wait instanceof Promise) return void (this.#awaited = { run, promise: wait })
+    }
+  }
+
+  /** Runs a command that waits for a promise, and gives its reply. */
+  async askAndWait(...args: readonly FakeArgument[]): Promise<string> {
+    this.#awaited = undefined
+    const first = this.ask(...args)
+    if (this.#awaited === undefined) throw new Error(`${args.join(' ')} answered at once: ${first}`)
+    const { run, promise } = this.#awaited
+    await promise.then(
+      value => this.#answering(() => run.resume(value)),
+      error => this.#answering(() => run.fail(error)),
+    )
     return this.#taken()
   }
 

@@ -14,7 +14,6 @@ import { SlowlogList } from '../../src/metrics/slowlog.js'
 import { ServerStats } from '../../src/metrics/stats.js'
 import { Tracking } from '../../src/exec/clients/tracking.js'
 import type { ClientSession } from '../../src/exec/clients/session.js'
-import type { Reply } from '../../src/resp/reply.js'
 import { AMPLE_DISK } from './ample-disk.js'
 import { FakeContext } from './fake-context.js'
 import type { FakeArgument } from './fake-context.js'
@@ -103,7 +102,6 @@ export class FakeServer {
   }
   rebindFails = false
   reloadFails = false
-  #later: { work: Promise<unknown>; done: (reply: Reply) => void }[] = []
 
   constructor(more: readonly CommandSpec<never>[] = []) {
     this.context = new FakeContext([...connectionCommands, ...serverCommands, ...more])
@@ -154,7 +152,6 @@ export class FakeServer {
       pause: (untilMs, mode) => void log.push(`pause ${untilMs} ${mode}`),
       unpause: () => void log.push('unpause'),
       shutdown: options => void log.push(`shutdown ${JSON.stringify(options)}`),
-      later: (_session, work, done) => void this.#later.push({ work, done }),
       exchange: (host, port) => {
         log.push(`exchange ${host}:${port}`)
         return { failed: 'connecting', reply: Buffer.alloc(0) }
@@ -176,40 +173,7 @@ export class FakeServer {
   }
 
   /** Runs a command whose answer comes later, and waits for it. */
-  async askLater(...args: FakeArgument[]): Promise<string> {
-    const first = this.ask(...args)
-    const later = this.#later.shift()
-    if (later === undefined) throw new Error(`${args.join(' ')} answered at once: ${first}`)
-    await later.work
-    later.done(this.context.reply)
-    return Buffer.concat(this.context.reply.take()).toString('latin1')
-  }
-}
-
-/** Compares the exact replies of redis-server and ours to `lines`, in both protocols; a text is split at spaces. */
-export async function sameAsRedis(
-  t: Test,
-  lines: readonly (string | readonly string[])[],
-  flags: readonly string[] = [],
-  prepare: (server: FakeServer) => void = () => undefined,
-): Promise<void> {
-  if (findRedisServer() === undefined) {
-    t.skip('no redis-server here: nothing to compare with')
-    return
-  }
-  const redis = await startRedisServer(flags)
-  t.teardown(() => redis.stop())
-  for (const protocol of [2, 3] as const) {
-    const client = await RespClient.connect(redis.port)
-    t.teardown(() => client.close())
-    if (protocol === 3) await client.command('HELLO', 3)
-    const ours = new FakeServer()
-    ours.me.protocol = protocol
-    prepare(ours)
-    for (const line of lines) {
-      const args = typeof line === 'string' ? line.split(' ') : line
-      const expected = await client.text(...args)
-      t.equal(commonWording(ours.ask(...args)), commonWording(expected), `RESP${protocol} ${args.join(' ')}`)
-    }
+  askLater(...args: FakeArgument[]): Promise<string> {
+    return this.context.askAndWait(...args)
   }
 }

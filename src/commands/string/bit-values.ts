@@ -47,7 +47,7 @@ function ofParts(
   })
 }
 
-/** Number of ones among bits [from, to). Like the other functions with `done`, it gives undefined until its last step. */
+/** Number of ones among bits [from, to). Each function with `done` gives undefined until its last step. */
 export function countIn(done: Part<number>[], value: AnyString, from: number, to: number): number | undefined {
   const counts = ofParts(done, value, from, to, (partFrom, partTo) => {
     let count = 0

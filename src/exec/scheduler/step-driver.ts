@@ -1,8 +1,8 @@
 // Runs the commands that are generators (base/steps.ts). A client's own command pauses between its steps, and each step
 // passes through the executor like a retried command. In a transaction or script, the command runs to its end.
 //
-// Invariants: (1) a command that has changed something is never answered with an error that says it has not; (2) a
-// command that must be atomic is refused for lack of memory only before its first change.
+// Invariants: (1) a command that has changed something is never answered with an error that says it has not; (2)
+// reserveMemory() refuses a command only before its first change.
 
 import { assert } from '../../base/assert.js'
 import { ReplyError, replyErrors } from '../../base/errors.js'

@@ -1,7 +1,8 @@
-// A long XREADGROUP makes its entries pending in one run, and sends them afterwards. If that run read the large
-// entries, their garbage could exhaust the memory before a collection ends.
+// A read of more cold entries than one reply may hold reads only what it delivers. The garbage of more could exhaust the
+// memory before a collection ends.
 
 import t from 'tap'
+import { DELIVERED_BYTES_MAX } from '../../../src/commands/stream/groups/delivery-bound.js'
 import { CommandRunner } from '../../../src/exec/command-runner.js'
 import { wireCodec } from '../../../src/storage/pages/wire-page.js'
 import { startInProcess } from '../../support/in-process.js'
@@ -44,12 +45,29 @@ for (const [name, sizes] of Object.entries(STREAMS)) {
       return decode.call(this, body, ...rest)
     }
     const count = ids.length - 2
-    const reply = await client.text('XREADGROUP', 'GROUP', 'g', 'ann', 'COUNT', count, 'STREAMS', 's', '>')
-    // The first entries are read, so that a corrupt one refuses the command before the group moves.
-    t.ok(bytesRead < reply.length / 3, `the command has read ${bytesRead} of ${reply.length} bytes`)
-    const delivered = ids.slice(0, count).join()
-    t.equal(idsIn(reply), delivered)
-    t.equal(idsIn(await client.text('XPENDING', 's', 'g', '-', '+', 10_000, 'ann')), delivered)
+    const pending = async () => idsIn(await client.text('XPENDING', 's', 'g', '-', '+', 10_000, 'ann'))
+    let [delivered, reads] = [[], 0]
+    for (; delivered.length < count; reads++) {
+      bytesRead = 0
+      const reply = await client.text(
+        'XREADGROUP',
+        'GROUP',
+        'g',
+        'ann',
+        'COUNT',
+        count - delivered.length,
+        'STREAMS',
+        's',
+        '>',
+      )
+      t.ok(
+        reply.length <= DELIVERED_BYTES_MAX && bytesRead < reply.length + 2 * LARGE,
+        `read ${bytesRead} for ${reply.length} bytes`,
+      )
+      delivered = delivered.concat(idsIn(reply).split(','))
+      t.equal(await pending(), delivered.join())
+    }
+    t.same([delivered.join(), reads > 1], [ids.slice(0, count).join(), true])
 
     await client.lines(Array(count / 2).fill('XREADGROUP GROUP short ann COUNT 2 STREAMS s >'))
     const [long, short] = (await client.text('XINFO', 'GROUPS', 's')).split(/\*\d+\r\n\$4\r\nname\r\n.*\r\n.*/).slice(1)

@@ -1,7 +1,8 @@
 // Policies must not lose, strand or expose entries where they meet other features.
 
 import t from 'tap'
-import { ColdAccess } from '../../../src/storage/cache/cold-access.js'
+import { StepDriver } from '../../../src/exec/scheduler/step-driver.js'
+import { countCalls } from '../../support/light-spies.js'
 import { queuesOf } from '../../../src/commands/queue/queues-of.js'
 import { findRedisServer, startRedisServer } from '../../support/redis-server.js'
 import { RespClient } from '../../support/resp-client.js'
@@ -95,10 +96,10 @@ t.test('concurrent redrives yield in a long shared target, and take each letter 
   }
   const other = connect()
   await other('PING')
-  const yields = t.capture(ColdAccess.prototype, 'yield', ColdAccess.prototype.yield)
+  const steps = countCalls(t, StepDriver.prototype, 'resume')
   const counts = (await Promise.all([call, other].map(send => send('XREDRIVE s g COUNT 2')))) as number[]
   t.same([counts.sort(), await call('XLEN dead'), await read()], [[1, 2], 300, [1, 2, 3]])
-  t.ok(yields().filter(({ threw }) => threw).length > 2)
+  t.ok(steps.count > 2)
 })
 
 const skip = findRedisServer() === undefined && 'no redis-server'

@@ -18,6 +18,7 @@ import { checkTool } from '../../../src/cli/admin/check.js'
 import { vacuumTool } from '../../../src/cli/admin/vacuum.js'
 import type { ConfigValues } from '../../../src/config/config.js'
 import { ValuePurge } from '../../../src/keyspace/value-purge.js'
+import { BackgroundRun } from '../../../src/storage/cache/step-run.js'
 import type { Store } from '../../../src/storage/store.js'
 import { policyOf } from '../../../src/types/queue/accessors.js'
 import { JOB_TREE } from '../../../src/types/queue/jobs/job-indexes.js'
@@ -162,8 +163,10 @@ t.test('the purge for a copy ends while clients keep renaming keys', async t => 
   const node = await startNode(t)
   await node.say('SET text 1', ...times(300, i => `ZADD set ${i} ${filler(200)}`))
   let steps = 0
-  for (const rows of new ValuePurge(node.server.keyspace, false).steps()) {
-    await node.server.keyspace.rows.fetch(rows ?? [])
+  const { keyspace } = node.server
+  const run = new BackgroundRun(new ValuePurge(keyspace, false).steps(), keyspace.rows.attempt)
+  while (!run.isDone) {
+    await keyspace.rows.fetch(run.runSlice(() => true) ?? [])
     if (++steps === 1000) break
     if (steps % 3 === 0) await node.say(...['text', 'set'].flatMap(key => [`RENAME ${key} x`, `RENAME x ${key}`]))
   }
@@ -202,12 +205,13 @@ t.test('a value that is renamed, copied or swapped during the scan is purged', a
   const node = await startNode(t)
   const marker = newMarker(random)
   await node.say(...trimmed('from', marker), 'SELECT 1', 'SET other 1', 'SELECT 0', 'MOVE from 1', 'SAVE')
-  const steps = new ValuePurge(node.server.keyspace, true).steps()
+  const { keyspace } = node.server
+  const run = new BackgroundRun(new ValuePurge(keyspace, true).steps(), keyspace.rows.attempt)
   // Database 0 is empty, so the scan has passed it after one step.
-  steps.next()
+  run.advance()
   await node.say('SELECT 1', 'COPY from copy DB 0', 'RENAME from to', 'MOVE to 0', 'SWAPDB 0 2', 'SAVE')
   t.ok(search(node.dir).has(marker))
-  for (const rows of steps) await node.server.keyspace.rows.fetch(rows ?? [])
+  while (!run.isDone) await keyspace.rows.fetch(run.runSlice(() => true) ?? [])
   t.equal((node.server.durability as Store).dirtyBytes > 0, true, 'the renamed stream is marked for a checkpoint')
   t.equal(await node.say('VACUUM', 'SELECT 2', 'XLEN to', 'XLEN copy'), 'OK OK 1099 1099')
   t.notOk(search(node.dir).has(marker))

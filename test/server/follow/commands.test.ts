@@ -81,7 +81,10 @@ t.test('a long XFOLLOW lets others run, and stops if its target goes', async t =
   t.equal(steps().length, 30)
   steps.restore()
   t.capture(host, 'resized', () => server.session(id)!.close('now'))
-  await t.rejects(other.send(['XFOLLOW', 'CLIENT', id, 'STREAMS', ...keys, ...keys]), /^ERR no other connection/)
+  await t.rejects(
+    other.send(['XFOLLOW', 'CLIENT', id, 'STREAMS', ...keys, ...keys]),
+    /^UNCONFIRMED .*: ERR no other connection/,
+  )
   await until('nothing is left of the set', () => server.followers.size === 0)
 })
 
