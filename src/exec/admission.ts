@@ -15,6 +15,7 @@ import { Flag } from '../commands/table/spec.js'
 import type { CommandEntry } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
 import type { ClientSession } from './clients/session.js'
+import { isHeldByCopy } from './copy-holds.js'
 import { diskRefusal, storedBytes, transactionDiskRefusal } from './disk-admission.js'
 import { fitsDirectory, newKeyRefusal, transactionNewKeyRefusal } from './key-admission.js'
 import { ScriptOverdraft } from './script-overdraft.js'
@@ -82,7 +83,8 @@ export class Admission {
       const { cluster, durability, replication } = state.server
       const isHeld = state.held || state.loading || state.pause.mode !== undefined || durability.congested
       const hasLimits = cluster !== undefined || state.memory.bytesMax > 0 || durability.writeFault !== undefined
-      this.#isOrdinary = !isHeld && !hasLimits && replication.isUnconstrained
+      this.#isOrdinary =
+        !isHeld && !hasLimits && replication.isUnconstrained && state.keyspace.copies.holding.size === 0
       this.#checkedRun = run
     }
     if (!this.#isOrdinary || !session.authenticated || !session.account.unrestricted) return false
@@ -231,6 +233,7 @@ export class Admission {
     const state = this.#state
     if (state.held || this.stepWaits(session, command)) return !isAcknowledgement(session, command)
     if (state.server.cluster?.router.holds(session, command, request)) return true
+    if (isHeldByCopy(state.keyspace, session, command, request)) return true
     const mode = state.pause.mode
     if (mode === undefined && !this.#isCongested(request)) return false
     if (mode === 'all') return !isAcknowledgement(session, command)

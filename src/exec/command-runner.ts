@@ -134,6 +134,10 @@ export class CommandRunner {
       onMissed: wanted.includes('m') ? (db, key) => this.context.notify('m', 'keymiss', key, db) : undefined,
       onRemovingStream: (db, entry) => this.followers.removing(db, entry),
       onRemovingAll: db => this.followers.removingAll(db),
+      onHoldsChanged: () => {
+        this.tick.interruptRun()
+        this.#services.releasePostponed()
+      },
       onFenced: (db, key, error) => {
         this.context.signalModifiedByServer(key, db)
         this.#services.parts.fenced?.(db.index, key, error)

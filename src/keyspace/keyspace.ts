@@ -22,6 +22,7 @@ import { LazyFree } from './lazy-free.js'
 import { Libraries } from './libraries.js'
 import { LookupLog } from './lookup-log.js'
 import { Generation, GenerationContext } from './generation.js'
+import { RunningCopies } from './running-copies.js'
 import type { KeyspaceExtension } from './stream-keys.js'
 
 export { PACKED_NAME_BYTES_MAX } from '../storage/packed/block-format.js'
@@ -48,6 +49,8 @@ export interface KeyspaceHooks {
   onRemovingStream?(db: Database, entry: KeyEntry): void
   /** The database is about to lose all its keys, by a flush or a swap. */
   onRemovingAll?(db: Database): void
+  /** Other commands must wait for a copy from now on, or need not any more. See RunningCopies. */
+  onHoldsChanged?(): void
   /** A key appeared; for the 'new' notification. */
   onCreated?(db: Database, key: string): void
   /** A command that reads has met no key; for the 'keymiss' notification. */
@@ -92,6 +95,7 @@ export class Keyspace {
   readonly extension: KeyspaceExtension | undefined
   /** They are told of each value that RENAME, MOVE or COPY has given to a key. */
   readonly arrivalListeners = new Set<(entry: KeyEntry) => void>()
+  readonly copies = new RunningCopies()
   readonly drained = new DrainedStreams()
   readonly directoryMemory: DirectoryMemory
   /** Undefined where nothing is packed. */
@@ -291,9 +295,29 @@ export class Keyspace {
 
   /** Frees a large value without a key in the background, in a dead generation of its own. */
   freeLazily(value: KeyValue): void {
+    this.freeUnnamed(this.keepUnnamed(value))
+  }
+
+  /** Stores a value without a key in a dead generation of its own, which the next start would free. */
+  keepUnnamed(value: KeyValue): Generation {
     const generation = new Generation(this.#map.grave(), this.#context)
     generation.create(String(value.object!.id), value)
+    return generation
+  }
+
+  /** Changes no data yet. */
+  freeUnnamed(generation: Generation): void {
     this.#lazyFree.add(generation)
+  }
+
+  /** Undoes keepUnnamed(), for a value that is about to get a key. */
+  takeUnnamed(generation: Generation): void {
+    const entry = generation.entryAt(generation.directory.records.tail())
+    generation.vacate(entry, true)
+    generation.remove(entry)
+    entry.forgetValue()
+    generation.dispose()
+    this.#map.freedLazily(generation.number)
   }
 
   /** The keys of dead generations that are still to be freed. */

@@ -2,7 +2,7 @@
 // checkpoint. Clients see no change, and nothing is journaled.
 //
 // Invariant: every value that exists from the first step to the last is visited, under whichever key, and so is each
-// copy that is made of one meanwhile.
+// copy that is made of one meanwhile. An unfinished copy that may hold removed data goes to the lazy-free queue.
 
 import { step } from '../base/steps.js'
 import type { Steps } from '../base/steps.js'
@@ -53,6 +53,7 @@ export class ValuePurge {
     try {
       for (const generation of generations) yield* this.#scan(generation)
       for (let key; (key = arrived.pop()) !== undefined;) yield* this.#purge(key.generation, key.name, purged)
+      for (const copy of keyspace.copies.all) copy.dropRemoved()
     } finally {
       keyspace.arrivalListeners.delete(noteArrival)
     }

@@ -6,6 +6,7 @@ import { assert, stopIfInvariantBroken } from '../base/assert.js'
 import { DiskLevel } from '../base/disk-headroom.js'
 import { ReplyError } from '../base/errors.js'
 import { nextSlice } from '../base/task.js'
+import { PreparedCopies } from '../commands/keys/prepared-copies.js'
 import { queuesOf } from '../commands/queue/queues-of.js'
 import { STAGE_COMMAND, STAGED_COMMAND } from '../commands/server/staged.js'
 import { Flag } from '../commands/table/spec.js'
@@ -15,7 +16,9 @@ import type { ExecContext } from '../exec/context.js'
 import { fenceIfTorn, refuseQuarantined } from '../exec/quarantine.js'
 import { SinkReply } from '../recovery/sink-reply.js'
 import type { Request } from '../resp/request.js'
-import { runToEnd } from '../storage/cache/step-run.js'
+import { CommandEnd } from '../storage/cache/command-buffers.js'
+import type { RowRef } from '../storage/cache/page-misses.js'
+import { BackgroundRun, runToEnd } from '../storage/cache/step-run.js'
 import type { Epoch } from '../storage/wal/history.js'
 import { settingsEffect } from './apply-state.js'
 import type { ReplicationParts } from './parts.js'
@@ -30,6 +33,7 @@ export class RejectedError extends DivergedError {}
 const EFFECTS_PER_CHECK = 32
 const SLICE_US = 2000
 const WAIT_MS = 2
+const FETCH_POLL_MS = 200
 const DATABASES_MAX = 1 << 24
 
 /** Bound to one connection and to the keyspace that was open when it was made. */
@@ -43,6 +47,10 @@ export class Applier {
   readonly #signal: AbortSignal
   readonly #context: ExecContext
   readonly #reply = new SinkReply()
+  readonly #copies: PreparedCopies
+  #preparation: BackgroundRun | undefined
+  /** The records that the preparation waits for. */
+  #missed: readonly RowRef[] | undefined
   #recordOpen = false
   #recordIsEmpty = true
   /** The journal's next sequence number after the last record written here. */
@@ -61,6 +69,7 @@ export class Applier {
     context.session = session
     context.reply = this.#reply
     context.settings = parts.dataset.applyState.carried.settings
+    this.#copies = new PreparedCopies(context)
     parts.dataset.applyState.inUse = true
     parts.dataset.store.backlog.enable()
   }
@@ -72,6 +81,7 @@ export class Applier {
   async run(step: () => boolean): Promise<void> {
     const { executor, clock, budget } = this.#parts
     for (let more = true; more;) {
+      if (this.#missed !== undefined) await this.#fetch(this.#missed)
       if (this.#busyUs >= SLICE_US) {
         await nextSlice(clock, SLICE_US)
         this.#busyUs = 0
@@ -79,11 +89,25 @@ export class Applier {
       while (!this.#signal.aborted && this.#mustWait) await sleep(WAIT_MS)
       this.#signal.throwIfAborted()
       const startUs = clock.monotonicUs()
-      more = this.#runBatch(step)
+      more = this.#runBatch(this.#preparation === undefined ? step : this.#prepareSome)
       budget.enforce()
       this.#busyUs += clock.monotonicUs() - startUs
     }
     executor.tick.endIfDue()
+  }
+
+  /**
+   * For an effect that may be long. If this returns true, the step must end its record without that effect, and return
+   * true. The next step comes when the effect can run in the next record without a pause.
+   */
+  prepare(database: number, request: Request): boolean {
+    if (!this.#copies.add(database, request)) return false
+    if (this.#preparation === undefined) {
+      this.#preparation = new BackgroundRun(this.#copies.steps(), this.#context.keyspace.rows.attempt)
+      this.#signal.addEventListener('abort', this.#dropCopies)
+    }
+    this.#untilCheck = 0
+    return true
   }
 
   /** @param epoch the primary's, if the record keeps its sequence number; otherwise it becomes a local record */
@@ -121,6 +145,7 @@ export class Applier {
     store.sink.end()
     this.#recordOpen = false
     this.#nextSequence = store.sink.journal.nextSequence
+    if (this.#preparation === undefined && !this.#copies.isEmpty) this.#dropCopies()
   }
 
   /** False when `request` is neither PUBLISH nor SPUBLISH. */
@@ -128,6 +153,37 @@ export class Applier {
     if (request.argc !== 3 || !(request.is(0, 'PUBLISH') || request.is(0, 'SPUBLISH'))) return false
     this.#perform(this.#parts.executor.table.lookup(request)!, 0, request)
     return true
+  }
+
+  /** One step for each batch, because a step dirties as much as a batch does. */
+  readonly #prepareSome = (): boolean => {
+    assert(!this.#recordOpen, 'no record is open during a pause')
+    const [run, { buffers }] = [this.#preparation!, this.#context.keyspace.rows]
+    this.#untilCheck = 0
+    buffers.open(false)
+    try {
+      this.#missed = run.runSlice(() => true)
+    } finally {
+      buffers.close(this.#missed === undefined ? CommandEnd.Done : CommandEnd.Suspended)
+    }
+    if (run.isDone) this.#preparation = undefined
+    return true
+  }
+
+  readonly #dropCopies = (): void => {
+    this.#signal.removeEventListener('abort', this.#dropCopies)
+    this.#preparation?.[Symbol.dispose]()
+    this.#preparation = undefined
+    this.#copies.clear()
+  }
+
+  /** A store that is closed drops the fetches in flight. */
+  async #fetch(rows: readonly RowRef[]): Promise<void> {
+    this.#missed = undefined
+    const { promise, resolve } = Promise.withResolvers<void>()
+    using _timer = setTimeout(resolve, FETCH_POLL_MS)
+    if (!this.#signal.aborted) void this.#context.keyspace.rows.fetch(rows).then(resolve)
+    await promise
   }
 
   get #mustWait(): boolean {
@@ -170,6 +226,7 @@ export class Applier {
         stopIfInvariantBroken(error)
         failure = error as Error
         this.#closeAsDiverged()
+        this.#dropCopies()
       }
       keyspace.replaying = false
       keyspace.nowMs = nowMs

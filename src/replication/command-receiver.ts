@@ -33,6 +33,8 @@ interface Reading {
   /** The offset of the last byte that the parser was fed. */
   fedOffset: number
   transaction: BufferedTransaction | undefined
+  /** The last command of the parser. It is taken once the applier has prepared it. */
+  waiting: Request | undefined
   recordOpen: boolean
   acknowledgementDue: boolean
 }
@@ -109,6 +111,7 @@ export class CommandReceiver implements Receiver {
       parser,
       fedOffset: this.offset,
       transaction: undefined,
+      waiting: undefined,
       recordOpen: false,
       acknowledgementDue: false,
     }
@@ -132,9 +135,10 @@ export class CommandReceiver implements Receiver {
   #applySome(reading: Reading): boolean {
     const { parser, applier } = reading
     let request: Request | undefined
-    for (let i = 0; i < COMMANDS_PER_RECORD && (request = parser.next()) !== undefined; i++) {
-      const whole = request instanceof LargeRequest ? request.whole() : request
-      this.#take(reading, this.#parts.executor.table.renames?.translateLogged(whole) ?? whole)
+    for (let i = 0; i < COMMANDS_PER_RECORD && (request = reading.waiting ?? this.#next(parser)) !== undefined; i++) {
+      reading.waiting = request !== reading.waiting && applier.prepare(this.database, request) ? request : undefined
+      if (reading.waiting !== undefined) break
+      this.#take(reading, request)
       if (reading.transaction === undefined) this.offset = reading.fedOffset - parser.bufferedBytes
     }
     if (parser.fault !== undefined) throw new Error(`${parser.fault} after offset ${this.offset}`)
@@ -144,6 +148,12 @@ export class CommandReceiver implements Receiver {
       reading.recordOpen = false
     }
     return request !== undefined
+  }
+
+  #next(parser: RequestParser): Request | undefined {
+    const request = parser.next()
+    const whole = request instanceof LargeRequest ? request.whole() : request
+    return whole && (this.#parts.executor.table.renames?.translateLogged(whole) ?? whole)
   }
 
   /** It is held again as a journal record and as data. A larger one arrives by a full sync, which streams. */

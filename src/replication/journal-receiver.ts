@@ -23,6 +23,8 @@ import type { Receiver, ReceiverHost } from './receiver.js'
 import { decodeRound } from './shard-hooks.js'
 import { verifyCopy } from './verify-copy.js'
 
+const [DIGIT_ZERO, LETTER_C, LOWER_CASE] = [0x30, 0x63, 0x20]
+
 export class JournalReceiver implements Receiver {
   readonly #parts: ReplicationParts
   readonly #request = new Request()
@@ -34,6 +36,9 @@ export class JournalReceiver implements Receiver {
   #frame: RecordReader | undefined
   /** A record that continues in the next frame. */
   #partial: { readonly bytes: Buffer; filled: number } | undefined
+
+  /** Its current record is applied once the applier has prepared it. */
+  #waiting: RecordReader | undefined
 
   constructor(parts: ReplicationParts) {
     this.#parts = parts
@@ -52,7 +57,7 @@ export class JournalReceiver implements Receiver {
     let { offset } = this
     if (this.#frame === undefined || this.#partial !== undefined) return offset
     for (let { bytes, at } = this.#frame, length; (length = recordBytesAt(bytes, at)) > 0; at += length) offset++
-    return offset
+    return this.#waiting === undefined ? offset : offset + 1
   }
 
   forget(): void {
@@ -63,7 +68,7 @@ export class JournalReceiver implements Receiver {
     const [, fileBytes, holeBytes = 0] = /^\+CHECKPOINT (\d{1,15})(?: (\d{1,15}))?$/.exec(reply) ?? []
     if (fileBytes !== undefined) await this.#copyCheckpoint(host, Number(fileBytes), Number(holeBytes))
     else if (reply !== '+CONTINUE' || this.id === '?') throw new Error(`unexpected reply to PSYNC: ${reply}`)
-    this.#epoch = this.#partial = this.#frame = undefined
+    this.#epoch = this.#partial = this.#frame = this.#waiting = undefined
     const applier = host.beginStreaming()
     for (;;) {
       const { type, body } = await readFrame(host.socket)
@@ -102,9 +107,11 @@ export class JournalReceiver implements Receiver {
   #applyFrame(applier: Applier, body: Buffer): Promise<void> {
     const frame = (this.#frame = new RecordReader(body))
     return applier.run(() => {
-      if (this.#partial === undefined && frame.at + frame.nextBytes <= body.length) this.#applyRecord(applier, frame)
+      if (this.#waiting !== undefined) this.#applyRecord(applier, this.#waiting)
+      else if (this.#partial === undefined && frame.at + frame.nextBytes <= body.length)
+        this.#takeRecord(applier, frame)
       else this.#assembleRecord(applier, frame)
-      return frame.at < body.length
+      return frame.at < body.length || this.#waiting !== undefined
     })
   }
 
@@ -114,16 +121,27 @@ export class JournalReceiver implements Receiver {
     frame.at += copied
     if ((partial.filled += copied) < partial.bytes.length) return
     this.#partial = undefined
-    this.#applyRecord(applier, new RecordReader(partial.bytes))
+    this.#takeRecord(applier, new RecordReader(partial.bytes))
+  }
+
+  #takeRecord(applier: Applier, record: RecordReader): void {
+    const { sequence } = this.position
+    if (!record.nextRecord() || record.sequence !== sequence) throw new Error(`record ${sequence} is corrupt`)
+    const { bytes, to: start } = record
+    while (record.nextEffect()) {
+      const { from, to } = record
+      if (!mayBeCopy(bytes, from) || parseOne(bytes, from, this.#request, to) !== to) continue
+      if (applier.prepare(record.database, this.#request)) this.#waiting = record
+    }
+    record.to = start
+    if (this.#waiting === undefined) this.#applyRecord(applier, record)
   }
 
   #applyRecord(applier: Applier, record: RecordReader): void {
     const { journal } = this.#parts.dataset.store.sink
     const position = this.position
     const epoch = this.#epoch
-    if (!record.nextRecord() || record.sequence !== position.sequence) {
-      throw new Error(`record ${position.sequence} is corrupt`)
-    }
+    this.#waiting = undefined
     const isCopy = journal.nextSequence === record.sequence
     if (
       epoch === undefined ||
@@ -142,6 +160,13 @@ export class JournalReceiver implements Receiver {
     position.id = epoch.name
     position.sequence++
   }
+}
+
+/** Spares most effects a second parse. The first byte of a name of four follows `*<count>\r\n$4\r\n`. */
+function mayBeCopy(bytes: Buffer, from: number): boolean {
+  let at = from + 2
+  while (bytes[at] >= DIGIT_ZERO) at++
+  return (bytes[at + '\r\n$4\r\n'.length] | LOWER_CASE) === LETTER_C
 }
 
 async function* fileChunks(socket: LinkSocket, fileBytes: number): AsyncGenerator<Buffer, void, undefined> {

@@ -37,6 +37,8 @@ export interface Rows {
   newId(): number
   /** Says that `row` is about to change. Cheap when the row is already dirty in this epoch. */
   markDirty(row: Row): void
+  /** Each is shown the row at every call of markDirty(), and must change nothing. */
+  readonly watchers?: Set<(row: Row) => void>
   /** As markDirty(), of a row that was made just now, of which no checkpoint knows. */
   markNew(row: Row): void
   /**

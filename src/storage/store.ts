@@ -109,6 +109,7 @@ export class Store implements Rows {
   readonly attempt = new Attempt()
   readonly misses = new ColdAccess(this.attempt)
   readonly buffers = new CommandBuffers()
+  readonly watchers = new Set<(row: Row) => void>()
   readonly reader: RowReader
   readonly windows: Windows
   /** False where the file system refuses RWF_NOWAIT, so that even a cached row is read by a thread. */
@@ -332,6 +333,7 @@ export class Store implements Rows {
   markDirty(row: Row): void {
     this.attempt.changing(row.owner)
     this.#dirty.markDirty(row)
+    if (this.watchers.size > 0) for (const watcher of this.watchers) watcher(row)
   }
 
   markNew(row: Row): void {

@@ -81,11 +81,13 @@ export class SlotWriter {
     if (executor.memory.bytesMax > 0 && executor.memory.makeRoom())
       throw new Error(`OOM 'maxmemory' is reached, so ${NO_ROOM}`)
     this.#frames.feed(chunk)
+    let waiting: ReturnType<FrameReader['next']>
     await this.#run(() => {
-      const frame = this.#frames.next()
+      const frame = waiting ?? this.#frames.next()
       if (frame === undefined) return false
       this.#admit(frame.effect)
-      this.#write(frame.nowMs, frame.effect)
+      waiting = frame !== waiting && this.#applier.prepare(0, frame.effect) ? frame : undefined
+      if (waiting === undefined) this.#write(frame.nowMs, frame.effect)
       return true
     })
   }

@@ -21,6 +21,17 @@ export function requirePrefixAccess(ctx: CommandContext, command: string, prefix
   requireAccess(ctx, command, prefix, access, true)
 }
 
+/** As requireKeyAccess(), without an error or a log entry. */
+export function mayAccessKey(
+  { server, session }: CommandContext,
+  command: string,
+  key: string,
+  access: Access,
+): boolean {
+  const request = requestOf([command, key])
+  return session.account.check(server.table.lookup(request)!, request, [accessOf(access, false)]) === undefined
+}
+
 /** As requirePrefixAccess(), without an error or a log entry. */
 export function mayAccessPrefix(
   account: Session['account'],

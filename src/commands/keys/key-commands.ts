@@ -5,6 +5,7 @@ import { dump } from './dump.js'
 import { restore } from './restore.js'
 import { expireCommands } from './expire.js'
 import { keyBasics } from './keys.js'
+import { copy } from './copy.js'
 import { moveCommands } from './keys-move.js'
 import { migrateCommands } from './migrate.js'
 import { objectCommand } from './object.js'
@@ -16,6 +17,7 @@ export const keyCommands: readonly CommandSpec<never>[] = [
   ...scanCommands,
   ...expireCommands,
   ...moveCommands,
+  copy,
   dump,
   restore,
   ...migrateCommands,

@@ -1,26 +1,21 @@
-// RENAME, RENAMENX, COPY and MOVE: a value under another name or in another database. The expiry goes with it.
+// RENAME, RENAMENX and MOVE: a value under another name or in another database. The expiry goes with it.
 
 import { step } from '../../base/steps.js'
 import type { Steps } from '../../base/steps.js'
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import type { Database, KeyEntry } from '../../keyspace/keyspace.js'
-import { deliveryOf, policyOf } from '../../types/queue/accessors.js'
+import type { Database } from '../../keyspace/keyspace.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
-import { usesDefaultTarget } from '../../types/queue/delivery/group-policy.js'
-import { letterTargetOf, ownSettings } from '../../types/queue/prefix/resolve.js'
-import { ChunkedString } from '../../types/string/chunked-string.js'
-import type { Part } from '../../types/string/string-parts.js'
-import { requireKeyAccess } from '../acl/implied-access.js'
 import { noteRenamedQueue } from '../queue/jobs/renamed-queues.js'
-import { queuesOf } from '../queue/queues-of.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineKeyCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { forbidInCluster } from '../cluster/restrictions.js'
 import { notifyOverwrite } from '../shared/key-events.js'
+import { noteArrival } from './arrival.js'
+import { RenameCheck } from './letter-access.js'
 
-const SAME_OBJECTS = 'ERR source and destination objects are the same'
+export const SAME_OBJECTS = 'ERR source and destination objects are the same'
 export const DATABASE_OUT_OF_RANGE = 'ERR DB index is out of range'
 
 const EFFECT_FRAMING_BYTES = 64
@@ -33,18 +28,22 @@ export function parseInt32(args: Args): number {
   return value
 }
 
-function databaseOf(ctx: CommandContext, index: number): Database {
+export function databaseOf(ctx: CommandContext, index: number): Database {
   if (!ctx.keyspace.hasDatabase(index)) throw new ReplyError(DATABASE_OUT_OF_RANGE)
   return ctx.keyspace.database(index)
 }
 
-function parseTwoKeys(args: Args): { from: string; to: string } {
+interface TwoKeys {
+  readonly from: string
+  readonly to: string
+}
+
+function parseTwoKeys(args: Args): TwoKeys {
   return { from: args.key(), to: args.key() }
 }
 
 /** Moves the value of `from`; what `to` held is dropped. `from` exists. */
 function rename(ctx: CommandContext, from: string, to: string): void {
-  requireDefaultLetterAccess(ctx, from, to)
   const before = ctx.db.peek(to)?.type
   const taken = ctx.db.detach(from)!
   const entry = ctx.db.put(to, taken.value)
@@ -61,6 +60,40 @@ function rename(ctx: CommandContext, from: string, to: string): void {
   if (entry.type === 'stream') noteRenamedQueue(ctx, to, entry.value as StreamValue)
 }
 
+/** Replies and returns true, unless the check needs another step. */
+type Renaming = (ctx: CommandContext, keys: TwoKeys, check?: RenameCheck) => boolean
+
+function runRenaming(ctx: CommandContext, keys: TwoKeys, renaming: Renaming): Steps | undefined {
+  const check = RenameCheck.of(ctx, keys.to)
+  return check === undefined ? void renaming(ctx, keys) : whileChecking(() => renaming(ctx, keys, check), check)
+}
+
+function* whileChecking(work: () => boolean, check: RenameCheck): Steps {
+  using _check = check
+  while (!(yield* step(work)));
+}
+
+const renameAlways: Renaming = (ctx, { from, to }, check) => {
+  if (ctx.db.findToWrite(from) === undefined) throw new ReplyError(replyErrors.noSuchKey)
+  if (from !== to) {
+    if (check?.passes(ctx, from) === false) return false
+    rename(ctx, from, to)
+  }
+  ctx.reply.ok()
+  return true
+}
+
+const renameIfFree: Renaming = (ctx, { from, to }, check) => {
+  if (ctx.db.findToWrite(from) === undefined) throw new ReplyError(replyErrors.noSuchKey)
+  const isFree = from !== to && ctx.db.findToWrite(to) === undefined
+  if (isFree) {
+    if (check?.passes(ctx, from) === false) return false
+    rename(ctx, from, to)
+  }
+  ctx.reply.integer(Number(isFree))
+  return true
+}
+
 const renameRow = defineKeyCommand({
   name: 'rename',
   arity: 3,
@@ -68,11 +101,7 @@ const renameRow = defineKeyCommand({
   keys: [...keysAt(['RW', 'access', 'delete'], 1), ...keysAt(['OW', 'update'], 2)],
   summary: 'Gives a key another name; a key of that name is replaced.',
   parse: parseTwoKeys,
-  run(ctx, { from, to }) {
-    if (ctx.db.findToWrite(from) === undefined) throw new ReplyError(replyErrors.noSuchKey)
-    if (from !== to) rename(ctx, from, to)
-    ctx.reply.ok()
-  },
+  run: (ctx, keys) => runRenaming(ctx, keys, renameAlways),
 })
 
 const renamenx = defineKeyCommand({
@@ -82,12 +111,7 @@ const renamenx = defineKeyCommand({
   keys: [...keysAt(['RW', 'access', 'delete'], 1), ...keysAt(['OW', 'insert'], 2)],
   summary: 'Gives a key another name if no key has it.',
   parse: parseTwoKeys,
-  run(ctx, { from, to }) {
-    if (ctx.db.findToWrite(from) === undefined) throw new ReplyError(replyErrors.noSuchKey)
-    if (from === to || ctx.db.findToWrite(to) !== undefined) return ctx.reply.integer(0)
-    rename(ctx, from, to)
-    ctx.reply.integer(1)
-  },
+  run: (ctx, keys) => runRenaming(ctx, keys, renameIfFree),
 })
 
 /** REPLACE comes from Valkey 9.2. */
@@ -135,101 +159,4 @@ const move = defineKeyCommand({
   },
 })
 
-/** The owner of a copy can write through its groups to their dead-letter streams. @throws ReplyError */
-function requireDeadLetterAccess(ctx: CommandContext, name: string, stream: StreamValue): void {
-  if (policyOf(stream) === undefined) return
-  for (const group of stream.groups()) {
-    const key = letterTargetOf(queuesOf(ctx.db), name, deliveryOf(group)?.policy)
-    if (key !== undefined) requireKeyAccess(ctx, 'COPY', key, 'W')
-  }
-}
-
-/** A group's default dead-letter stream follows the name of its stream. @throws ReplyError */
-function requireDefaultLetterAccess(ctx: CommandContext, from: string, to: string): void {
-  const entry = ctx.replaying || ctx.session.account.unrestricted ? undefined : ctx.db.peek(from)
-  if (entry?.type !== 'stream' || policyOf(entry.value as StreamValue) === undefined) return
-  for (const group of (entry.value as StreamValue).groups()) {
-    const own = ownSettings(deliveryOf(group)?.policy)
-    if (!usesDefaultTarget(own)) continue
-    requireKeyAccess(ctx, ctx.request.text(0), letterTargetOf(queuesOf(ctx.db), to, own)!, 'W')
-  }
-}
-
-interface CopyOptions {
-  readonly from: string
-  readonly to: string
-  readonly replace: boolean
-  readonly database: number | undefined
-  readonly complete: boolean
-}
-
-function parseCopy(args: Args): CopyOptions {
-  const { from, to } = parseTwoKeys(args)
-  let replace = false
-  let database: number | undefined
-  while (args.remaining > 0) {
-    if (args.take('REPLACE')) replace = true
-    else if (args.remaining > 1 && args.take('DB')) database = parseInt32(args)
-    else if (database === undefined) throw new ReplyError(replyErrors.syntax)
-    else return { from, to, replace, database, complete: false }
-  }
-  return { from, to, replace, database, complete: true }
-}
-
-/** Returns how many keys it has copied, or undefined if a long string needs another step. */
-function copyKey(
-  ctx: CommandContext,
-  { from, to, replace, database, complete }: CopyOptions,
-  done: Part<Buffer[]>[],
-): number | undefined {
-  if ((database ?? 0) !== 0) forbidInCluster(ctx, 'Copying to another database')
-  const target = database === undefined ? ctx.db : databaseOf(ctx, database)
-  // Redis looks at the number of the database before it reads on.
-  if (!complete) throw new ReplyError(replyErrors.syntax)
-  if (target === ctx.db && from === to) throw new ReplyError(SAME_OBJECTS)
-  const source = ctx.db.findToRead(from)
-  if (source === undefined) return 0
-  const before = target.findToWrite(to)?.type
-  if (before !== undefined && !replace) return 0
-  if (source.type === 'stream') requireDeadLetterAccess(ctx, to, source.value as StreamValue)
-  const { value } = source
-  const claimedBytes = value.object && ctx.keyspace.rows.claims?.of(value.object.id)
-  ctx.reserveOutput(value.memoryUsage() + (claimedBytes ?? 0))
-  const copied = value instanceof ChunkedString ? value.copyInParts(done) : value.copy()
-  if (copied === undefined) return undefined
-  const entry = target.put(to, copied)
-  noteArrival(ctx, target, entry)
-  if (source.expireAtMs !== 0) target.setExpiry(entry, source.expireAtMs)
-  ctx.changed()
-  ctx.signalModified(to, target)
-  if (before !== undefined) ctx.notify('n', 'new', to, target)
-  ctx.notify('g', 'copy_to', to, target)
-  notifyOverwrite(ctx, to, before, entry.type, target)
-  return 1
-}
-
-const copy = defineKeyCommand({
-  name: 'copy',
-  arity: -3,
-  flags: Flag.Write | Flag.DenyOom,
-  keys: [...keysAt(['RO', 'access'], 1), ...keysAt(['OW', 'update'], 2)],
-  since: '6.2.0',
-  summary: 'Copies the value of a key to another key.',
-  complexity: 'O(N) in the bytes of a collection, O(1) for a string',
-  parse: parseCopy,
-  *run(ctx, options): Steps {
-    const done: Part<Buffer[]>[] = []
-    let count: number | undefined
-    while (count === undefined) count = yield* step(() => copyKey(ctx, options, done))
-    ctx.reply.integer(count)
-  },
-})
-
-export const moveCommands: readonly CommandSpec<never>[] = [renameRow, renamenx, move, copy]
-
-/** Reports a stream's new key to the pass that corrects deadlines after a clock step, which may be past that key. */
-function noteArrival(ctx: CommandContext, db: Database, entry: KeyEntry): void {
-  const { type, name } = entry
-  for (const listener of ctx.keyspace.arrivalListeners) listener(entry)
-  if (type === 'stream' && !ctx.replaying) ctx.server.timers?.steps.noteArrival(db.generationNumber, name)
-}
+export const moveCommands: readonly CommandSpec<never>[] = [renameRow, renamenx, move]

@@ -335,6 +335,11 @@ export class TimerDriver implements PolicyTimers {
     let found: { db: Database; key: string } | undefined
     assert(!context.recordIsOpen, 'each run of a timer is a journal record of its own')
     timers.noteTime(context.nowMs)
+    const delayMs = keyspace.copies.timerDelayMs(timer.streamId)
+    if (delayMs > 0) {
+      timers.move(timer, timer.dueMs, context.nowMs + delayMs)
+      return this.#endCold(name)
+    }
     if (mayFetch && cold?.retry.mayMiss !== false) attempt.arm(cold?.retry)
     try {
       found = this.#locate(keyspace, timer)

@@ -3,6 +3,7 @@
 import { step } from '../../base/steps.js'
 import type { ExtensionType } from '../stream/extension-type.js'
 import type { PackedStream } from '../stream/packed/packed-stream.js'
+import type { Stream } from '../stream/stream.js'
 import { policyOf, policyRecordOf } from './accessors.js'
 import { checkPolicyWithJobs } from './jobs/job-check.js'
 import { sweepAllIds } from './jobs/stale-ids.js'
@@ -10,6 +11,7 @@ import { PackedPolicies } from './packed/packed-policies.js'
 import { checkSection } from './packed/section.js'
 import { copyPolicies, hasSmallPolicies } from './policy/copying.js'
 import { openDelivery, openPolicy } from './policy/creation.js'
+import { PolicyCopy } from './policy/policy-copy.js'
 import { skipUnread } from './scheduler/unread-runs.js'
 
 export const policyExtensions: ExtensionType = {
@@ -32,6 +34,7 @@ export const policyExtensions: ExtensionType = {
   checkSection,
   isSmall: hasSmallPolicies,
   copy: copyPolicies,
+  copyInSteps: (source: Stream, target: Stream) => new PolicyCopy(source, target),
   pastUnread(stream, from) {
     if (!policyOf(stream)!.hasIndexedGroups) return from
     const rank = stream.rank(from)

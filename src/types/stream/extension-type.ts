@@ -4,9 +4,18 @@ import { assert } from '../../base/assert.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { Inspection } from '../../storage/btree/inspection.js'
 import type { Steps } from '../../base/steps.js'
+import type { CopyStep, PartCopy } from './copy/copy-step.js'
 import type { GroupExtension, PackedExtension, PagedExtension } from './extension.js'
 import type { MetadataRow } from './metadata-row.js'
 import type { StreamGroup, StreamValue } from './stream-value.js'
+
+/** The extension of a paged stream as a part of its copy. */
+export interface ExtensionCopy extends PartCopy {
+  /** As advance(), for a group with an extension, which has not changed since `target` was created. */
+  advanceGroup(source: StreamGroup, target: StreamGroup, step: CopyStep): boolean
+  /** After the last pass. */
+  finish(): void
+}
 
 export interface ExtensionType {
   /** These three throw CorruptionError. */
@@ -26,6 +35,8 @@ export interface ExtensionType {
    * @param salvageStep skips what is corrupt, and is called between changes
    */
   copy(source: StreamValue, target: StreamValue, salvageStep?: () => void): boolean
+  /** For COPY. Both streams are paged, and `target` has no extension yet. */
+  copyInSteps(source: MetadataRow, target: MetadataRow): ExtensionCopy
   /** The first ID from `from` on that is not in a run of entries which an indexed group has yet to deliver. */
   pastUnread(stream: StreamValue, from: StreamId): StreamId
 }

@@ -120,6 +120,16 @@ export class Idempotence implements IdempotenceWindow {
     this.#duplicates = duplicates
   }
 
+  get table(): Producers {
+    return this.#producers
+  }
+
+  /** Takes over all of `source` but its producers. */
+  copyTotals(source: Idempotence): void {
+    this.adopt({ ...source.limits! }, source.#added, source.#duplicates)
+    this.#nextProducer = source.#nextProducer
+  }
+
   countDuplicate(): void {
     this.#onChange()
     this.#duplicates++

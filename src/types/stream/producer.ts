@@ -150,6 +150,14 @@ export class Producer extends ProducerRow {
     this.#put(digest, id, nowMs)
   }
 
+  /** Replaces its entries. */
+  copyFrom(source: Producer): void {
+    this.rows.markDirty(this)
+    for (const digest of this.#entries.keys()) this.#delete(digest)
+    this.lastMs = 0
+    for (const [digest, { id, addedMs }] of source.#entries) this.#put(digest, id, addedMs)
+  }
+
   /** Its row is to be deleted. */
   remove(): void {
     this.rows.markDirty(this)

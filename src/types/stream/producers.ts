@@ -87,6 +87,21 @@ export class Producers extends PartTable<Producer> {
     return producer
   }
 
+  /**
+   * Makes the producer with this number equal that of another stream, or removes it. The caller has marked the stream
+   * dirty. A removed producer's item stays in the heap, where expired() passes over it.
+   */
+  copy(number: number, source: Producer | undefined): void {
+    const known = this.withId(number)
+    const exists = source !== undefined && source.size > 0
+    const outdated = exists ? this.get(source.name) : known
+    if (outdated !== undefined && (outdated !== known || !exists)) {
+      outdated.remove()
+      this.erase(outdated)
+    }
+    if (exists) (known ?? this.create(number, source.name, source.lastMs)).copyFrom(source)
+  }
+
   /** Loads the first few of those without an entry from `addedMsMin` on. A corrupt one is left out. @throws PageMiss */
   expired(addedMsMin: number): Producer[] {
     this.open()

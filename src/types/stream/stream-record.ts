@@ -32,13 +32,21 @@ const STREAM_BYTES = 900
 const IS_VERIFYING = verifiesCheckpoints()
 const cleanChecksums = new WeakMap<StreamRecord, number>()
 
+/** Hears of the changes to a stream's entries that its state does not show afterwards. */
+export interface RemovalWatcher {
+  deleted(id: StreamId): void
+  /** The last ID was lowered, so IDs may come again. */
+  rewound(): void
+}
+
 export abstract class StreamRecord extends Row implements MetadataRow {
   extension: PagedExtension | undefined = undefined
   maxDeletedId: StreamId = ID_MIN
   entriesAdded: Count = 0
   readonly entries: Entries
   protected readonly topId = new LastId()
-  protected readonly nodes: MacroNodes
+  readonly nodes: MacroNodes
+  watchers: Set<RemovalWatcher> | undefined = undefined
   #dropped: DroppedReferences | undefined
   /** Undefined while nobody asked for it: most streams go without. */
   #idempotence: Idempotence | undefined
@@ -159,6 +167,15 @@ export abstract class StreamRecord extends Row implements MetadataRow {
   noteDropped(add: (dropped: DroppedReferences) => void): void {
     this.markDirty()
     add((this.#dropped ??= new DroppedReferences()))
+  }
+
+  /** Completes a copy that has the entries and the closed nodes of `source`. */
+  copyCounters(source: StreamRecord): void {
+    this.markDirty()
+    this.topId.set(source.lastId)
+    this.entriesAdded = source.entriesAdded
+    this.maxDeletedId = source.maxDeletedId
+    if (source.nodes.open !== undefined) this.nodes.adopt(source.nodes.open)
   }
 
   /** See KeyValue.purge(). */

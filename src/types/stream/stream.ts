@@ -16,6 +16,7 @@ import { PackedRecord } from '../../storage/packed/packed-record.js'
 import type { Rows } from '../../storage/rows.js'
 import { filledOrDropped, packedBytesMax } from '../key-value.js'
 import type { TypeSpec } from '../key-value.js'
+import { copyAtOnce } from './copy/stream-copy.js'
 import { addCounts } from './count.js'
 import type { Count } from './count.js'
 import { extensionType } from './extension-type.js'
@@ -32,8 +33,6 @@ import { HEADER } from './packed/layout.js'
 import { checkPackedStream } from './packed/packed-check.js'
 import { PackedStream } from './packed/packed-stream.js'
 import { chunkCount } from './packed/sealed-section.js'
-import { addPart } from './stream-builder.js'
-import { partsOf } from './stream-parts.js'
 import type { RangeRequest, StoredEntries, StreamValue } from './stream-value.js'
 import { partialOf } from './trim/node-rules.js'
 import type { MacroNode, NodeLimits } from './trim/node-rules.js'
@@ -260,7 +259,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     return this.entries.runsFrom(start, max)
   }
 
-  readRange({ start, end, count, reverse, bytesMax }: RangeRequest): WireSlice[] | PageMiss | undefined {
+  readRange({ start, end, count, reverse, bytesMax }: RangeRequest): EntryRun[] | PageMiss | undefined {
     if (compareIds(start, end) > 0) return []
     if (reverse) return this.entries.read({ from: end, until: start, count, bytesMax, reader: 'backwards' })
     const isDirect = end === ID_MAX && this.#isAtHand(start, count) && this.bytesFrom(start, count) <= bytesMax
@@ -377,6 +376,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   #noteDeleted(id: StreamId): void {
     this.nodes.remove(id)
     this.deletions?.add(id)
+    if (this.watchers !== undefined) for (const watcher of this.watchers) watcher.deleted(id)
     if (this.cachedFirstId !== undefined && equalIds(id, this.cachedFirstId)) this.cachedFirstId = undefined
     if (compareIds(id, this.maxDeletedId) > 0) this.maxDeletedId = id
   }
@@ -403,6 +403,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     this.nodes.dropAbove(lastId)
     referencesMayCome(this)
     if (compareIds(lastId, this.lastId) < 0) {
+      for (const watcher of this.watchers ?? []) watcher.rewound()
       this.catchUpGroups(Infinity)
       for (const group of this.#groups.all()) group.idsMayComeAgain()
     }
@@ -417,6 +418,10 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   get #groups(): Groups {
     assert(!this.object.unloaded, 'an unloaded value is not read')
     return (this.#usedGroups ??= new Groups(this, 0))
+  }
+
+  get groupTable(): Groups {
+    return this.#groups
   }
 
   get groupCount(): number {
@@ -507,11 +512,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   copy(): Stream {
     const make = (): Stream => Stream.create(this.rows)
-    return filledOrDropped(this.rows, make, copy => {
-      // Each group has removed its dropped references by the time that it is copied.
-      for (const part of partsOf(this)) if (part.kind !== 'dropped') addPart(copy, part)
-      if (this.isExtended) extensionType().copy(this, copy)
-    })
+    return filledOrDropped(this.rows, make, target => copyAtOnce(this, target))
   }
 
   packed(): PackedStream | undefined {
@@ -536,7 +537,9 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   check(inspection: Inspection): void {
     const { entries } = this
     inspection.owns(this.object.id)
-    this.nodes.check(inspection, entries.check(inspection, this.lastId) ? entries : undefined)
+    // The nodes of an unfinished copy need not match its entries.
+    const isComparable = entries.check(inspection, this.lastId) && !inspection.beingDropped
+    this.nodes.check(inspection, isComparable ? entries : undefined)
     if (this.isExtended) extensionType().check(inspection, this)
     inspection.attempt(() => {
       for (const group of this.groups()) group.check(inspection)

@@ -10,9 +10,13 @@ export function copyPages<K, P extends Page<K>>(
   target: OrderedPages<K, P>,
 ): void {
   for (let node = source.first(); node !== undefined; node = source.next(node)) {
-    const page = source.page(node)
-    const copy = target.appendNode(page.keyAt(0))
-    target.willChange(copy).absorb(codec.decode(Buffer.from(page.encodeBody()), page.count))
-    target.changed(copy)
+    appendCopy(codec, source.page(node), target)
   }
+}
+
+/** The keys of `page` are above all of `target`. */
+export function appendCopy<K, P extends Page<K>>(codec: PageCodec<K, P>, page: P, target: OrderedPages<K, P>): void {
+  const copy = target.appendNode(page.keyAt(0))
+  target.willChange(copy).absorb(codec.decode(Buffer.from(page.encodeBody()), page.count))
+  target.changed(copy)
 }

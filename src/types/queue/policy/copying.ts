@@ -1,4 +1,4 @@
-// Copies the policies of a stream and its groups: for COPY, for a repair, and from one form to the other.
+// Copies the policies of a stream and its groups: for a repair, and from one form to the other.
 
 import type { ConsumerGroup } from '../../stream/groups/group.js'
 import { PackedStream } from '../../stream/packed/packed-stream.js'

@@ -1,6 +1,7 @@
 // An ordered map of byte strings in pages, whose root lives in its owner's record. It allocates nothing until the first
 // insert.
 
+import { assert } from '../../../base/assert.js'
 import { unlessCorrupt } from '../../../base/errors.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import { ItemPages } from '../../../storage/btree/item-pages.js'
@@ -15,7 +16,7 @@ import type { Content } from '../../../storage/pages/item-bytes.js'
 import type { ItemPage } from '../../../storage/pages/item-page.js'
 import type { StoreObject } from '../../../storage/row.js'
 import type { Rows } from '../../../storage/rows.js'
-import { copyPages } from '../../stream/tree-copy.js'
+import { appendCopy } from '../../stream/tree-copy.js'
 import { dropFirstItems } from '../../stream/tree-truncate.js'
 
 const CODEC = itemCodec()
@@ -57,6 +58,8 @@ export interface TreeOwner {
 export class ItemTree {
   /** While it is set, only that buffer may read or change the items. */
   buffer: AttachedBuffer | undefined = undefined
+  /** Grows with each change of its pages. */
+  version = 0
   readonly #owner: TreeOwner
   readonly #codec: typeof CODEC
   #isCatchingUp = false
@@ -83,6 +86,7 @@ export class ItemTree {
   }
 
   markOwnerDirty(): void {
+    this.version++
     if (!this.#isCatchingUp) this.#owner.markDirty()
   }
 
@@ -329,6 +333,7 @@ export class ItemTree {
     if (this.buffer?.hasWrites === true) this.#owner.markDirty()
     this.buffer?.discard()
     if (this.#pages === undefined) return
+    this.version++
     this.#owner.markDirty()
     this.#pages.clear()
     this.#pages.release()
@@ -345,12 +350,19 @@ export class ItemTree {
     return this.#pages?.encodeRoot() ?? EMPTY
   }
 
-  /** Fills this empty tree. */
-  copyFrom(source: ItemTree): void {
-    if (source.count > 0) copyPages(CODEC, source.#open(), this.#open())
+  /** The page that begins with the item of this rank. */
+  pageAt(rank: number): ItemPage {
+    const found = this.#pages?.at(rank)
+    assert(found?.index === 0, 'a page begins at the rank')
+    return this.#pages!.page(found.node)
   }
 
-  /** As copyFrom(), skipping corrupt pages. @param step called between changes */
+  /** Its keys are above all others. */
+  appendCopy(page: ItemPage): void {
+    appendCopy(CODEC, page, this.#open())
+  }
+
+  /** Fills this empty tree, skipping corrupt pages. @param step called between changes */
   salvageFrom(source: ItemTree, step: () => void): void {
     if (source.#pages === undefined) return
     for (const page of intactPages(source.#pages)) {

@@ -282,16 +282,23 @@ export class PolicyRecord {
     this.release()
   }
 
-  /** Fills this new record. @param salvageStep skips corrupt pages, and is called between changes */
-  copyFrom(source: PolicyRecord, salvageStep?: () => void): void {
+  /** Takes over all but the trees, and has its timer look for work. */
+  copyScalars(source: PolicyRecord): void {
     this.configure(source.settings)
     this.#state = { ...source.#state }
+    this.wakeAt(0)
+  }
+
+  /**
+   * Fills this new record. If both are in pages, it is a repair, which skips corrupt pages.
+   * @param salvageStep is called between the changes of a repair
+   */
+  copyFrom(source: PolicyRecord, salvageStep?: () => void): void {
+    this.copyScalars(source)
     for (const [number, tree] of source.trees.entries()) {
       if (source.isPacked || this.isPacked) for (const { key, value } of tree.from()) this.tree(number).set(key, value)
-      else if (salvageStep === undefined) this.tree(number).copyFrom(tree)
-      else this.tree(number).salvageFrom(tree, salvageStep)
+      else this.tree(number).salvageFrom(tree, salvageStep!)
     }
-    this.wakeAt(0)
   }
 
   /** As KeyValue.purge(). */

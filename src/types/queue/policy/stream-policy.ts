@@ -180,7 +180,8 @@ export class StreamPolicy extends PolicyRecord implements PagedExtension, WriteO
       if (tree === SCHEDULE_TREE.DATA) data.add(item.key)
       visit?.(tree, item)
     })
-    if (isAllRead && !references.equals(data)) {
+    // An unfinished copy may have one of the two trees without the other.
+    if (isAllRead && !inspection.beingDropped && !references.equals(data)) {
       inspection.found(
         `the scheduled entries do not match their fields (${references.count} references for ${data.count} items)`,
       )

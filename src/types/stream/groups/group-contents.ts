@@ -86,8 +86,8 @@ export class GroupContents implements ConsumerParent {
   }
 
   /** Does not scan the consumers, of which there may be very many. */
-  pendingRecords(): Iterable<Buffer> {
-    return (this.pelIfOpen ?? this.#openPel(this.#consumers)).pageBodies()
+  pendingRecords(from: number): Iterable<Buffer> {
+    return (this.pelIfOpen ?? this.#openPel(this.#consumers)).pageBodies(from)
   }
 
   /** The caller has called onChange(). */

@@ -1,6 +1,7 @@
 // The life of a consumer group in pages: creating, loading, copying, checking and dropping it. A group is an object of
 // the store of its own, so that it can be dropped as a whole with all its trees.
 
+import { CorruptionError } from '../../../base/errors.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import { getU48, markUnloaded, StoreObject } from '../../../storage/row.js'
@@ -133,8 +134,16 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup {
     return this.contentsToRestore().consumers().create(number, name, seenMs)
   }
 
-  pendingRecords(): Iterable<Buffer> {
-    return this.held.pendingRecords()
+  /** For reading only: an unloaded consumer stays so. It must exist. @throws PageMiss, CorruptionError */
+  storedConsumer(number: number): Consumer {
+    const consumer = this.held.consumers().peek(number)
+    if (consumer === undefined) throw new CorruptionError(`group ${this.object.id} has no consumer ${number}`)
+    return consumer
+  }
+
+  /** @param from a rank */
+  pendingRecords(from = 0): Iterable<Buffer> {
+    return this.held.pendingRecords(from)
   }
 
   restorePending(records: Buffer): void {

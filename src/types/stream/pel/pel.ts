@@ -121,9 +121,14 @@ export class Pel {
     this.#pages.clear()
   }
 
-  *pageBodies(): Generator<Buffer> {
+  /** The records from rank `from` on, a page at a time. */
+  *pageBodies(from: number): Generator<Buffer> {
     const tree = this.#tree
-    for (let node = tree.first(); node !== undefined; node = tree.next(node)) yield tree.page(node).encodeBody()
+    const start = tree.at(from)
+    for (let node = start?.node, index = start?.index ?? 0; node !== undefined; node = tree.next(node), index = 0) {
+      const body = tree.page(node).encodeBody()
+      yield body.subarray(index * PEL_RECORD_BYTES)
+    }
   }
 
   /** As KeyValue.check(), of the records: each must be owned by one consumer, and nobody may own another. */

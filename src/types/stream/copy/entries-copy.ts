@@ -1,0 +1,75 @@
+// Copies the entries of a stream that goes on changing: it follows appends, trims and deletions. The copy's logical
+// nodes may not match its entries until the end, so the copy is searched only through its tree.
+
+import { compareIds, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import { PageMiss } from '../../../storage/cache/page-misses.js'
+import { EntryRun } from '../entries/entry-run.js'
+import type { CopiedStream } from './copied-stream.js'
+import type { CopyStep, PartCopy } from './copy-step.js'
+
+/** Dropping a page needs no read. */
+const PAGES_DROPPED_PER_COPIED = 32
+
+export class EntriesCopy implements PartCopy {
+  readonly #source: CopiedStream
+  readonly #target: CopiedStream
+  #isTrimmed = false
+  /** The pass ends here, however fast producers are. */
+  #end = ID_MIN
+
+  constructor(source: CopiedStream, target: CopiedStream) {
+    this.#source = source
+    this.#target = target
+  }
+
+  beginPass(): void {
+    this.#isTrimmed = false
+    this.#end = this.#source.lastId
+  }
+
+  advance(step: CopyStep): boolean {
+    if (!this.#isTrimmed) {
+      this.#isTrimmed = this.#trim(step)
+      return false
+    }
+    const { windows } = this.#source.rows
+    return windows === undefined ? this.#append(step) : windows.briefly(() => this.#append(step))
+  }
+
+  /** The source has lost this entry, which the copy may have. */
+  remove(id: StreamId, step: CopyStep): void {
+    const { entries } = this.#target
+    const found = entries.tree!.find(id)
+    if (found === undefined) return
+    const page = entries.tree!.page(found.node)
+    // A page that becomes dirty counts whole.
+    const bytes = found.node.dirtyEpoch === 0 ? page.bodyBytes : 0
+    step.write({ rows: 1, bytes }, () => entries.deleteRun(new EntryRun(page, found.index, 1)))
+  }
+
+  /** True when nothing is left before the source's first entry. */
+  #trim(step: CopyStep): boolean {
+    const [source, { entries }] = [this.#source, this.#target]
+    if (entries.count === 0) return true
+    const excess = source.length === 0 ? entries.count : entries.tree!.rank(source.firstId)
+    const count = Math.min(excess, step.entriesLeft, entries.countCovering(step.bytesLeft * PAGES_DROPPED_PER_COPIED))
+    if (count === 0) return true
+    entries.prepareDropFirst(count)
+    step.write({ entries: count === excess ? count : step.entriesLeft }, () => entries.dropFirst(count))
+    return count === excess
+  }
+
+  #append(step: CopyStep): boolean {
+    const [source, target] = [this.#source, this.#target]
+    const start = nextId(target.lastId)
+    if (start === undefined || compareIds(start, this.#end) > 0) return true
+    const count = source.countFitting(start, step.entriesLeft, step.bytesLeft)
+    const runs = source.readRange({ start, end: ID_MAX, count, reverse: false, bytesMax: Infinity })!
+    if (runs instanceof PageMiss) throw runs
+    for (const run of runs) {
+      step.write({ entries: run.entries, bytes: run.to - run.from }, () => target.addRun(run))
+    }
+    return runs.length === 0
+  }
+}
