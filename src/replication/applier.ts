@@ -89,6 +89,7 @@ export class Applier {
       while (!this.#signal.aborted && this.#mustWait) await sleep(WAIT_MS)
       this.#signal.throwIfAborted()
       const startUs = clock.monotonicUs()
+      if (this.#preparation === undefined && !this.#copies.isEmpty && this.#copies.addLost()) this.#beginPreparation()
       more = this.#runBatch(this.#preparation === undefined ? step : this.#prepareSome)
       budget.enforce()
       this.#busyUs += clock.monotonicUs() - startUs
@@ -101,11 +102,8 @@ export class Applier {
    * true. The next step comes when the effect can run in the next record without a pause.
    */
   prepare(database: number, request: Request): boolean {
-    if (!this.#copies.add(database, request)) return false
-    if (this.#preparation === undefined) {
-      this.#preparation = new BackgroundRun(this.#copies.steps(), this.#context.keyspace.rows.attempt)
-      this.#signal.addEventListener('abort', this.#dropCopies)
-    }
+    if (database >= DATABASES_MAX || !this.#copies.add(database, request)) return false
+    this.#beginPreparation()
     this.#untilCheck = 0
     return true
   }
@@ -153,6 +151,11 @@ export class Applier {
     if (request.argc !== 3 || !(request.is(0, 'PUBLISH') || request.is(0, 'SPUBLISH'))) return false
     this.#perform(this.#parts.executor.table.lookup(request)!, 0, request)
     return true
+  }
+
+  #beginPreparation(): void {
+    this.#preparation ??= new BackgroundRun(this.#copies.steps(), this.#context.keyspace.rows.attempt)
+    this.#signal.addEventListener('abort', this.#dropCopies)
   }
 
   /** One step for each batch, because a step dirties as much as a batch does. */

@@ -51,17 +51,18 @@ export class CopyJob implements RunningCopy, Disposable {
     return this.#db.index
   }
 
-  /** Whether it has begun to copy this stream, and can go on. */
-  isCopying(source: Stream): boolean {
+  /** The stream that it has begun to copy, if it can go on with that. */
+  get source(): Stream | undefined {
     const copy = this.#copy
     // A timer index that was emptied is rebuilt only from streams with a key.
-    return copy?.source === source && !copy.isVoid && this.#timerResets === queuesOf(this.#keyspace).timers.resets
+    const isValid = copy?.isVoid === false && this.#timerResets === queuesOf(this.#keyspace).timers.resets
+    return isValid ? copy.source : undefined
   }
 
   /** Takes a step. True if the copy equals the source now. @throws PageMiss, CorruptionError, and what `admit` does */
   advance(ctx: CommandContext, source: Stream): boolean {
     const { rows } = this.#keyspace
-    if (!this.isCopying(source)) rows.misses.blocking(() => this.#begin(source))
+    if (this.source !== source) rows.misses.blocking(() => this.#begin(source))
     const copy = this.#copy!
     const step = new CopyStep(rows, { entries: stepEntries(ctx), rows: stepRows(ctx) })
     let isCurrent = false

@@ -17,7 +17,7 @@ const jobsByContext = new WeakMap<CommandContext, CopyJob[]>()
 /** The caller disposes of the result. */
 export function takePreparedCopy(ctx: CommandContext, source: Stream): CopyJob | undefined {
   const jobs = jobsByContext.get(ctx) ?? []
-  const at = jobs.findIndex(job => job.isCopying(source))
+  const at = jobs.findIndex(job => job.source === source)
   return at < 0 ? undefined : jobs.splice(at, 1)[0]
 }
 
@@ -56,6 +56,15 @@ export class PreparedCopies {
     }
   }
 
+  /** Adds again those that were built and have been given up, as by a purge. True if there are any. */
+  addLost(): boolean {
+    for (const job of this.#jobs.filter(({ source }) => source === undefined)) {
+      this.#sources.push(job)
+      this.#giveUp(job)
+    }
+    return this.#sources.length > 0
+  }
+
   /** Frees those that no COPY has taken. */
   clear(): void {
     this.#sources.length = 0
@@ -66,7 +75,7 @@ export class PreparedCopies {
     const { keyspace } = this.#ctx
     const stream = keyspace.database(job.database).findEvenExpired(job.key)?.value
     if (!(stream instanceof Stream)) return this.#giveUp(job)
-    if (!job.isCopying(stream) && stream.memoryUsage() < SMALL_BYTES) return this.#giveUp(job)
+    if (job.source !== stream && stream.memoryUsage() < SMALL_BYTES) return this.#giveUp(job)
     const isComplete = job.advance(this.#ctx, stream)
     job.keep()
     keyspace.rows.noteOutput?.(job.storedBytes)
@@ -75,6 +84,7 @@ export class PreparedCopies {
 
   #giveUp(job: CopyJob): true {
     job[Symbol.dispose]()
+    this.#jobs.splice(this.#jobs.indexOf(job), 1)
     return true
   }
 }

@@ -4,7 +4,6 @@
 import { compareIds, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { PageMiss } from '../../../storage/cache/page-misses.js'
-import { EntryRun } from '../entries/entry-run.js'
 import type { CopiedStream } from './copied-stream.js'
 import type { CopyStep, PartCopy } from './copy-step.js'
 
@@ -39,13 +38,16 @@ export class EntriesCopy implements PartCopy {
 
   /** The source has lost this entry, which the copy may have. */
   remove(id: StreamId, step: CopyStep): void {
-    const { entries } = this.#target
-    const found = entries.tree!.find(id)
+    const tree = this.#target.entries.tree!
+    const found = tree.find(id)
     if (found === undefined) return
-    const page = entries.tree!.page(found.node)
+    const { node, index } = found
     // A page that becomes dirty counts whole.
-    const bytes = found.node.dirtyEpoch === 0 ? page.bodyBytes : 0
-    step.write({ rows: 1, bytes }, () => entries.deleteRun(new EntryRun(page, found.index, 1)))
+    const bytes = node.dirtyEpoch === 0 ? node.bodyBytes : 0
+    step.write({ rows: 1, bytes }, () => {
+      tree.willChange(node).removeRange(index, index + 1)
+      tree.changed(node)
+    })
   }
 
   /** True when nothing is left before the source's first entry. */
