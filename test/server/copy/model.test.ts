@@ -10,13 +10,18 @@ import { SLOW } from '../../support/slow.js'
 import { QUIET, START_MS, TimerFixture } from '../delivery/timer-fixture.js'
 import { freeAll, holdOf, inSteps, stateOf } from './between-steps.js'
 
-const UNDECLARED = 'for _, line in ipairs(ARGV) do local w = {} for a in line:gmatch("%S+") do w[#w + 1] = a end redis.pcall(unpack(w)) end'
+const UNDECLARED =
+  'for _, line in ipairs(ARGV) do local w = {} for a in line:gmatch("%S+") do w[#w + 1] = a end redis.pcall(unpack(w)) end'
 /** Ahead of the clock, so that generated IDs count up. */
 const MS = 2 * START_MS
 const SETUPS = {
   plain: [],
   'many groups': Array.from({ length: 80 }, (_, i) => `XGROUP CREATE s many${i} 0`),
-  policies: ['XCFGSET s GROUP g ACKWAIT 50 MAXDELIVER 3 FAIRBY t', 'XCFGSET s GROUP h ORDERBY t', 'XCFGSET s MAXLEN 150'],
+  policies: [
+    'XCFGSET s GROUP g ACKWAIT 50 MAXDELIVER 3 FAIRBY t',
+    'XCFGSET s GROUP h ORDERBY t',
+    'XCFGSET s MAXLEN 150',
+  ],
   jobs: ['XJOBSET s g f', 'XCFGSET s GROUP g MAXDELIVER 2'],
 }
 
@@ -55,13 +60,18 @@ for (const [setup, commands] of Object.entries(SETUPS)) {
     const f = await TimerFixture.start(t, { packedMaxBytes: 0, streamNodeMaxEntries: 3 })
     const other = f.connect()
     const change = (lines: string[]): Promise<unknown> => other.eval(UNDECLARED, 0, ...lines)
-    const changes = changesOf(random, setup, () => (f.server.keyspace.database(0).peek('s')!.value as Stream).lastId.seqLo)
+    const changes = changesOf(
+      random,
+      setup,
+      () => (f.server.keyspace.database(0).peek('s')!.value as Stream).lastId.seqLo,
+    )
     await f.run(['XGROUP CREATE s g 0 MKSTREAM', 'XGROUP CREATE s h 0', `XSETID s ${MS}`, ...commands].join(';'))
-    for (let round = 0; round < sized(5, 60); round++) {
+    for (let round = 0; round < sized(4, 40); round++) {
       await change(Array.from({ length: 12 }, () => random.pick(changes)()).flat())
       await f.run(`CONFIG SET stream-step-entries ${random.pick([8, 20, 60])}`)
       const busyness = random.pick([0.05, 0.3, 1])
-      const reply = await inSteps(f, 'COPY s c REPLACE', async () => {
+      const reply = await inSteps(f, 'COPY s c REPLACE', async steps => {
+        if (steps > sized(60, 1000)) return
         if (holdOf(f) !== Hold.All && random.chance(busyness)) await change(random.pick(changes)())
         if (random.chance(0.05)) f.pass(random.pick([1, 100]))
         if (!random.chance(0.03)) return

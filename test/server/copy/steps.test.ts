@@ -1,6 +1,8 @@
 // COPY of a stream in steps: how it ends, who waits for it, and what an unfinished copy leaves behind.
 
 import { cpSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
+import os from 'node:os'
 import t from 'tap'
 import type { Test } from 'tap'
 import { checkDirectory } from '../../../src/cli/admin/directory-check.js'
@@ -73,6 +75,31 @@ t.test('a producer does not wait, and a consumer waits only for the copy of its 
   t.equal(await inSteps(f, 'COPY s d', consume), 1)
   t.equal(await held, 1)
   t.same(await f.run(`XACK d g ${last} ${last + 1}`), 1)
+})
+
+t.test('all writes wait in the end if a script keeps changing the source without naming it', async t => {
+  const { f, other } = await filled(t)
+  await f.run('XREADGROUP GROUP g ann STREAMS s >')
+  const client = f.connect()
+  let held: Promise<unknown> | undefined
+  const reply = await inSteps(f, 'COPY s c', () => {
+    if (holdOf(f) !== Hold.All) return client.eval("redis.call('XCLAIM', 's', 'g', 'bob', 0, 1)", 0)
+    held ??= other('SET k v; EXISTS c')
+  })
+  t.same([reply, await held, await stateOf(f, 'c')], [1, 1, await stateOf(f, 's')])
+})
+
+t.test('a copy that is made in memory is refused if it does not fit', async t => {
+  const f = await TimerFixture.start(t)
+  const value = 'v'.repeat(50_000)
+  await f.repeat(40, `XADD stream * f ${value}; RPUSH list ${value}; APPEND string ${value}`)
+  const { freemem } = os
+  const setFreemem = (value: () => number): void => void ((os.freemem = value), syncBuiltinESMExports())
+  t.teardown(() => setFreemem(freemem))
+  setFreemem(() => 65 << 20)
+  for (const line of ['COPY list c', 'COPY string c', "EVAL return(redis.call('COPY','stream','c')) 0"])
+    await t.rejects(f.run(line), /OOM/, line)
+  t.same([await f.run('EXISTS c'), await f.run('COPY stream c')], [0, 1])
 })
 
 t.test('two copies into each other end under steady consumers', async t => {
@@ -150,7 +177,12 @@ t.test('the ACL checks of COPY and RENAME take steps, and see a group that chang
   await client.auth('ann', 'any')
   for (const [command, group] of Object.entries({ COPY: 'g1', RENAME: 'g2' })) {
     await unloadEverything(f.server)
-    const reply = await inSteps(f, `${command} s c`, steps => steps === 3 && other(`XCFGSET s GROUP ${group} MAXDELIVER 2`), client)
+    const reply = await inSteps(
+      f,
+      `${command} s c`,
+      steps => steps === 3 && other(`XCFGSET s GROUP ${group} MAXDELIVER 2`),
+      client,
+    )
     t.match(reply, /^NOPERM/)
     await f.run(`XGROUP DESTROY s ${group}`)
   }
@@ -160,7 +192,8 @@ t.test('the ACL checks of COPY and RENAME take steps, and see a group that chang
 t.test('a replica builds the copy before it opens the record', SLOW, async t => {
   const values = { packedMaxBytes: 0, streamStepEntries: 10 }
   const [primary, replica] = [await startNode(t, values), await startNode(t, values)]
-  const redis = findRedisServer() === undefined ? undefined : await startRedisServer(['--repl-diskless-sync-delay', '0'])
+  const redis =
+    findRedisServer() === undefined ? undefined : await startRedisServer(['--repl-diskless-sync-delay', '0'])
   t.teardown(() => redis?.stop())
   const { advance } = CopyJob.prototype
   t.teardown(() => void (CopyJob.prototype.advance = advance))
