@@ -22,8 +22,8 @@ import { databaseOf, parseInt32, SAME_OBJECTS } from './keys-move.js'
 import { requireLetterAccess } from './letter-access.js'
 import { takePreparedCopy } from './prepared-copies.js'
 
-/** A copy that is made at once holds its source, itself, and the transaction of the checkpoint that writes it. */
-const MEMORY_PER_BYTE = 3
+/** A copy that is made at once is in memory twice: in its pages, and in the checkpoint's transaction. */
+const MEMORY_PER_BYTE = 2
 
 interface CopyOptions {
   readonly from: string

@@ -92,7 +92,7 @@ t.test('all writes wait in the end if a script keeps changing the source without
 t.test('a copy that is made in memory is refused if it does not fit', async t => {
   const f = await TimerFixture.start(t)
   const value = 'v'.repeat(50_000)
-  await f.repeat(40, `XADD stream * f ${value}; RPUSH list ${value}; APPEND string ${value}`)
+  await f.repeat(50, `XADD stream * f ${value}; RPUSH list ${value}; APPEND string ${value}`)
   const { freemem } = os
   const setFreemem = (value: () => number): void => void ((os.freemem = value), syncBuiltinESMExports())
   t.teardown(() => setFreemem(freemem))
