@@ -10,8 +10,12 @@ import { SLOW } from '../../support/slow.js'
 import { QUIET, START_MS, TimerFixture } from '../delivery/timer-fixture.js'
 import { freeAll, holdOf, inSteps, stateOf } from './between-steps.js'
 
-const UNDECLARED =
-  'for _, line in ipairs(ARGV) do local w = {} for a in line:gmatch("%S+") do w[#w + 1] = a end redis.pcall(unpack(w)) end'
+/** Runs the lines without naming their keys, so that only a hold on all writes stops it. */
+const UNDECLARED = `for _, line in ipairs(ARGV) do
+  local words = {}
+  for word in line:gmatch('%S+') do words[#words + 1] = word end
+  redis.pcall(unpack(words))
+end`
 /** Ahead of the clock, so that generated IDs count up. */
 const MS = 2 * START_MS
 const SETUPS = {
@@ -37,7 +41,11 @@ function changesOf(random: Seeded, setup: string, last: () => number): (() => st
   const add = (): string[] => some(30, () => `XADD s * ${fields()}`)
   const read = (): string[] => some(4, () => `XREADGROUP GROUP ${who()} COUNT ${random.between(1, 20)} STREAMS s >`)
   const changes = [
-    ...[add, add, add, read, read],
+    add,
+    add,
+    add,
+    read,
+    read,
     () => some(5, () => `XADD s IDMP p${random.below(15)} ${random.below(9)} * ${fields()}`),
     () => some(9, () => `XACK s ${group()} ${id()}`),
     () => some(9, () => `XDELEX s ${mode()} IDS 1 ${id()}`),
