@@ -38,7 +38,7 @@ export function holdOf({ server }: TimerFixture): Hold {
 export async function stateOf(f: TimerFixture, key: string): Promise<unknown[]> {
   const replies = [await f.run(`DEBUG DIGEST-VALUE ${key}`), await f.run(`XINFO STREAM ${key} FULL COUNT 0`)]
   const stream = f.server.keyspace.database(0).peek(key)!.value as Stream
-  const nodes = [...stream.macroNodes()].map(one => [one.firstId, one.lastId, one.live, one.deleted, one.bytes])
+  const nodes = [...stream.nodes.all()].map(one => [one.firstId, one.lastId, one.live, one.deleted, one.bytes])
   return [JSON.stringify(replies, undefined, 1), JSON.stringify(nodes, undefined, 1)]
 }
 
