@@ -23,7 +23,7 @@ import { NO_PROFILE, uncounted } from '../../types/queue/prefix/membership.js'
 import type { PrefixRegistry } from '../../types/queue/prefix/prefix-registry.js'
 import type { PrefixSpace } from '../../types/queue/prefix/prefix-space.js'
 import { INHERITED } from '../../types/queue/prefix/resolve.js'
-import { PackedStream, Stream } from '../../types/stream/stream-api.js'
+import { eachExtendedGroup, PackedStream, Stream } from '../../types/stream/stream-api.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 
 export class QueueDatabase implements DatabaseExtension, StreamDatabase {
@@ -89,9 +89,7 @@ export class QueueDatabase implements DatabaseExtension, StreamDatabase {
     policy.noteWrite()
     if (!this.timers.incomplete) return true
     policy.reindex()
-    const groups = unlessCorrupt(() => stream.groups(), [])
-    for (const group of groups) policyRecordOf(group)?.reindex()
-    return groups.length === stream.groupCount
+    return unlessCorrupt(() => (eachExtendedGroup(stream, group => policyRecordOf(group)?.reindex()), true), false)
   }
 
   noteSettled(key: string, isSettled: boolean): void {

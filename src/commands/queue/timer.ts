@@ -1,7 +1,9 @@
 // Finds the policy whose timer is due, and runs its background work.
 
+import { unlessCorrupt } from '../../base/errors.js'
 import { isMember, policyOf, policyRecordOf } from '../../types/queue/accessors.js'
 import type { Timer } from '../../types/queue/policy/timer-index.js'
+import { hasManyGroups } from '../../types/stream/stream-api.js'
 import type { Stream, StreamValue } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 import { retimeAll, retimeStream } from './clock/retiming.js'
@@ -49,6 +51,8 @@ export function runTimer(ctx: CommandContext, key: string, timer: Timer): number
   }
   const policy = policyOf(stream)
   if (policy === undefined) return undefined
+  // While the timer can still let others run. A corrupt group fails only the work that needs it.
+  if (hasManyGroups(stream)) unlessCorrupt(() => stream.groupTable.open(), undefined)
   if (needsRetiming && !retimeStream(ctx, key, stream)) return policy.fire(timer.dueMs, ctx.nowMs, () => ctx.nowMs)
   if (deleteIfIdle(ctx, key, stream)) return undefined
   return policy.fire(timer.dueMs, ctx.nowMs, () => {

@@ -1,5 +1,7 @@
 // The server as commands see it. Implemented in exec/ and joined in server.ts.
 
+import type { Steps } from '../../base/steps.js'
+import type { StoreObject } from '../../storage/row.js'
 import type { Clock } from 'millrace-client/shared/clock'
 import type { DiskUse, Headroom } from '../../base/disk-headroom.js'
 import type { Config } from '../../config/config.js'
@@ -96,6 +98,7 @@ export interface WorkerTime {
 
 /** The background work of stream policies. */
 export interface PolicyTimers {
+  readonly longWork: LongTimerWork
   readonly workerTime: WorkerTime
   /** The clock steps that were observed up to the running command. */
   readonly steps: ClockSteps
@@ -104,6 +107,21 @@ export interface PolicyTimers {
   /** For INFO delivery. */
   readonly counters: Map<string, number>
   count(name: string, delta: number): void
+}
+
+/** Work of a timer that takes steps, and gives the timer's next time. `owner` is the timer's policy. */
+export interface LongTimerWork {
+  /**
+   * The timer's next runs take the steps, unless there is too much such work.
+   * @param premises the work ends when one of them changes
+   * @param pinned stays loaded meanwhile
+   */
+  begin(owner: object, premises: readonly unknown[], pinned: StoreObject, steps: Steps<number>): void
+  /** Whether the owner has work that was begun under these premises. Other work of it ends. */
+  has(owner: object, premises: readonly unknown[]): boolean
+  /** Takes one step. Undefined unless that was the last. @throws PageMiss, and what the work throws */
+  advance(owner: object): number | undefined
+  end(owner: object): void
 }
 
 /** Which writes the disk has room for. */

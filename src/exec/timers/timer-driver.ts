@@ -28,6 +28,7 @@ import { IndexRebuild } from './index-rebuild.js'
 import { RetimingPass } from './retiming-pass.js'
 import { ServiceTime } from './service-time.js'
 import type { Service } from './service-time.js'
+import { TimerWork } from './timer-work.js'
 
 /** A slice may last as long as clients took since the one before, within these bounds. */
 const SLICES: SliceLimits = { minUs: 1000, catchUp: { share: 1, maxUs: 5000 } }
@@ -55,6 +56,10 @@ export class TimerDriver implements PolicyTimers {
   manual = false
   readonly counters: Map<string, number>
   readonly workerTime = new ServiceTime()
+  readonly longWork = new TimerWork({
+    attempt: () => this.#executor.keyspace.rows.attempt,
+    nowUs: () => this.#executor.runner.clock.lastUs,
+  })
   readonly #executor: Executor
   readonly #mayRun: () => boolean
   readonly #took: (ms: number) => void
@@ -170,6 +175,7 @@ export class TimerDriver implements PolicyTimers {
       run: (db, work) => this.#runPass(keyspace, db, 'the correction of deadlines', work),
     })
     this.#forgetRuns()
+    this.longWork.endAll()
     this.#databases.clear()
     const { timers } = queuesOf(keyspace)
     timers.onSooner = () => this.#wakeAt(timers.soonestMs)
@@ -209,6 +215,7 @@ export class TimerDriver implements PolicyTimers {
     this.#observe()
     const { clock } = this.#executor.parts
     const keyspace = this.#follow()
+    this.longWork.endAbandoned()
     this.#wakeMs = -Infinity
     let nextMs = this.#hasScan(keyspace) ? 0 : queuesOf(keyspace).timers.soonestMs
     if (this.manual || !this.mayRun) {

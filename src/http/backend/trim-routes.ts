@@ -6,8 +6,8 @@ import type { StreamId } from '../../base/stream-id.js'
 import { queuesOf } from '../../commands/queue/queues-of.js'
 import { excessEntries } from '../../types/queue/policy/retention.js'
 import type { StreamSettings } from '../../types/queue/policy/stream-policy.js'
-import { eachAmong } from '../../types/stream/id-order.js'
-import { neededAmong, reachOf } from '../../types/stream/groups/unread.js'
+import { finishedAtLeast, hasManyGroups, lowestReach } from '../../types/stream/groups/many-groups.js'
+import { findNeeded, ReferenceSearch } from '../../types/stream/groups/reference-search.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import type { Affected, TrimRequest } from '../api.js'
 import { copiedOffsetOf } from '../health/mailbox-shards.js'
@@ -50,34 +50,50 @@ function boundOf(ctx: RequestContext, stream: StreamValue, input: TrimRequest): 
 }
 
 /** The next of the entries in [from, last] that no group needs. It reads only entries that some group may need. */
-function finishedFrom(stream: StreamValue, from: StreamId, last: StreamId): { span: Affected; next?: StreamId } {
-  const groups = stream.groups()
-  const end = groups.map(reachOf).reduce(lower, last)
+function finishedFrom(
+  stream: StreamValue,
+  from: StreamId,
+  last: StreamId,
+  search: ReferenceSearch,
+): { span: Affected; next?: StreamId } {
+  if (!search.advance(stream)) return { span: NOTHING, next: from }
+  const end = lower(lowestReach(stream), last)
   if (compareIds(from, end) > 0) return { span: NOTHING }
-  const suspects = groups.flatMap(group => {
-    const [pending] = group.pendingRange(from, end)
-    return [pending?.id, group.isIndexed ? higher(from, group.lastDeliveredId) : undefined].filter(
-      id => id !== undefined,
-    )
-  })
-  const start = suspects.reduce(lower, end)
-  const ids = stream.idsIn(start, end, IDS_PER_STEP)
-  const needs = ids.length === 0 ? [] : groups.map(group => eachAmong(ids, neededAmong(group, ids)))
-  const free = ids.filter((_, i) => !needs.some(isNeeded => isNeeded[i])).map(formatId)
+  const earlier = search.idsIn(stream)
+  const isResumed = earlier !== undefined && compareIds(from, earlier[0]) <= 0
+  const start = isResumed ? earlier[0] : lower(firstSuspect(stream, from, end), end)
+  const ids = isResumed ? earlier : stream.idsIn(start, end, IDS_PER_STEP)
+  const isNeeded = findNeeded(stream, ids, search)
+  if (isNeeded === undefined) return { span: NOTHING, next: from }
+  const free = ids.filter((_, i) => !isNeeded[i]).map(formatId)
   return {
     span: joinSpans(entriesIn(stream, previousId(start), from), spanOf(free)),
     next: ids.length < IDS_PER_STEP ? undefined : nextId(ids.at(-1)!),
   }
 }
 
+/** No group needs an entry from `from` up to before it. */
+function firstSuspect(stream: StreamValue, from: StreamId, end: StreamId): StreamId {
+  if (hasManyGroups(stream)) {
+    const finished = finishedAtLeast(stream)
+    return finished === 0 ? from : higher(from, stream.idAtRank(finished - 1))
+  }
+  const suspects = stream.groups().flatMap(group => {
+    const [pending] = group.pendingRange(from, end)
+    return [pending?.id, group.isIndexed ? higher(from, group.lastDeliveredId) : undefined]
+  })
+  return suspects.filter(id => id !== undefined).reduce(lower, end)
+}
+
 function* finishedUpTo(stream: StreamValue, last: StreamId): Task<Affected> {
   const untilMs = sharedClockMs() + PREVIEW_MS
+  using search = new ReferenceSearch()
   let found = NOTHING
   for (let from: StreamId | undefined = ID_MIN; from !== undefined; yield) {
     if (sharedClockMs() > untilMs)
       return { ...found, note: 'The search stopped early, so a further trim may find more.' }
     const start: StreamId = from
-    const { span, next } = yield* stepwise(stream, () => finishedFrom(stream, start, last))
+    const { span, next } = yield* stepwise(stream, () => finishedFrom(stream, start, last, search))
     found = joinSpans(found, span)
     from = next
   }

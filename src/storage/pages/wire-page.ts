@@ -195,6 +195,25 @@ export class WirePage implements Page<StreamId> {
     if (this.count === 0) this.#reset(NO_BYTES, undefined)
   }
 
+  /** Removes the entries at these indexes, which ascend. The rest is copied once. */
+  removeEach(indexes: readonly number[]): void {
+    const [first, last] = [indexes[0], indexes[indexes.length - 1]]
+    if (last - first === indexes.length - 1) return this.removeRange(first, last + 1)
+    this.own()
+    const index = this.index()
+    const removedBytes = indexes.reduce((sum, at) => sum + this.endOf(at) - this.offsetOf(at), 0)
+    const bytes = Buffer.allocUnsafe(this.bodyBytes - removedBytes)
+    const rest = new WireIndex(this.count - indexes.length)
+    for (let [i, from, used] = [0, 0, 0]; i <= indexes.length; from = indexes[i++] + 1) {
+      const to = indexes[i] ?? this.count
+      if (from === to) continue
+      rest.append(index, used - this.offsetOf(from), from, to)
+      used += this.#bytes.copy(bytes, used, this.offsetOf(from), this.endOf(to - 1))
+    }
+    this.count -= indexes.length
+    this.#reset(bytes, rest)
+  }
+
   splitOff(at: number): WirePage {
     const offset = this.offsetOf(at)
     const right = new WirePage(Buffer.from(this.#bytes.subarray(offset, this.used)), this.count - at)

@@ -2,6 +2,7 @@
 
 import type { PackedStream } from '../stream/packed/packed-stream.js'
 import type { ConsumerGroup } from '../stream/groups/group.js'
+import { someExtendedGroup } from '../stream/groups/many-groups.js'
 import type { StreamGroup, StreamValue } from '../stream/stream-value.js'
 import type { GroupDelivery } from './delivery/group-delivery.js'
 import type { JobRecords } from './jobs/job-records.js'
@@ -63,12 +64,10 @@ export function hasPolicyInEffect(stream: StreamValue): boolean {
   const policy = policyOf(stream)
   if (policy === undefined) return false
   if (Object.keys(policy.settings).length > 0 || policy.schedule.count > 0 || jobsOf(stream) !== undefined) return true
-  return stream
-    .groups()
-    .map(deliveryOf)
-    .some(
-      one => one !== undefined && (one.hasPolicy || one.isIndexed || one.hasPayloads || one.scheduler.heldCount > 0),
-    )
+  return someExtendedGroup(stream, group => {
+    const one = deliveryOf(group)
+    return one !== undefined && (one.hasPolicy || one.isIndexed || one.hasPayloads || one.scheduler.heldCount > 0)
+  })
 }
 
 /** Undefined for a group that never had a policy. */

@@ -3,6 +3,7 @@
 import { step } from '../../base/steps.js'
 import type { ExtensionType } from '../stream/extension-type.js'
 import type { PackedStream } from '../stream/packed/packed-stream.js'
+import type { Stream } from '../stream/stream.js'
 import { policyOf, policyRecordOf } from './accessors.js'
 import { checkPolicyWithJobs } from './jobs/job-check.js'
 import { sweepAllIds } from './jobs/stale-ids.js'
@@ -10,7 +11,15 @@ import { PackedPolicies } from './packed/packed-policies.js'
 import { checkSection } from './packed/section.js'
 import { copyPolicies, hasSmallPolicies } from './policy/copying.js'
 import { openDelivery, openPolicy } from './policy/creation.js'
+import type { PolicyRecord } from './policy/policy-record.js'
 import { skipUnread } from './scheduler/unread-runs.js'
+
+/** The policy of a group that has trees to purge. The purge's pin keeps that group loaded. */
+function recordWithItems({ groupTable }: Stream, number: number): PolicyRecord | undefined {
+  let hasItems = false
+  groupTable.visit(number, group => void (hasItems = policyRecordOf(group)!.trees.some(tree => tree.count > 0)))
+  return hasItems ? policyRecordOf(groupTable.withId(number)) : undefined
+}
 
 export const policyExtensions: ExtensionType = {
   openPaged: openPolicy,
@@ -26,8 +35,11 @@ export const policyExtensions: ExtensionType = {
     const policy = policyOf(stream)!
     if (withNames) yield* sweepAllIds(policy)
     yield* policy.purge()
-    const records = yield* step(() => stream.groups().map(policyRecordOf))
-    for (const record of records) if (record !== undefined) yield* record.purge()
+    const paged = stream as Stream
+    for (const number of yield* step(() => paged.groupTable.numbersWhere(figures => figures.isExtended))) {
+      const record = yield* step(() => recordWithItems(paged, number))
+      if (record !== undefined) yield* record.purge()
+    }
   },
   checkSection,
   isSmall: hasSmallPolicies,

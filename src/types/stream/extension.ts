@@ -40,6 +40,8 @@ export interface PackedExtension<Group> {
 
 export interface GroupExtension extends PelObserver, UnreadEntries, Redelivery {
   readonly record: ExtensionRecord
+  /** Whether it indexes, skips, holds or limits entries. Reads nothing. */
+  readonly isScheduling: boolean
   onConsumerCreated(nowMs: number): void
   /** The last delivered ID was set. */
   rewind(): void

@@ -3,7 +3,7 @@
 // to the index under memory pressure.
 //
 // Invariants: (1) no part is changed before the scan has ended, except to drop it; (2) a part that was handed out
-// stays loaded until its command ends, and for as long as the stream is pinned.
+// stays loaded until its command ends, and for as long as the stream is pinned. visit() hands nothing out.
 
 import { assert } from '../../base/assert.js'
 import { CorruptionError, unlessCorrupt } from '../../base/errors.js'
@@ -24,6 +24,8 @@ const UNLOAD_AT_ONCE = 64
 const FEW_PARTS = 8
 /** A scan only indexes the parts beyond these. */
 const SCAN_LOADS_MAX = 1024
+/** Beyond those, one visited part stays loaded for so many bytes of the page cache. */
+const CACHE_BYTES_PER_VISITED = 32_768
 
 export interface PartOwner {
   readonly rows: Rows
@@ -57,8 +59,6 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   protected abstract figuresOf(part: T): number[]
   /** Called once for each stored part, when the scan finds it. */
   protected onScanned(_part: T): void {}
-  /** Called when parts that may have been handed out were unloaded. */
-  protected onUnloaded(): void {}
 
   /** The id that an only part probably has. A point read is cheaper than a scan. */
   protected get likelyId(): number {
@@ -94,6 +94,27 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
     const part = this.#read(id)
     part?.unload()
     return part
+  }
+
+  /**
+   * Shows a part to `visit`, with blocking reads. Among very many, a part that was unloaded is unloaded again unless it
+   * has changed, so `visit` must not keep it. Returns false if it was deleted.
+   * @throws PageMiss only to yield
+   */
+  visit(id: number, visit: (part: T) => void): boolean {
+    if (this.dropping) return false
+    this.open()
+    const { misses, cache } = this.parent.rows
+    const loaded = this.#loaded.withId(id)
+    const part = loaded ?? misses.blocking(() => this.#load(id))
+    if (part === undefined) {
+      if (this.#unloaded?.has(id) === true) throw this.#missing()
+      return false
+    }
+    misses.blocking(() => visit(part), misses.armed)
+    const isSurplus = this.#loaded.size > Math.max(SCAN_LOADS_MAX, cache.bytesMax / CACHE_BYTES_PER_VISITED)
+    if (loaded === undefined && isSurplus) this.#unloadIfClean(part)
+    return true
   }
 
   /** Of all parts, ascending. */
@@ -136,12 +157,16 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
 
   /** Loads these parts, and gives all loaded ones, ascending by the bytes of the name. */
   protected sortedWith(ids: readonly number[]): readonly T[] {
+    this.load(ids)
+    return this.#loaded.sorted()
+  }
+
+  protected load(ids: readonly number[]): void {
     const { misses } = this.parent.rows
     for (const [i, id] of ids.entries()) {
       if (misses.blocking(() => this.withId(id)) === undefined) throw this.#missing()
       if ((i + 1) % READ_AT_ONCE === 0) misses.yield()
     }
-    return this.#loaded.sorted()
   }
 
   /** Shows an unloaded part to `visit`, which must neither change nor keep it. */
@@ -276,14 +301,12 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
 
   unloadSome(): boolean {
     if (this.parent.object.pinned) return false
-    const before = this.#loaded.size
     const parts = (this.#toUnload ??= this.#loaded.values())
     for (let left = UNLOAD_AT_ONCE; left > 0 && this.#toUnload !== undefined; left--) {
       const next = parts.next()
       if (next.done === true) this.#toUnload = undefined
       else this.#unloadIfClean(next.value)
     }
-    if (this.#loaded.size < before) this.onUnloaded()
     return this.#toUnload !== undefined
   }
 

@@ -14,6 +14,7 @@ import { lastIdOf } from './entries/entry-run.js'
 import type { WireSlice } from './entries/entry-run.js'
 import type { Consumer } from './groups/consumer.js'
 import { ConsumerGroup } from './groups/group.js'
+import { GROUPS_AT_ONCE } from './groups/many-groups.js'
 import type { ReferencePolicy } from './groups/references.js'
 import { ABSENT, findEntry, preloadRanks, prepareRemoval } from './packed/packed-entries.js'
 import { PackedStream } from './packed/packed-stream.js'
@@ -28,7 +29,6 @@ export type { Requests }
 /** More would be evicted again before it is used. */
 const BYTES_MAX = 16 << 20
 const CACHE_SHARE_MAX = 1 / 4
-const GROUPS_MAX = 64
 /** The claims that one lookup of a consumer's page may cover. */
 const RUN_MAX = 64
 const PROBED_MAX = 1024
@@ -247,7 +247,7 @@ export function preloadTrimWithReferences(stream: Stream, trim: Trim, added: num
 }
 
 function preloadReferences(stream: Stream, ids: readonly StreamId[]): void {
-  if (stream.groupCount > GROUPS_MAX) return
+  if (stream.groupCount > GROUPS_AT_ONCE) return stream.groupTable.open()
   stream.rows.misses.readFirst(stream.groupCount, i => preloadPending(stream.groups()[i], ids))
 }
 

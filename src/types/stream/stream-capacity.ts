@@ -3,22 +3,33 @@
 /** Bytes are those of encoded pages and records, whether they are in memory or on the disk. */
 export type StreamCapacity = Readonly<ReturnType<typeof capacityOf>>
 
-type Group = { readonly consumerCount: number; readonly pendingCount: number; memoryUsage(): number }
+export class GroupSums {
+  groups = 0
+  consumers = 0
+  pending = 0
+  deliveryBytes = 0
+
+  add(consumers: number, pending: number, bytes: number): void {
+    this.groups++
+    this.consumers += consumers
+    this.pending += pending
+    this.deliveryBytes += bytes
+  }
+}
 
 export function capacityOf(
-  stream: { readonly length: number; readonly entryBytes: number; groups(): readonly Group[] },
+  stream: { readonly length: number; readonly entryBytes: number },
   payloadBytesCached: number,
+  { groups, consumers, pending, deliveryBytes }: GroupSums,
 ) {
-  const groups = stream.groups()
-  const sum = (of: (group: Group) => number): number => groups.reduce((all, group) => all + of(group), 0)
   return {
     payloadEntries: stream.length,
     payloadBytes: stream.entryBytes,
     /** Of payloadBytes, those in pages that are in memory. */
     payloadBytesCached,
-    groups: groups.length,
-    consumers: sum(group => group.consumerCount),
-    pending: sum(group => group.pendingCount),
-    deliveryBytes: sum(group => group.memoryUsage()),
+    groups,
+    consumers,
+    pending,
+    deliveryBytes,
   }
 }

@@ -12,7 +12,7 @@ import type { DroppedReferences } from './groups/dropped-references.js'
 import type { GroupCounters, StreamCounters } from './groups/read-progress.js'
 import type { IdempotenceWindow } from './idempotence-window.js'
 import type { PelMatches, PelSearch } from './pel/pel-search.js'
-import type { Claimable, GroupConsumer, Located, PelState, Pending, Redelivery } from './pel/pending.js'
+import type { Claimable, GroupConsumer, Located, Pending, Redelivery } from './pel/pending.js'
 import type { StreamCapacity } from './stream-capacity.js'
 import type { OpenNode } from './stream-metadata.js'
 import type { MacroNode, NodeLimits } from './trim/node-rules.js'
@@ -113,11 +113,9 @@ export interface StreamValue extends KeyValue, StreamCounters {
   restoreEntries(entries: StoredEntries): void
 
   group(name: string): StreamGroup | undefined
-  /** Names ascending by bytes. */
+  /** Loads all of them, so it is only for few: see groups/many-groups.ts. Names ascending by bytes. */
   groups(): readonly StreamGroup[]
-  /** In no order; those that come or go meanwhile may be among them. */
-  eachGroup(): IterableIterator<StreamGroup>
-  /** As eachGroup(), loading each only when its turn comes. */
+  /** In no order, loading each only when its turn comes. */
   eachGroupLazily(): Iterator<StreamGroup>
   /**
    * As groups(), but on read-only rows in stored order, and each is valid only until the next is taken.
@@ -235,8 +233,6 @@ export interface StreamGroup {
   searchIdle(query: PelSearch): PelMatches
   /** Those of `ids`, which ascend, that are pending. */
   pendingAmong(ids: readonly StreamId[]): StreamIdList
-  /** For a search that spans commands. Equal states mean that nothing pending has changed; undefined equals none. */
-  pelState(): PelState | undefined
 
   ack(id: StreamId): boolean
   /** Returns how many were pending. */

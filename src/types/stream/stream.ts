@@ -23,9 +23,10 @@ import type { WirePage } from '../../storage/pages/wire-page.js'
 import type { EntryCache } from './entries/entry-cache.js'
 import { fieldsOfEntry } from './entries/entry-run.js'
 import type { EncodedEntries, EntryRun, WireSlice } from './entries/entry-run.js'
+import type { RoundOfGroups } from './groups/dropped-references.js'
 import type { ConsumerGroup } from './groups/group.js'
-import { referencesMayCome } from './groups/group-search.js'
 import type { GroupStream } from './groups/group-stream.js'
+import type { GroupWatches } from './groups/group-watches.js'
 import { Groups } from './groups/groups.js'
 import { copyToPages, copyToRecord, isSmall } from './packed/conversion.js'
 import { HEADER } from './packed/layout.js'
@@ -37,7 +38,7 @@ import { partsOf } from './stream-parts.js'
 import type { RangeRequest, StoredEntries, StreamValue } from './stream-value.js'
 import { partialOf } from './trim/node-rules.js'
 import type { MacroNode, NodeLimits } from './trim/node-rules.js'
-import { capacityOf } from './stream-capacity.js'
+import { capacityOf, GroupSums } from './stream-capacity.js'
 import type { StreamCapacity } from './stream-capacity.js'
 import { digestStream } from './stream-digest.js'
 import { decodeMetadata } from './stream-metadata.js'
@@ -58,6 +59,8 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   deletions: { add(id: StreamId): void } | undefined
   /** Derived, never stored: the first entry's ID, once somebody asked. */
   cachedFirstId: StreamId | undefined = undefined
+  /** Undefined unless long work goes through its groups. */
+  watches: GroupWatches | undefined = undefined
   #usedGroups: Groups | undefined
 
   private constructor(rows: Rows, object: StoreObject, metadata: StreamMetadata | undefined) {
@@ -141,6 +144,11 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     if (this.object.isResident || (trim.by === 'maxlen' && length <= trim.length)) return
     const plan = this.nodes.plan(trim, length)
     this.entries.prepareDropFirst(plan.entries + partialOf(trim, plan, { length, rank: id => this.rank(id) }))
+  }
+
+  /** The entries of the macro nodes that `trim` removes whole. */
+  countInNodes(trim: Trim): number {
+    return this.nodes.plan(trim, this.length).entries
   }
 
   /** Reads what deleting the entry will need. */
@@ -350,7 +358,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     return this.deleteAll([id])[0]
   }
 
-  /** XDEL of `ids`, which ascend; whether each was there. What lies side by side goes by one step. */
+  /** XDEL of `ids`, which ascend; whether each was there. Each page is rewritten once. */
   deleteAll(ids: readonly StreamId[]): boolean[] {
     const deleted: boolean[] = ids.map(() => false)
     for (let at = 0; at < ids.length && compareIds(ids[at], this.lastId) <= 0;) {
@@ -359,17 +367,8 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
         this.#noteDeleted(ids[at++])
         continue
       }
-      const run = this.entries.runOf(ids, at)
-      if (run === undefined) {
-        at++
-        continue
-      }
-      this.markDirty()
-      this.entries.deleteRun(run)
-      for (const end = at + run.entries; at < end; at++) {
-        deleted[at] = true
-        this.#noteDeleted(ids[at])
-      }
+      for (const end = at + this.entries.deleteInPage(ids, at, deleted); at < end; at++)
+        if (deleted[at]) this.#noteDeleted(ids[at])
     }
     return deleted
   }
@@ -399,22 +398,29 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   /** XSETID (checked by the caller). */
   setId(lastId: StreamId, entriesAdded: Count | undefined, maxDeletedId: StreamId | undefined): void {
+    const { groupTable } = this
+    const isLower = compareIds(lastId, this.lastId) < 0
+    const lowersCount = entriesAdded !== undefined && entriesAdded < this.entriesAdded
+    if (isLower || lowersCount) groupTable.open()
     this.markDirty()
     this.nodes.dropAbove(lastId)
-    referencesMayCome(this)
-    if (compareIds(lastId, this.lastId) < 0) {
+    this.extension?.onReferencesAdded()
+    if (isLower) {
       this.catchUpGroups(Infinity)
-      for (const group of this.#groups.all()) group.idsMayComeAgain()
+      for (const group of groupTable.loaded()) group.idsMayComeAgain()
     }
     this.topId.set(lastId)
     if (entriesAdded !== undefined) {
       this.entriesAdded = entriesAdded
-      for (const group of this.#groups.all()) group.boundPosition(entriesAdded)
+      const bound = (group: ConsumerGroup): void => group.boundPosition(entriesAdded)
+      for (const group of groupTable.loaded()) bound(group)
+      if (lowersCount) groupTable.visitWhere(figures => figures.mayBePast(Number(entriesAdded)), bound)
     }
     if (maxDeletedId !== undefined) this.maxDeletedId = maxDeletedId
   }
 
-  get #groups(): Groups {
+  /** For work over more groups than may be loaded at once. */
+  get groupTable(): Groups {
     assert(!this.object.unloaded, 'an unloaded value is not read')
     return (this.#usedGroups ??= new Groups(this, 0))
   }
@@ -424,38 +430,37 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   }
 
   group(name: string): ConsumerGroup | undefined {
-    return this.#groups.get(name)
+    return this.groupTable.get(name)
   }
 
   /** Names ascending by bytes. */
   groups(): readonly ConsumerGroup[] {
-    return this.#groups.all()
-  }
-
-  /** In no order; those that come or go meanwhile may be among them. */
-  eachGroup(): IterableIterator<ConsumerGroup> {
-    return this.#groups.values()
+    return this.groupTable.all()
   }
 
   groupsToCopy(intactOnly = false): Iterable<ConsumerGroup> {
-    return intactOnly ? this.#groups.intact() : this.#groups.toCopy()
+    return intactOnly ? this.groupTable.intact() : this.groupTable.toCopy()
   }
 
   /** See PartTable.lazily(). */
   eachGroupLazily(): Iterator<ConsumerGroup> {
-    return this.#groups.lazily()
+    return this.groupTable.lazily()
   }
 
   /** Goes on with the round over its groups, for `max` of them: see DroppedReferences.goRound(). */
   catchUpGroups(max: number): void {
-    const groups = (): Iterator<ConsumerGroup> => this.eachGroupLazily()
+    const { groupTable } = this
+    const groups: RoundOfGroups = {
+      numbers: () => groupTable.numbersWhere(figures => figures.hasRecords),
+      catchUp: number => void groupTable.visit(number, group => group.catchUp()),
+    }
     this.dropped.goRound(groups, max, () => this.rows.markDirty(this))
   }
 
   /** `entriesRead` undefined = unknown (-1). The name must be new (asserted). */
   createGroup(name: string, lastDeliveredId: StreamId, entriesRead: Count | undefined): ConsumerGroup {
     this.markDirty()
-    return this.#groups.create(name, lastDeliveredId, entriesRead)
+    return this.groupTable.create(name, lastDeliveredId, entriesRead)
   }
 
   /**
@@ -463,29 +468,29 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
    * @param freeLazily frees a large group in the background; it gets the group inside a stream that has no key
    */
   destroyGroup(name: string, freeLazily: (rest: Stream) => void = rest => rest.drop()): boolean {
-    const group = this.#groups.get(name)
+    const group = this.groupTable.get(name)
     if (group === undefined) return false
     this.markDirty()
     if (group.dropEffort <= DROP_EFFORT_MAX) {
-      this.#groups.destroy(group)
+      this.groupTable.destroy(group)
       return true
     }
     const rest = Stream.create(this.rows)
     // Removing comes first, so that a running checkpoint captures the group's record before its contents move.
-    this.#groups.remove(group)
-    rest.#groups.takeOver(group)
+    this.groupTable.remove(group)
+    rest.groupTable.takeOver(group)
     freeLazily(rest)
     return true
   }
 
   get dropEffort(): number {
-    return 1 + this.#groups.dropEffort
+    return 1 + this.groupTable.dropEffort
   }
 
   dropSome(max: number): boolean {
     if (this.groupCount > 0) {
       this.markDirty()
-      const done = unlessCorrupt(() => (this.#groups.dropSome(max), true), false)
+      const done = unlessCorrupt(() => (this.groupTable.dropSome(max), true), false)
       if (done && this.groupCount > 0) return true
     }
     this.drop()
@@ -501,7 +506,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   }
 
   drop(): void {
-    if (this.groupCount > 0) unlessCorrupt(() => this.#groups.drop(), undefined)
+    if (this.groupCount > 0) unlessCorrupt(() => this.groupTable.drop(), undefined)
     this.dropRecord()
   }
 
@@ -520,7 +525,10 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   /** What is kept for replay, and what for deliveries: two budgets that grow apart. */
   capacity(): StreamCapacity {
-    return capacityOf(this, this.entries.residentBytes())
+    const groups = new GroupSums()
+    this.groupTable.countPending()
+    this.groupTable.eachFigures(one => groups.add(one.consumerCount, one.pendingAtMost, one.memoryUsage()))
+    return capacityOf(this, this.entries.residentBytes(), groups)
   }
 
   memoryUsage(): number {

@@ -206,21 +206,6 @@ for (const [kind, add] of Object.entries(PARTS)) {
   })
 }
 
-t.test('an abandoned search is not resumed after its groups were unloaded', SLOW, async t => {
-  const rows = new MemoryRows()
-  const stream = filled(streamOf(rows, 1), 3000, PARTS.groups)
-  // Groups without pending entries are passed quickly, so the search rests only after some 2,000 of them.
-  for (const group of stream.groups()) if (group.name !== 'g2900') group.ack(idOf(1))
-  rows.flush()
-  let found = 0
-  const search = (): number => (found = referencedAmong(stream, [idOf(1)]).size)
-  rows.attempt.arm(undefined)
-  t.ok(missOf(search))
-  rows.cache.unloadParts(Infinity)
-  while (missOf(search) !== undefined);
-  t.equal(found, 1)
-})
-
 t.test('deferred DELREF ranges do not pile up in a stream that is unloaded between commands', SLOW, async t => {
   const rows = new MemoryRows()
   let stream = filled(streamOf(rows, 100), 70, PARTS.groups)

@@ -5,6 +5,7 @@ import { deliveryOf, isMember, membershipOf, policyOf } from '../../../types/que
 import type { ClockSteps } from '../../../types/queue/policy/clock-steps.js'
 import type { Catalog, GroupDefinition } from '../../../types/queue/prefix/catalog.js'
 import { encodeCatalog } from '../../../types/queue/prefix/catalog.js'
+import { eachExtendedGroup } from '../../../types/stream/stream-api.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { LOAD_COMMAND, loadCatalog } from '../prefix/prefix-effects.js'
@@ -40,10 +41,11 @@ function restartTimers(stream: StreamValue, nowMs: number): void {
   const policy = policyOf(stream)!
   policy.retentionPausedUntilMs = 0
   if (policy.hasTimer) policy.wakeAt(nowMs)
-  for (const delivery of stream.groups().map(deliveryOf)) {
+  eachExtendedGroup(stream, group => {
+    const delivery = deliveryOf(group)
     delivery?.forgetDueTimes()
     if (delivery?.record.hasTimer === true) delivery.record.wakeAt(nowMs)
-  }
+  })
 }
 
 /** Corrects the pauses of the selected database's prefixes. @throws ReplyError */

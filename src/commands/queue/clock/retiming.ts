@@ -22,6 +22,7 @@ import {
 import { TIME_MS_MAX } from '../../../types/queue/policy/timer-index.js'
 import { Queue } from '../../../types/queue/scheduler/hold.js'
 import { tenantKey } from '../../../types/queue/scheduler/route.js'
+import { eachExtendedGroup } from '../../../types/stream/stream-api.js'
 import { Stream } from '../../../types/stream/stream-api.js'
 import type { Pending, StreamValue } from '../../../types/stream/stream-api.js'
 import type { KeyedGroup } from '../../stream/target.js'
@@ -56,9 +57,9 @@ export function retimeInUse(ctx: CommandContext, target: KeyedGroup): boolean {
 /** Corrects a batch of the stream and of each group, with blocking reads. Returns whether no work remains. */
 export function retimeAll(ctx: CommandContext, key: string, stream: StreamValue): boolean {
   let isDone = retimeStream(ctx, key, stream)
-  for (const group of stream.groups()) {
+  eachExtendedGroup(stream, group => {
     if (deliveryOf(group) !== undefined && !retimeGroup(ctx, { key, stream, group })) isDone = false
-  }
+  })
   return isDone
 }
 

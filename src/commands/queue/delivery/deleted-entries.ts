@@ -6,6 +6,7 @@ import { compareIds, formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { deliveryOf, isQuiet, jobsOf, policyOf, policyRecordOf } from '../../../types/queue/accessors.js'
 import { TRIMMED_FROM } from '../../../types/queue/delivery/group-delivery.js'
+import { maybeSchedulingGroups } from '../../../types/stream/stream-api.js'
 import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { RemovalObserver } from '../../stream/extension.js'
 import type { CommandContext } from '../../table/context.js'
@@ -79,7 +80,7 @@ export class HeldEntries implements RemovalObserver {
 export function schedulingGroups(stream: StreamValue): StreamGroup[] {
   const policy = policyOf(stream)!
   policy.holdingGroups ??= new Set(
-    stream.groups().flatMap(group => (policyRecordOf(group) === undefined ? [] : group.name)),
+    maybeSchedulingGroups(stream).flatMap(group => (policyRecordOf(group) === undefined ? [] : group.name)),
   )
   const groups: StreamGroup[] = []
   for (const name of policy.holdingGroups) {

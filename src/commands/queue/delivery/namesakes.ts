@@ -8,6 +8,7 @@ import { deliveryOf, jobsOf, jobsOfGroup, letterOriginsOf, policyOf } from '../.
 import { wordsOf } from '../../../types/queue/delivery/entry-fields.js'
 import { usesDefaultTarget } from '../../../types/queue/delivery/group-policy.js'
 import { LETTERS_FROM } from '../../../types/queue/prefix/letter-origins.js'
+import { someExtendedGroup } from '../../../types/stream/stream-api.js'
 import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { KeyedGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
@@ -45,7 +46,7 @@ export function isNamesake(ctx: CommandContext, source: KeyedGroup, key: string,
   if (stream.length > 0) return !unlessCorrupt(() => endsWithLetter(stream), true)
   // Its groups have drained it, and expect letters only if there were some.
   const hasWritten = (group: StreamGroup): boolean => (deliveryOf(group)?.record.counter('dead-lettered') ?? 0) > 0
-  return stream.groupCount > 0 && !source.stream.groups().some(hasWritten)
+  return stream.groupCount > 0 && !someExtendedGroup(source.stream, hasWritten)
 }
 
 /**
@@ -60,7 +61,7 @@ export function requireOrdinaryStream(ctx: CommandContext, key: string, stream?:
   const hasLetters = (): boolean => {
     const entry = endsWithLetter(stream) ? ctx.db.peek(source) : undefined
     const writer = entry?.type === 'stream' ? (entry.value as StreamValue) : undefined
-    return writer?.isExtended === true && writer.groups().some(group => writesByDefault(writer, group, key))
+    return writer?.isExtended === true && someExtendedGroup(writer, group => writesByDefault(writer, group, key))
   }
   if (letterOriginsOf(stream)[LETTERS_FROM] !== source && !unlessCorrupt(hasLetters, false)) return
   throw new ReplyError(quoting`ERR the key is the dead-letter stream of '${source}', and takes only dead letters`)

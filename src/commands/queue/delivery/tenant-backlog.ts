@@ -6,7 +6,7 @@ import { deliveryOf, isQuiet, policiesOf, policyOf } from '../../../types/queue/
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
 import { NO_VALUE, valueKey } from '../../../types/queue/scheduler/route.js'
 import { Section } from '../../../types/queue/scheduler/scheduler.js'
-import { PackedStream } from '../../../types/stream/stream-api.js'
+import { maybeSchedulingGroups, PackedStream } from '../../../types/stream/stream-api.js'
 import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import { valueIndex } from '../jobs/job-arrival.js'
 import { QUOTED_NAME_MAX } from '../policy/policies.js'
@@ -42,7 +42,7 @@ function hasLimits(group: StreamGroup | undefined): group is StreamGroup {
 
 function limitingGroups(stream: StreamValue): StreamGroup[] {
   if (stream instanceof PackedStream) return stream.groups().filter(hasLimits)
-  const names = (policyOf(stream)!.limitingGroups ??= new Set(stream.groups().map(({ name }) => name)))
+  const names = (policyOf(stream)!.limitingGroups ??= new Set(maybeSchedulingGroups(stream).map(({ name }) => name)))
   const groups: StreamGroup[] = []
   for (const name of names) {
     const group = stream.group(name)

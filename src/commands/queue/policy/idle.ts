@@ -8,7 +8,7 @@ import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
 import { idleExpiryMs, isIdle, markIdle } from '../../../types/queue/policy/idle.js'
 import { ScheduleReceipts } from '../../../types/queue/policy/schedule-receipts.js'
 import { inherit, letterTargetOf } from '../../../types/queue/prefix/resolve.js'
-import { PackedStream } from '../../../types/stream/stream-api.js'
+import { PackedStream, someExtendedGroup } from '../../../types/stream/stream-api.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import { idempotenceDefaults } from '../../stream/write/idempotence.js'
 import type { CommandContext } from '../../table/context.js'
@@ -63,7 +63,7 @@ function isHeld(ctx: CommandContext, key: string, stream: StreamValue): boolean 
   if (stream instanceof PackedStream && policiesOf(stream)?.isEmpty === true) return false
   const inherited = profileOf(ctx, stream)?.groups
   return ctx.keyspace.rows.misses.blocking(() =>
-    stream.groups().some(group => {
+    someExtendedGroup(stream, group => {
       const [delivery, defaults] = [deliveryOf(group), inherited?.get(group.name)]
       if (delivery === undefined) return false
       return hasPause(ctx, delivery) || delivery.lacksTokens(ctx.nowMs) || hasOwnLetters(ctx, key, delivery, defaults)

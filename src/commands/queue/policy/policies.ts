@@ -9,6 +9,7 @@ import { SECTION } from '../../../types/queue/packed/section.js'
 import { createGroupPolicy, openPolicies } from '../../../types/queue/policy/creation.js'
 import type { PolicyRecord } from '../../../types/queue/policy/policy-record.js'
 import { dueMsOf, scheduleKey } from '../../../types/queue/policy/schedule.js'
+import { knownSlowestGroup } from '../../../types/queue/policy/slowest-group.js'
 import type { StreamPolicy } from '../../../types/queue/policy/stream-policy.js'
 import { enterAlone } from '../../../types/queue/prefix/counting.js'
 import { MEMBERSHIP } from '../../../types/queue/prefix/membership.js'
@@ -80,28 +81,12 @@ function ownPolicies(ctx: CommandContext, key: string, stream: PackedStream): Pa
   return policies
 }
 
-/** The group with the most unread and pending entries. @throws PageMiss */
-export function slowestGroup(stream: StreamValue): { name: string | undefined; backlog: number } {
-  let name: string | undefined
-  let backlog = 0
-  for (const group of stream.groups()) {
-    const own = group.lag() + group.pendingCount
-    if (own <= backlog) continue
-    name = group.name
-    backlog = own
-  }
-  return { name, backlog }
-}
-
 /** How many of `wanted` more entries MAXBACKLOG admits. @throws PageMiss */
 export function backlogRoom(stream: StreamValue, wanted: number): number {
   const policy = policyOf(stream)
   const limit = policy?.limits.maxbacklog
   if (policy === undefined || limit === undefined || stream.groupCount === 0) return wanted
-  // Only a stream in pages keeps it current.
-  const isKnown = stream.object !== undefined && policy.backlogHeadroom >= wanted
-  if (!isKnown) policy.backlogHeadroom = Math.max(limit - slowestGroup(stream).backlog, 0)
-  return Math.min(policy.backlogHeadroom, wanted)
+  return Math.min(Math.max(limit - knownSlowestGroup(stream, policy, limit - wanted).backlog, 0), wanted)
 }
 
 /** How many due scheduled entries wait for room under MAXBACKLOG. 0 on a full disk, where they may not be added. */
@@ -116,7 +101,7 @@ function dueCount({ nowMs, server }: CommandContext, stream: StreamValue): numbe
 export function backlogRefusal(ctx: CommandContext, stream: StreamValue): string | undefined {
   const due = dueCount(ctx, stream)
   if (backlogRoom(stream, due + 1) > due) return undefined
-  const { name = '', backlog } = slowestGroup(stream)
+  const { name = '', backlog } = knownSlowestGroup(stream, policyOf(stream)!)
   const limit = limitsOf(stream)?.maxbacklog
   const shown = name.slice(0, QUOTED_NAME_MAX)
   if (backlog < limit!) return `BACKLOG scheduled entries are due, and take the room that MAXBACKLOG ${limit} leaves`

@@ -1,10 +1,13 @@
 // Applies a stream's retention policy, for its timer or after an acknowledgement. Each step is journaled as XTRIM, XDEL
-// and XACK, so replay and replicas decide nothing.
+// and XACK, so replay and replicas decide nothing. A pass that needs more than one step is long work of the timer.
 
 import { assert } from '../../../base/assert.js'
 import { unlessCorrupt } from '../../../base/errors.js'
+import { step } from '../../../base/steps.js'
+import type { Steps } from '../../../base/steps.js'
 import { formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { runToEnd } from '../../../storage/cache/step-run.js'
 import { deliveryOf } from '../../../types/queue/accessors.js'
 import {
   exceedsLimitsAtMs,
@@ -15,13 +18,16 @@ import {
 import type { RetentionStep } from '../../../types/queue/policy/retention.js'
 import { RETENTION_DELAY_MS } from '../../../types/queue/policy/stream-policy.js'
 import type { StreamPolicy, StreamSettings } from '../../../types/queue/policy/stream-policy.js'
+import { ReferenceSearch } from '../../../types/stream/groups/reference-search.js'
 import { mayBeCold, preloadDeletion } from '../../../types/stream/preload.js'
+import { hasManyGroups, maybeSchedulingGroups } from '../../../types/stream/stream-api.js'
 import type { Stream, StreamGroup, StreamValue, Trim } from '../../../types/stream/stream-api.js'
 import { noteRemoval } from '../../stream/forms.js'
 import type { CommandContext } from '../../table/context.js'
 import { advanceAging } from '../clock/stream-aging.js'
 import { HeldEntries } from '../delivery/deleted-entries.js'
 import { awaitsCheck, CHECK_POLL_MS } from '../prefix/unchecked.js'
+import { Dropping } from './dropping.js'
 import { addToCounter, EFFECT_FRAMING_BYTES, ID_ARGUMENT_BYTES } from './policies.js'
 
 /** A pass is followed by a pause in proportion to the work that the next one repeats. */
@@ -32,32 +38,101 @@ const UNREAD_MIN = 4096
 const STILL_MS = 500
 const DELAY_MS_MAX = 60_000
 
-/** Runs one step. Returns when to run again, in Unix ms. */
-export function runRetention(ctx: CommandContext, key: string, stream: StreamValue, policy: StreamPolicy): number {
-  const trimMs = hasRetention(policy.limits) && stream.length > 0 ? trimSome(ctx, key, stream, policy) : Infinity
-  return Math.min(trimMs, advanceAging(ctx, key, stream))
+/** The driver ends a pass when its stream has another key or other limits. */
+interface Pass {
+  readonly ctx: CommandContext
+  readonly key: string
+  readonly stream: StreamValue
+  readonly policy: StreamPolicy
 }
 
-function trimSome(ctx: CommandContext, key: string, stream: StreamValue, policy: StreamPolicy): number {
+interface Planned extends RetentionStep {
+  /** See delaysSweep(). */
+  readonly isDelayed: boolean
+}
+
+/** Runs one step. Returns when to run again, in Unix ms. */
+export function runRetention(ctx: CommandContext, key: string, stream: StreamValue, policy: StreamPolicy): number {
+  return Math.min(advancePass({ ctx, key, stream, policy }), advanceAging(ctx, key, stream))
+}
+
+function advancePass(pass: Pass): number {
+  const { ctx, key, stream, policy } = pass
   const { nowMs } = ctx
-  if (nowMs < policy.retentionPausedUntilMs) return policy.retentionPausedUntilMs
-  const dueMs = policy.retentionPass === undefined ? exceedsLimitsAtMs(stream, policy.limits) : 0
-  if (dueMs > nowMs) return Math.max(dueMs, nowMs + RETENTION_DELAY_MS)
+  const { longWork } = ctx.server.timers!
+  const { limits } = policy
+  const dueMs = hasRetention(limits) && stream.length > 0 ? dueMsOf(pass) : Infinity
+  if (dueMs > nowMs) {
+    longWork.end(policy)
+    return dueMs
+  }
   if (awaitsCheck(ctx, key)) return nowMs + CHECK_POLL_MS
-  const pass = (policy.retentionPass ??= { cursor: undefined, spared: 0, writes: policy.writes })
-  const isDelayed = delaysSweep(stream, policy, nowMs)
-  const step = planRetention(stream, policy.limits, { nowMs, steps: ctx.server.timers!.steps }, pass.cursor, isDelayed)
-  if (step.prefix + step.holes.length > 0) apply(ctx, key, stream, step)
-  pass.cursor = step.cursor
-  pass.spared += step.spared
-  if (step.more) return nowMs
-  if (isDelayed) return (policy.retentionPausedUntilMs = nowMs + RETENTION_DELAY_MS)
-  policy.retentionPass = policy.sweepDelay = undefined
-  const pauseMs = Math.floor(pass.spared / SPARED_PER_PAUSE_MS + stream.groupCount / GROUPS_PER_PAUSE_MS)
-  policy.retentionPausedUntilMs = pauseMs > 0 ? nowMs + pauseMs : 0
+  if (longWork.has(policy, [key, limits])) return longWork.advance(policy) ?? nowMs
+  const first = trimSome(pass, undefined, undefined)
+  if (!first.more && first.dropped.length === 0) return endPass(pass, first, first.spared, false)
+  const rest = finishPass(pass, first)
+  if (stream.object === undefined) return runToEnd(rest, stream.rows.attempt)
+  longWork.begin(policy, [key, limits], stream.object, rest)
+  return nowMs
+}
+
+function dueMsOf({ ctx: { nowMs }, stream, policy }: Pass): number {
+  if (nowMs < policy.retentionPausedUntilMs) return policy.retentionPausedUntilMs
+  const dueMs = exceedsLimitsAtMs(stream, policy.limits)
+  if (dueMs <= nowMs) return dueMs
+  policy.sweepDelay = undefined
+  return Math.max(dueMs, nowMs + RETENTION_DELAY_MS)
+}
+
+/** The steps after the first. Returns when to begin the next pass. */
+function* finishPass(pass: Pass, first: Planned): Steps<number> {
+  const { writes } = pass.policy
+  using search = new ReferenceSearch()
+  let [last, spared] = [first, first.spared]
+  while (last.more || last.dropped.length > 0) {
+    const { cursor, dropped } = last
+    if (dropped.length > 0) yield* dropAmongMany(pass, dropped)
+    if (!last.more) break
+    last = yield* step(() => (search.advance(pass.stream) ? trimSome(pass, cursor, search) : searching(last)))
+    spared += last.spared
+  }
   // An entry behind the cursor may have been acknowledged during the pass.
-  const isStale = pass.cursor !== undefined && pass.writes !== policy.writes
-  return Math.max(isStale ? 0 : step.nextExpiryMs, nowMs + RETENTION_DELAY_MS)
+  return endPass(pass, last, spared, last.cursor !== undefined && writes !== pass.policy.writes)
+}
+
+function searching(last: Planned): Planned {
+  return { ...last, spared: 0 }
+}
+
+function* dropAmongMany({ ctx, key, stream }: Pass, ids: readonly StreamId[]): Steps {
+  using dropping = new Dropping(ctx, key, stream, ids)
+  const dropSome = (): boolean => {
+    if (!dropping.acknowledgeSome()) return false
+    drop(ctx, key, stream, dropping)
+    return true
+  }
+  while (!(yield* step(dropSome)));
+}
+
+/** The result has `dropped` only if these entries are left to dropAmongMany(). @throws PageMiss */
+function trimSome(pass: Pass, cursor: StreamId | undefined, search: ReferenceSearch | undefined): Planned {
+  const { ctx, key, stream, policy } = pass
+  const { nowMs } = ctx
+  const isDelayed = delaysSweep(stream, policy, nowMs)
+  const query = { nowMs, steps: ctx.server.timers!.steps, cursor, isFrontOnly: isDelayed, search }
+  const plan = planRetention(stream, policy.limits, query)
+  if (plan.prefix + plan.holes.length > 0) removeFinished(ctx, key, stream, plan)
+  if (plan.dropped.length === 0 || hasManyGroups(stream)) return { ...plan, isDelayed }
+  drop(ctx, key, stream, new Dropping(ctx, key, stream, plan.dropped))
+  return { ...plan, dropped: [], isDelayed }
+}
+
+function endPass({ ctx: { nowMs }, stream, policy }: Pass, last: Planned, spared: number, isStale: boolean): number {
+  if (last.isDelayed) return (policy.retentionPausedUntilMs = nowMs + RETENTION_DELAY_MS)
+  policy.sweepDelay = undefined
+  const pauseMs = Math.floor(spared / SPARED_PER_PAUSE_MS + stream.groupCount / GROUPS_PER_PAUSE_MS)
+  policy.retentionPausedUntilMs = pauseMs > 0 ? nowMs + pauseMs : 0
+  return Math.max(isStale ? 0 : last.nextExpiryMs, nowMs + RETENTION_DELAY_MS)
 }
 
 /**
@@ -69,7 +144,7 @@ function delaysSweep(stream: StreamValue, policy: StreamPolicy, nowMs: number): 
   if (policy.limits.drop === 'any') return false
   const isDiskShort = stream.rows.takesDeltas !== true
   if (isDiskShort || stream.length < UNREAD_MIN) return false
-  const unread = stream.groups().reduce((max, group) => Math.max(max, scatteredBacklog(group)), 0)
+  const unread = maybeSchedulingGroups(stream).reduce((max, group) => Math.max(max, scatteredBacklog(group)), 0)
   if (unread < UNREAD_MIN) return false
   const delay = (policy.sweepDelay ??= { sinceMs: nowMs, unread, changedMs: -Infinity })
   if (unread !== delay.unread) [delay.unread, delay.changedMs] = [unread, nowMs]
@@ -120,39 +195,34 @@ function trimFront(ctx: CommandContext, key: string, stream: StreamValue, count:
   ctx.effect('XTRIM', key, 'MAXLEN', '=', stream.length)
 }
 
-/** A redriven entry has its own copy, and one in flight holds its ORDERBY value until its delivery ends. */
-function staysPending(group: StreamGroup, id: StreamId): boolean {
-  const delivery = deliveryOf(group)
-  if (delivery === undefined) return false
-  const { scheduler } = delivery
-  return scheduler.payloadOf(id) !== undefined || (scheduler.isOrdered(id) && scheduler.holdOf(id) === undefined)
-}
-
-function apply(ctx: CommandContext, key: string, stream: StreamValue, step: RetentionStep): void {
-  const { prefix, holes, unfinished } = step
-  const pending = step.pending
-    .map(({ group, ids }) => ({ group, ids: ids.filter(id => !staysPending(group, id)) }))
-    .filter(({ ids }) => ids.length > 0)
-  const effectBytes = (ids: number): number => EFFECT_FRAMING_BYTES + key.length + ids * ID_ARGUMENT_BYTES
-  const ackBytes = pending.reduce((bytes, { group, ids }) => bytes + group.name.length + effectBytes(ids.length), 0)
-  ctx.reserveEffects(3 * effectBytes(0) + effectBytes(holes.length) + ackBytes)
-  const held = unfinished > 0 ? HeldEntries.of(ctx, key, stream) : undefined
+function removeFinished(ctx: CommandContext, key: string, stream: StreamValue, { prefix, holes }: RetentionStep): void {
+  ctx.reserveEffects(4 * (EFFECT_FRAMING_BYTES + key.length) + holes.length * ID_ARGUMENT_BYTES)
   if (holes.length > 0) preloadDeletion(stream, holes, 'keep')
-  if (prefix > 0) {
-    // Reads the page that the trim cuts.
-    if (prefix < stream.length) stream.idAtRank(prefix)
-    trimFront(ctx, key, stream, prefix)
-  }
+  if (prefix > 0) cutFront(ctx, key, stream, prefix)
   if (holes.length > 0) {
     stream.deleteAll(holes)
     ctx.effect('XDEL', key, holes.map(formatId))
   }
-  for (const { group, ids } of pending) {
-    group.ackAll(group.pendingAmong(ids))
-    ctx.effect('XACK', key, group.name, ids.map(formatId))
-  }
-  noteTrimmed(ctx, key, stream, prefix + holes.length, unfinished)
+  noteTrimmed(ctx, key, stream, prefix + holes.length, 0)
+}
+
+/** The last step of DROP ANY for some entries. */
+function drop(ctx: CommandContext, key: string, stream: StreamValue, dropping: Dropping): void {
+  const { count, unfinished, acknowledgements } = dropping.planLastStep()
+  if (count === 0) return
+  const ackBytes = acknowledgements.reduce((bytes, one) => bytes + dropping.bytesOf(one), 0)
+  ctx.reserveEffects(4 * (EFFECT_FRAMING_BYTES + key.length) + ackBytes)
+  const held = unfinished > 0 ? HeldEntries.of(ctx, key, stream) : undefined
+  cutFront(ctx, key, stream, count)
+  for (const acknowledgement of acknowledgements) dropping.acknowledge(acknowledgement)
+  noteTrimmed(ctx, key, stream, count, unfinished)
   held?.releaseSkipped()
+}
+
+/** As trimFront(), which reads the page that it cuts first. */
+function cutFront(ctx: CommandContext, key: string, stream: StreamValue, count: number): void {
+  if (count < stream.length) stream.idAtRank(count)
+  trimFront(ctx, key, stream, count)
 }
 
 function noteTrimmed(ctx: CommandContext, key: string, stream: StreamValue, count: number, unfinished: number): void {

@@ -26,6 +26,7 @@ import { membershipBytes, NO_PROFILE, uncounted } from '../../../types/queue/pre
 import type { Profile } from '../../../types/queue/prefix/membership.js'
 import type { CountedProfile } from '../../../types/queue/prefix/profiles.js'
 import { inherit, INHERITED, ownSettings } from '../../../types/queue/prefix/resolve.js'
+import { eachExtendedGroup } from '../../../types/stream/stream-api.js'
 import { PackedStream } from '../../../types/stream/stream-api.js'
 import type { Stream, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
@@ -117,7 +118,7 @@ export function carryOut(ctx: CommandContext, db: Database, { entry, missing, or
   const originsBytes = origins === undefined ? 0 : ORIGINS_EFFECT_BYTES + key.length
   if (!db.mayChange(key) || !ctx.reserveSideEffect(bytes + originsBytes)) return false
   // Corruption shows here, before the first change.
-  if (!entry.isPacked) (entry.value as StreamValue).groups()
+  if (!entry.isPacked) (entry.value as Stream).groupTable.open()
   ctx.keyspace.rows.misses.disarm()
   db.fenced(key, () => {
     if (origins !== undefined) storeOrigins(ctx, db, entry, origins)
@@ -178,14 +179,15 @@ function bindPaged(db: Database, key: string, stream: Stream, profile: Profile |
   const settings = inherit(ownSettings(policy.settings), profile?.settings)
   if (differ(settings, policy.settings)) policy.configure(settings)
   policy.share(profile)
-  for (const group of stream.groups()) {
-    const defaults = profile?.groups.get(group.name)
-    if (defaults === undefined && policyRecordOf(group) === undefined) continue
-    if (policyRecordOf(group) === undefined) createGroupPolicy(group)
-    const delivery = deliveryOf(group)!
-    delivery.bind(inherit(ownSettings(delivery.policy), defaults), policy, nowMs)
-    delivery.record.share(defaults && profile)
+  for (const name of profile?.groups.keys() ?? []) {
+    const group = stream.group(name)
+    if (group !== undefined && policyRecordOf(group) === undefined) createGroupPolicy(group)
   }
+  eachExtendedGroup(stream, group => {
+    const [delivery, defaults] = [deliveryOf(group), profile?.groups.get(group.name)]
+    delivery?.bind(inherit(ownSettings(delivery.policy), defaults), policy, nowMs)
+    delivery?.record.share(defaults && profile)
+  })
   policy.setMembership(undefined)
   policy.noteWrite()
 }

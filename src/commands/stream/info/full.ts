@@ -8,14 +8,16 @@ import { assert } from '../../../base/assert.js'
 import { ID_MAX, ID_MIN } from '../../../base/stream-id.js'
 import type { Reply } from '../../../resp/reply.js'
 import { ConsumerGroup } from '../../../types/stream/stream-api.js'
-import type { Consumer, GroupConsumer, StreamGroup, Pending, StreamValue } from '../../../types/stream/stream-api.js'
+import type { Consumer, GroupConsumer, Pending, Stream } from '../../../types/stream/stream-api.js'
+import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import { writeField, writeMap } from '../../shared/reply-fields.js'
 import type { CommandContext } from '../../table/context.js'
 import { JoinedReply, ReadReply, ShortReply, SteppedReply } from '../../shared/long-reply.js'
 import type { LongReply, WritePart } from '../../shared/long-reply.js'
 import { entriesReply, writeEntries } from '../read/replies.js'
-import { factsOf, NEVER, writeProgress } from './progress.js'
-import type { InfoFacts } from './progress.js'
+import type { ConsumerRow, ListedGroup } from './listing.js'
+import { factsOf, groupRowOf, NEVER } from './progress.js'
+import type { GroupRow, InfoFacts } from './progress.js'
 import { isLong } from '../read/read.js'
 import { requireRangeFits } from '../read/reply-size.js'
 
@@ -25,10 +27,22 @@ export const LISTED_AT_ONCE = 1000
 /** What a pending entry takes in a reply that is built at once, with its objects. */
 export const LISTED_ROW_BYTES = 256
 
-/** `reply` holds groups or consumers of `stream`, which therefore stays loaded until the reply is closed. */
-export function pinning({ object }: StreamValue, reply: LongReply): LongReply {
+/** Among very many groups, one with so few rows is written in one piece, and unloaded again. */
+const SMALL_GROUP_ROWS = 64
+
+/** What was listed in steps, because it is too much to load: the groups, and the consumers of some by their number. */
+export interface Crowd {
+  readonly groups: readonly ListedGroup[]
+  readonly consumers: ReadonlyMap<number, readonly ConsumerRow[]>
+}
+
+/**
+ * `reply` refers to a stream or a group, which therefore stays loaded until the reply is closed.
+ * @param parts so do its groups or consumers
+ */
+export function pinning({ object }: Pick<StreamValue, 'object'>, reply: LongReply, parts = true): LongReply {
   assert(object !== undefined, 'nothing of a packed stream is long')
-  object.pin()
+  object.pin(parts)
   return {
     fetch: () => reply.fetch(),
     write: out => reply.write(out),
@@ -38,7 +52,7 @@ export function pinning({ object }: StreamValue, reply: LongReply): LongReply {
     renew: () => reply.renew?.(),
     close() {
       reply.close()
-      object.unpin()
+      object.unpin(parts)
     },
   }
 }
@@ -51,10 +65,11 @@ export function writeInFull(
   ctx: CommandContext,
   stream: StreamValue,
   count: number,
+  crowd: Crowd | undefined,
   between: (reply: Reply) => void,
 ): void {
   const { reply } = ctx
-  const groups = stream.groups()
+  const groups = crowd === undefined ? stream.groups() : []
   const rest: LongReply[] = []
   // Very many consumers are read before the reply begins, for which the command comes back.
   for (const group of groups) if (group.consumerCount > LISTED_AT_ONCE) group.consumers()
@@ -70,25 +85,27 @@ export function writeInFull(
   const writeHead = (out: Reply): void => {
     between(out)
     out.latin1('groups')
-    out.array(groups.length)
+    out.array((crowd?.groups ?? groups).length)
   }
-  const inChunks = rest.length > 0 || (ctx.mayStream && stream.record === undefined && isMany(groups, count))
-  if (!inChunks)
-    new WorkingMemory().charge(
-      LISTED_ROW_BYTES,
-      groups.reduce((rows, group) => rows + listedRows(group, count), 0),
-    )
-  const parts = partsOf(groups, factsOf(ctx), count, inChunks)
+  const isMuch = crowd !== undefined || (stream.record === undefined && isMany(groups, count))
+  const inChunks = rest.length > 0 || (ctx.mayStream && isMuch)
+  if (!inChunks) {
+    let rows = 0
+    for (const group of crowd?.groups ?? groups) rows += listedRows(group, count)
+    new WorkingMemory().charge(LISTED_ROW_BYTES, rows)
+  }
+  const layout: Layout = { facts: factsOf(ctx), count, many: inChunks ? LISTED_AT_ONCE : Infinity }
+  const parts = crowd === undefined ? partsOf(groups, layout) : partsOfCrowd(stream as Stream, crowd, layout)
   if (inChunks) {
     rest.push(new ShortReply(writeHead), new SteppedReply(parts))
-    return ctx.stream(pinning(stream, new JoinedReply(rest)))
+    return ctx.stream(pinning(stream, new JoinedReply(rest), crowd === undefined))
   }
   writeHead(reply)
   for (const part of parts) part(reply)
 }
 
 /** An upper bound. A pending entry is listed twice: with its group and with its owner. */
-function listedRows({ pendingCount, consumerCount }: StreamGroup, count: number): number {
+function listedRows({ pendingCount, consumerCount }: StreamGroup | GroupRow, count: number): number {
   return Math.min(pendingCount, count) + Math.min(pendingCount, count * consumerCount)
 }
 
@@ -101,41 +118,97 @@ function isMany(groups: readonly StreamGroup[], count: number): boolean {
   return false
 }
 
-function* partsOf(
-  groups: readonly StreamGroup[],
-  facts: InfoFacts,
-  count: number,
-  inChunks: boolean,
-): Generator<WritePart> {
-  const many = inChunks ? LISTED_AT_ONCE : Infinity
+interface Layout {
+  readonly facts: InfoFacts
+  readonly count: number
+  /** More pending entries than this are left to be written a page at a time. */
+  readonly many: number
+}
+
+function* partsOf(groups: readonly StreamGroup[], layout: Layout): Generator<WritePart> {
   for (const group of groups) {
     const consumers = group.dropped ? [] : group.consumers()
+    yield* headOf(group, consumers.length, layout)
+    for (const consumer of consumers) yield reply => writeConsumer(reply, group, consumer, layout)
+  }
+}
+
+function* headOf(group: StreamGroup, consumers: number, { facts, count, many }: Layout): Generator<WritePart> {
+  yield reply => {
+    writeGroup(reply, groupRowOf(group, facts, false), group.releasedCount)
+    return writePending(reply, group, undefined, count, many)
+  }
+  yield reply => {
+    reply.latin1('consumers')
+    return void reply.array(consumers)
+  }
+}
+
+function* partsOfCrowd(stream: Stream, { groups, consumers }: Crowd, layout: Layout): Generator<WritePart> {
+  for (const row of groups) {
     yield reply => {
-      writeGroup(reply, group, facts)
-      return writePending(reply, group, undefined, count, many)
-    }
-    yield reply => {
-      reply.latin1('consumers')
-      return void reply.array(consumers.length)
-    }
-    for (const consumer of consumers) {
-      yield reply => {
-        group.catchUp()
-        const { name, seenMs, activeMs = NEVER, pendingCount } = consumer
-        writeMap(reply, { name, 'seen-time': seenMs, 'active-time': activeMs, 'pel-count': pendingCount }, 1)
-        return writePending(reply, group, consumer, count, many)
+      let rest: LongReply | undefined
+      const write = (group: ConsumerGroup): void => {
+        const listed = consumers.get(row.number)
+        const parts = listed === undefined ? partsOf([group], layout) : partsOfListed(group, listed, layout)
+        const isSmall = group.consumerCount + listedRows(group, layout.count) <= SMALL_GROUP_ROWS
+        if (layout.many === Infinity || (isSmall && listed === undefined)) for (const part of parts) part(reply)
+        else rest = pinning(group, new SteppedReply(parts), listed === undefined)
       }
+      if (stream.object.droppedEpoch === 0 && stream.groupTable.visit(row.number, write)) return rest
+      writeGroup(reply, { ...row, lag: undefined }, 0)
+      for (const name of ['pending', 'consumers']) writeEmpty(reply, name)
+      return undefined
     }
   }
 }
 
-function writeGroup(reply: Reply, group: StreamGroup, facts: InfoFacts): void {
+function* partsOfListed(group: ConsumerGroup, rows: readonly ConsumerRow[], layout: Layout): Generator<WritePart> {
+  yield* headOf(group, rows.length, layout)
+  for (const row of rows) {
+    yield reply => {
+      let isLengthy = false
+      const writeIfShort = (consumer: Consumer): void => {
+        isLengthy = Math.min(consumer.pendingCount, layout.count) > layout.many
+        if (!isLengthy) writeConsumer(reply, group, consumer, layout)
+      }
+      if (!group.dropped && group.visitConsumer(row.number, writeIfShort))
+        return isLengthy ? pinning(group, writeConsumer(reply, group, group.consumer(row.name)!, layout)!) : undefined
+      writeConsumerFields(reply, row)
+      writeEmpty(reply, 'pending')
+      return undefined
+    }
+  }
+}
+
+function writeEmpty(reply: Reply, name: string): void {
+  reply.latin1(name)
+  reply.array(0)
+}
+
+function writeGroup(reply: Reply, row: GroupRow, releasedCount: number): void {
   reply.map(8)
-  writeField(reply, 'name', group.name)
-  writeField(reply, 'last-delivered-id', group.lastDeliveredId)
-  writeProgress(reply, group, facts)
-  writeField(reply, 'pel-count', group.pendingCount)
-  writeField(reply, 'nacked-count', group.releasedCount)
+  writeField(reply, 'name', row.name)
+  writeField(reply, 'last-delivered-id', row.lastDeliveredId)
+  writeField(reply, 'entries-read', row.entriesRead)
+  writeField(reply, 'lag', row.lag)
+  writeField(reply, 'pel-count', row.pendingCount)
+  writeField(reply, 'nacked-count', releasedCount)
+}
+
+function writeConsumer(
+  reply: Reply,
+  group: StreamGroup,
+  consumer: GroupConsumer,
+  layout: Layout,
+): LongReply | undefined {
+  group.catchUp()
+  writeConsumerFields(reply, consumer)
+  return writePending(reply, group, consumer, layout.count, layout.many)
+}
+
+function writeConsumerFields(reply: Reply, { name, seenMs, activeMs = NEVER, pendingCount }: ConsumerRow): void {
+  writeMap(reply, { name, 'seen-time': seenMs, 'active-time': activeMs, 'pel-count': pendingCount }, 1)
 }
 
 /** Those of `owner`, or of all. @param many more rows than so many are left to be written a page at a time */

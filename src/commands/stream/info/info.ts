@@ -2,10 +2,12 @@
 // Field names and their order are Redis' own; consumers have the times of Redis 7.2.
 
 import { ReplyError, replyErrors } from '../../../base/errors.js'
+import { step } from '../../../base/steps.js'
+import type { Steps } from '../../../base/steps.js'
 import { streamErrors } from '../../../base/stream-errors.js'
 import { versionNumber } from '../../../base/version.js'
 import type { Reply } from '../../../resp/reply.js'
-import type { GroupConsumer, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
+import type { ConsumerGroup, Stream, StreamValue } from '../../../types/stream/stream-api.js'
 import { writeField, writeFields, writeMap } from '../../shared/reply-fields.js'
 import type { ReplyFields } from '../../shared/reply-fields.js'
 import type { Args } from '../../table/args.js'
@@ -19,8 +21,11 @@ import { streamAt } from '../lookup.js'
 import { writeEntry } from '../read/replies.js'
 import { idempotenceDefaults } from '../write/idempotence.js'
 import { LISTED_AT_ONCE, pinning, writeInFull } from './full.js'
-import { factsOf, NEVER, writeAges, writeProgress } from './progress.js'
-import type { InfoFacts } from './progress.js'
+import type { Crowd } from './full.js'
+import { Listing, LOADED_AT_ONCE } from './listing.js'
+import type { ConsumerRow } from './listing.js'
+import { factsOf, groupRowOf, NEVER } from './progress.js'
+import type { GroupRow } from './progress.js'
 
 const FULL_COUNT_DEFAULT = 10
 const IDEMPOTENCE_SINCE = versionNumber('8.6.0')
@@ -81,10 +86,10 @@ function writeShort(ctx: CommandContext, stream: StreamValue): void {
   writeEntry(reply, stream.last())
 }
 
-function writeFull(ctx: CommandContext, stream: StreamValue, count: number): void {
+function writeFull(ctx: CommandContext, stream: StreamValue, count: number, crowd?: Crowd): void {
   const { streamCapacity } = ctx.server.config.values
   writeMap(ctx.reply, streamFields(ctx, stream), streamCapacity ? 3 : 2)
-  writeInFull(ctx, stream, count, out => {
+  writeInFull(ctx, stream, count, crowd, out => {
     if (streamCapacity) writeCapacity(out, stream)
   })
 }
@@ -114,6 +119,50 @@ function writeListed<T>(
   for (const item of items) write(ctx.reply, item)
 }
 
+/** As writeListed(), for rows that refer to nothing. */
+function writeRows<T>(ctx: CommandContext, rows: readonly T[], write: (reply: Reply, row: T) => void): void {
+  ctx.reply.array(rows.length)
+  if (ctx.mayStream) ctx.stream(new ListedReply(rows, write))
+  else for (const row of rows) write(ctx.reply, row)
+}
+
+/** The numbers of the groups that have too many consumers to load them at once. */
+function crowdedGroups(stream: StreamValue): number[] {
+  if (stream.object === undefined) return []
+  return (stream as Stream).groupTable.numbersWhere(figures => figures.consumerCount > LOADED_AT_ONCE)
+}
+
+/**
+ * The last step of a listing: `write`, unless the key has got another stream. The command then starts over, with
+ * `again`.
+ */
+function* finish(listing: Listing, write: (stream: Stream) => boolean | void, again: () => Steps | void): Steps {
+  const rest = yield* step(() => {
+    const { stream } = listing
+    return stream === undefined || write(stream) === false ? again() : undefined
+  })
+  if (rest) yield* rest
+}
+
+function tellInFull(ctx: CommandContext, key: string, count: number): Steps | void {
+  const found = streamNeeded(ctx, key)
+  const crowded = crowdedGroups(found)
+  if (found.groupCount <= LOADED_AT_ONCE && crowded.length === 0) return writeFull(ctx, found, count)
+  return listInFull(ctx, new Listing(ctx, key, found as Stream), crowded, count, () => tellInFull(ctx, key, count))
+}
+
+function* listInFull(
+  ctx: CommandContext,
+  listing: Listing,
+  crowded: readonly number[],
+  count: number,
+  again: () => Steps | void,
+): Steps {
+  const crowd = { groups: yield* listing.groups(false), consumers: new Map<number, ConsumerRow[]>() }
+  for (const number of crowded) crowd.consumers.set(number, yield* listing.consumers(number))
+  yield* finish(listing, found => writeFull(ctx, found, count, crowd), again)
+}
+
 const stream = defineStreamCommand({
   name: 'xinfo|stream',
   arity: -3,
@@ -123,10 +172,10 @@ const stream = defineStreamCommand({
   complexity: 'O(1); O(N) in what the full form lists',
   parse: a => ({ key: a.key(), fullCount: tryParse(a, parseFullCount) }),
   run(ctx, options) {
+    if (typeof options.fullCount === 'number') return tellInFull(ctx, options.key, options.fullCount)
     const found = streamNeeded(ctx, options.key)
-    const fullCount = unwrap(options.fullCount)
-    if (fullCount === undefined) writeShort(ctx, found)
-    else writeFull(ctx, found, fullCount)
+    unwrap(options.fullCount)
+    writeShort(ctx, found)
   },
 })
 
@@ -138,24 +187,35 @@ const groups = defineStreamCommand<string>({
   summary: 'The consumer groups of a stream: progress, lag and how much is pending.',
   complexity: 'O(G) in the groups',
   parse: a => a.key(),
-  run(ctx, key) {
-    const stream = streamNeeded(ctx, key)
-    const facts = factsOf(ctx)
-    const ages = ctx.server.config.values.streamGroupAges
-    const found = stream.groups()
-    ctx.reply.array(found.length)
-    writeListed(ctx, stream, found, (reply, group) => writeGroup(reply, group, facts, ages))
-  },
+  run: tellGroups,
 })
 
-function writeGroup(reply: Reply, group: StreamGroup, facts: InfoFacts, ages: boolean): void {
+function tellGroups(ctx: CommandContext, key: string): Steps | void {
+  const found = streamNeeded(ctx, key)
+  const ages = ctx.server.config.values.streamGroupAges
+  if (found.groupCount > LOADED_AT_ONCE) return listGroups(ctx, key, new Listing(ctx, key, found as Stream), ages)
+  const [facts, all] = [factsOf(ctx), found.groups()]
+  ctx.reply.array(all.length)
+  writeListed(ctx, found, all, (reply, group) => writeGroup(reply, groupRowOf(group, facts, ages), ages))
+}
+
+function* listGroups(ctx: CommandContext, key: string, listing: Listing, ages: boolean): Steps {
+  const rows = yield* listing.groups(ages)
+  const write = (): void => writeRows(ctx, rows, (reply, row) => writeGroup(reply, row, ages))
+  yield* finish(listing, write, () => tellGroups(ctx, key))
+}
+
+function writeGroup(reply: Reply, row: GroupRow, ages: boolean): void {
   reply.map(ages ? 8 : 6)
-  writeField(reply, 'name', group.name)
-  writeField(reply, 'consumers', group.consumerCount)
-  writeField(reply, 'pending', group.pendingCount)
-  writeField(reply, 'last-delivered-id', group.lastDeliveredId)
-  writeProgress(reply, group, facts)
-  if (ages) writeAges(reply, group, facts)
+  writeField(reply, 'name', row.name)
+  writeField(reply, 'consumers', row.consumerCount)
+  writeField(reply, 'pending', row.pendingCount)
+  writeField(reply, 'last-delivered-id', row.lastDeliveredId)
+  writeField(reply, 'entries-read', row.entriesRead)
+  writeField(reply, 'lag', row.lag)
+  if (!ages) return
+  writeField(reply, 'oldest-pending-age', row.pendingAge)
+  writeField(reply, 'oldest-undelivered-age', row.undeliveredAge)
 }
 
 const consumers = defineStreamCommand({
@@ -167,21 +227,37 @@ const consumers = defineStreamCommand({
   complexity: 'O(C) in the consumers',
   tips: ['nondeterministic_output'],
   parse: a => ({ key: a.key(), group: a.text() }),
-  run(ctx, options) {
-    const stream = streamNeeded(ctx, options.key)
-    const group = stream.group(options.group)
-    if (group === undefined) throw new ReplyError(streamErrors.noGroup(options.key, options.group))
-    const found = group.consumers()
-    const { nowMs } = ctx
-    ctx.reply.array(found.length)
-    writeListed(ctx, stream, found, (reply, consumer) => {
-      group.catchUp()
-      writeConsumer(reply, consumer, nowMs)
-    })
-  },
+  run: (ctx, { key, group }) => tellConsumers(ctx, key, group),
 })
 
-function writeConsumer(reply: Reply, consumer: GroupConsumer, nowMs: number): void {
+function tellConsumers(ctx: CommandContext, key: string, name: string): Steps | void {
+  const found = streamNeeded(ctx, key)
+  const group = found.group(name)
+  if (group === undefined) throw new ReplyError(streamErrors.noGroup(key, name))
+  if (group.consumerCount > LOADED_AT_ONCE) {
+    const listing = new Listing(ctx, key, found as Stream)
+    return listConsumers(ctx, listing, (group as ConsumerGroup).number, () => tellConsumers(ctx, key, name))
+  }
+  const [{ nowMs }, all] = [ctx, group.consumers()]
+  ctx.reply.array(all.length)
+  writeListed(ctx, found, all, (reply, consumer) => {
+    group.catchUp()
+    writeConsumer(reply, consumer, nowMs)
+  })
+}
+
+function* listConsumers(ctx: CommandContext, listing: Listing, number: number, again: () => Steps | void): Steps {
+  const rows = yield* listing.consumers(number)
+  const write = ({ groupTable }: Stream): boolean => {
+    const { nowMs } = ctx
+    if (groupTable.withId(number) === undefined) return false
+    writeRows(ctx, rows, (reply, row) => writeConsumer(reply, row, nowMs))
+    return true
+  }
+  yield* finish(listing, write, again)
+}
+
+function writeConsumer(reply: Reply, consumer: ConsumerRow, nowMs: number): void {
   const { activeMs } = consumer
   reply.map(4)
   writeField(reply, 'name', consumer.name)

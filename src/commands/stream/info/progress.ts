@@ -1,10 +1,9 @@
 // How far a group has read, as XINFO GROUPS and XINFO STREAM FULL tell it.
 
 import { ageOfId } from '../../../base/stream-id.js'
-import type { Reply } from '../../../resp/reply.js'
+import type { StreamId } from '../../../base/stream-id.js'
 import { subtractCounts } from '../../../types/stream/count.js'
-import type { StreamGroup } from '../../../types/stream/stream-api.js'
-import { writeField } from '../../shared/reply-fields.js'
+import type { Count, StreamGroup } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 
 /** Of a consumer that was never active. */
@@ -20,21 +19,39 @@ export function factsOf({ nowMs, server }: CommandContext): InfoFacts {
   return { nowMs, exactLag: server.config.values.streamExactLag }
 }
 
-/** The lag of a group that was dropped in the middle of a long reply is null. */
-export function writeProgress(reply: Reply, group: StreamGroup, { exactLag }: InfoFacts): void {
-  const isIndexed = !group.dropped && group.isIndexed
-  if (isIndexed) writeField(reply, 'entries-read', subtractCounts(group.stream.entriesAdded, group.lag()))
-  else writeField(reply, 'entries-read', exactLag ? group.position : group.entriesRead)
-  writeField(reply, 'lag', group.dropped ? undefined : exactLag ? group.lag() : group.estimatedLag())
+export interface GroupRow {
+  readonly name: string
+  readonly consumerCount: number
+  readonly pendingCount: number
+  readonly lastDeliveredId: StreamId
+  readonly entriesRead: Count | undefined
+  /** Undefined also for a group that was dropped in the middle of a long reply. */
+  readonly lag: Count | undefined
+  /** In milliseconds, if there is such an entry: since a delivery the clock tells, since an addition the entry's ID. */
+  readonly pendingAge: number | undefined
+  readonly undeliveredAge: number | undefined
 }
 
-/** In milliseconds, null without such an entry: since a delivery the clock tells, since an addition the entry's ID. */
-export function writeAges(reply: Reply, group: StreamGroup, { nowMs }: InfoFacts): void {
-  const pendingSinceMs = group.dropped ? undefined : oldestDeliveryMs(group)
-  const undelivered = group.dropped ? undefined : group.firstUndeliveredId()
-  const pendingAge = pendingSinceMs === undefined ? undefined : Math.max(nowMs - pendingSinceMs, 0)
-  writeField(reply, 'oldest-pending-age', pendingAge)
-  writeField(reply, 'oldest-undelivered-age', undelivered && ageOfId(undelivered, nowMs))
+export function groupRowOf(
+  group: StreamGroup,
+  { exactLag, nowMs }: InfoFacts,
+  withAges: boolean,
+  pendingCount = group.pendingCount,
+): GroupRow {
+  const { name, consumerCount, lastDeliveredId, dropped } = group
+  const ownRead = exactLag ? group.position : group.entriesRead
+  const pendingSinceMs = withAges && !dropped ? oldestDeliveryMs(group) : undefined
+  const undelivered = withAges && !dropped ? group.firstUndeliveredId() : undefined
+  return {
+    name,
+    consumerCount,
+    pendingCount,
+    lastDeliveredId,
+    entriesRead: !dropped && group.isIndexed ? subtractCounts(group.stream.entriesAdded, group.lag()) : ownRead,
+    lag: dropped ? undefined : exactLag ? group.lag() : group.estimatedLag(),
+    pendingAge: pendingSinceMs === undefined ? undefined : Math.max(nowMs - pendingSinceMs, 0),
+    undeliveredAge: undelivered && ageOfId(undelivered, nowMs),
+  }
 }
 
 function oldestDeliveryMs(group: StreamGroup): number | undefined {

@@ -1,6 +1,5 @@
 // XADD. It never looks at an entry's fields: their bytes go from the request to the stream's last page.
 
-import { untilDone } from '../../../base/steps.js'
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
 import {
@@ -15,7 +14,8 @@ import {
 } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Request } from '../../../resp/request.js'
-import type { StreamValue } from '../../../types/stream/stream-api.js'
+import { untilSearched } from '../../../types/stream/stream-api.js'
+import type { ReferenceSearch, StreamValue } from '../../../types/stream/stream-api.js'
 import { windowRoom } from '../../../types/stream/packed/packed-idempotence.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
@@ -132,7 +132,7 @@ function roomFor({ starts, to, argc }: Request, { idIndex, idempotence }: AddOpt
  * Checks, appends, and then journals and notifies. Nothing is changed before the append, except by a trim's steps.
  * False after such a step.
  */
-function runAdd(ctx: CommandContext, options: AddOptions): boolean {
+function runAdd(ctx: CommandContext, options: AddOptions, search?: ReferenceSearch): boolean {
   const { key, idIndex, idempotence } = options
   const { request } = ctx
   if (idempotence !== undefined && options.id !== undefined && !ctx.replaying)
@@ -151,10 +151,10 @@ function runAdd(ctx: CommandContext, options: AddOptions): boolean {
     return true
   }
   const id = newId(options, stream, ctx.nowMs)
-  const trim = options.trim && new PlannedTrim(ctx, key, options.trim, stream, 1)
+  const trim = options.trim && new PlannedTrim(ctx, key, options.trim, stream, 1, search)
   const fields = request.encoded(idIndex + 1)
   if (fields.to - fields.from > FIELD_BYTES_MAX) throw new ReplyError(streamErrors.tooLarge)
-  if (addition !== undefined && options.trim?.searchFrom === undefined) addition.admit()
+  if (addition !== undefined && !options.trim?.removedEarlier) addition.admit()
   // The entry comes with the last step, so a command that is cut off has added nothing.
   if (trim?.isStep === true) {
     trim.takeStep(stream!)
@@ -219,5 +219,5 @@ export const xadd = defineStreamCommand<AddOptions>({
   complexity: 'O(1) to add; to trim, O(N) in the entries removed',
   tips: ['nondeterministic_output'],
   parse: parseAdd,
-  run: (ctx, options) => untilDone(runAdd, ctx, options),
+  run: (ctx, options) => untilSearched(runAdd, ctx, options),
 })

@@ -6,8 +6,9 @@ import { streamErrors } from '../../../base/stream-errors.js'
 import { StreamIdList } from '../../../base/stream-id-list.js'
 import { formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { dropReferences, eachAmong, eachOnce, referencedAmong } from '../../../types/stream/stream-api.js'
-import type { ReferencePolicy, StreamValue } from '../../../types/stream/stream-api.js'
+import { ascending, dropReferences, eachAmong, eachOnce } from '../../../types/stream/stream-api.js'
+import { findNeeded, textsOf, untilSearched } from '../../../types/stream/stream-api.js'
+import type { ReferencePolicy, ReferenceSearch, StreamValue } from '../../../types/stream/stream-api.js'
 import { hasChunks, preloadDeletion, preloadPending } from '../../../types/stream/preload.js'
 import { writeValue } from '../../shared/reply-fields.js'
 import type { Args } from '../../table/args.js'
@@ -56,17 +57,33 @@ function parseDeletion(a: Args): Deletion {
 }
 
 /**
- * Deletes `ids` as `policy` says, journals the request, and gives the answer for each ID.
- * @param referenced for ACKED, what referencedAmong() gave before the command's first change
+ * Those of `ids` that the policy spares, as text. An entry that is gone but pending somewhere is still referred to.
+ * Undefined if the search needs a further step, with the same IDs. @throws PageMiss
  */
-export function deleteEntries(
+function sparedAmong(
+  stream: StreamValue,
+  ids: readonly StreamId[],
+  policy: ReferencePolicy,
+  search: ReferenceSearch | undefined,
+  except?: string,
+): ReadonlySet<string> | undefined {
+  if (policy !== 'acked') return NONE
+  const sorted = search?.idsIn(stream) ?? ascending(ids)
+  const isNeeded = findNeeded(stream, sorted, search, except)
+  return isNeeded && textsOf(sorted, isNeeded)
+}
+
+/**
+ * Deletes `ids` as `policy` says, journals the request, and gives the answer for each ID.
+ * @param referenced what sparedAmong() gave before the command's first change
+ */
+function deleteEntries(
   ctx: CommandContext,
   key: string,
   stream: StreamValue,
   ids: readonly StreamId[],
   policy: ReferencePolicy,
-  // An entry that is gone but pending somewhere is still referred to, so this is asked first.
-  referenced = policy === 'acked' ? referencedAmong(stream, ids) : NONE,
+  referenced = NONE,
 ): number[] {
   const observer = extensionOf(stream)?.beforeRemoval(ctx, key, stream)
   const references = policy === 'drop' ? dropReferences(stream, ids) : 0
@@ -115,6 +132,27 @@ export const xdel = defineStreamCommand({
   },
 })
 
+interface DeleteOptions {
+  readonly key: string
+  readonly deletion: Deletion | ReplyError
+}
+
+/** False if the search needs a further step. All changes come with the last one. */
+function runDelete(ctx: CommandContext, { key, deletion }: DeleteOptions, search?: ReferenceSearch): boolean {
+  const stream = streamToWrite(ctx, key)
+  const { policy, count, ids } = unwrap(deletion)
+  if (stream === undefined) return replied(ctx, allAbsent(count))
+  const referenced = sparedAmong(stream, unwrap(ids), policy, search)
+  if (referenced === undefined) return false
+  preloadDeletion(stream, unwrap(ids), policy)
+  return replied(ctx, deleteEntries(ctx, key, stream, unwrap(ids), policy, referenced))
+}
+
+function replied(ctx: CommandContext, answers: number[]): true {
+  writeValue(ctx.reply, answers)
+  return true
+}
+
 export const xdelex = defineStreamCommand({
   name: 'xdelex',
   arity: -5,
@@ -124,18 +162,44 @@ export const xdelex = defineStreamCommand({
   summary: 'Deletes entries by ID with what refers to them, or only those that no group needs any more.',
   complexity: 'O(log N) per ID and group',
   parse: a => ({ key: a.key(), deletion: tryParse(a, parseDeletion) }),
-  run(ctx, { key, deletion }) {
-    const stream = streamToWrite(ctx, key)
-    const { policy, count, ids } = unwrap(deletion)
-    if (stream === undefined) return writeValue(ctx.reply, allAbsent(count))
-    preloadDeletion(stream, unwrap(ids), policy)
-    writeValue(ctx.reply, deleteEntries(ctx, key, stream, unwrap(ids), policy))
-  },
+  run: (ctx, options) => untilSearched(runDelete, ctx, options),
 })
 
 function preloadAckDelete({ stream, group }: FoundGroup, { ids, policy }: Deletion): void {
   preloadPending(group, unwrap(ids))
   preloadDeletion(stream, unwrap(ids), policy)
+}
+
+/** As runDelete(). */
+function runAckDelete(
+  ctx: CommandContext,
+  { key, group: name, deletion }: DeleteOptions & { readonly group: string },
+  search?: ReferenceSearch,
+): boolean {
+  const stream = streamToWrite(ctx, key)
+  const { policy, count, ids: given } = unwrap(deletion)
+  const group = stream?.group(name)
+  const answers = allAbsent(count)
+  if (stream === undefined || group === undefined) return replied(ctx, answers)
+  const ids = unwrap(given)
+  preloadAckDelete({ stream, group }, unwrap(deletion))
+  const isPending = eachOnce(ids, some => eachAmong(some, group.pendingAmong(some)))
+  const acked = [...ids.keys()].filter(i => isPending[i])
+  const ackedIds = acked.map(i => ids[i])
+  // Between two steps, more of the IDs may become pending.
+  const referenced = sparedAmong(stream, search === undefined ? ackedIds : ids, policy, search, name)
+  if (referenced === undefined) return false
+  if (hasChunks(stream)) {
+    const free = ackedIds.filter(id => !referenced.has(formatId(id)))
+    if (free.length < ids.length) preloadDeletion(stream, free, policy)
+  }
+  acknowledge(ctx, { key, stream, group }, StreamIdList.of(ackedIds), () => {
+    const deleted = deleteEntries(ctx, key, stream, ackedIds, policy, referenced)
+    // An acknowledged entry that was not there counts as deleted, because nothing of it is left.
+    for (const [k, i] of acked.entries()) answers[i] = deleted[k] === ANSWER.absent ? ANSWER.deleted : deleted[k]
+    return countDeleted(deleted)
+  })
+  return replied(ctx, answers)
 }
 
 export const xackdel = defineStreamCommand({
@@ -151,29 +215,5 @@ export const xackdel = defineStreamCommand({
     const found = openGroup(db, options.key, options.group)
     if (found !== undefined) preloadAckDelete(found, unwrap(options.deletion))
   },
-  run(ctx, { key, group: name, deletion }) {
-    const stream = streamToWrite(ctx, key)
-    const { policy, count, ids: given } = unwrap(deletion)
-    const group = stream?.group(name)
-    const answers = allAbsent(count)
-    if (stream === undefined || group === undefined) return writeValue(ctx.reply, answers)
-    const ids = unwrap(given)
-    preloadAckDelete({ stream, group }, unwrap(deletion))
-    // All reads come before the acknowledgement, because among very many groups the command yields and is retried.
-    const isPending = eachOnce(ids, some => eachAmong(some, group.pendingAmong(some)))
-    const acked = [...ids.keys()].filter(i => isPending[i])
-    const ackedIds = acked.map(i => ids[i])
-    const referenced = policy === 'acked' ? referencedAmong(stream, ackedIds, group) : NONE
-    if (hasChunks(stream)) {
-      const free = ackedIds.filter(id => !referenced.has(formatId(id)))
-      if (free.length < ids.length) preloadDeletion(stream, free, policy)
-    }
-    acknowledge(ctx, { key, stream, group }, StreamIdList.of(ackedIds), () => {
-      const deleted = deleteEntries(ctx, key, stream, ackedIds, policy, referenced)
-      // An acknowledged entry that was not there counts as deleted, because nothing of it is left.
-      for (const [k, i] of acked.entries()) answers[i] = deleted[k] === ANSWER.absent ? ANSWER.deleted : deleted[k]
-      return countDeleted(deleted)
-    })
-    writeValue(ctx.reply, answers)
-  },
+  run: (ctx, options) => untilSearched(runAckDelete, ctx, options),
 })

@@ -7,7 +7,7 @@ import { streamErrors } from '../../../base/stream-errors.js'
 import { ID_MIN } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { hasChunks, mayBeCold, preloadDeletion, preloadTrimWithReferences } from '../../../types/stream/preload.js'
-import { findUnreferenced, trimUnreferenced, trimWithReferences } from '../../../types/stream/stream-api.js'
+import { findTrimmable, trimUnreferenced, trimWithReferences } from '../../../types/stream/stream-api.js'
 import type { NodeLimits, ReferencePolicy, SearchRange, StreamValue } from '../../../types/stream/stream-api.js'
 import type { Trim, Trimmable } from '../../../types/stream/stream-api.js'
 import { countWanted } from '../../../types/stream/trim/trim.js'
@@ -83,21 +83,26 @@ export class TrimClause {
     if (this.#limit !== LIMIT_ABSENT && !this.#approximate) throw new ReplyError(streamErrors.limitWithoutTilde)
   }
 
-  /** How many entries a DELREF trim removes once `added` more are there; 0 for other trims, and without groups. */
-  droppedCount(stream: StreamValue, limits: NodeLimits, added: number): number {
-    if (this.#policy !== 'drop' || this.#by === 'none' || stream.groupCount === 0) return 0
-    return countWanted(stream, this.trim(limits), added)
+  /**
+   * At most so many entries go from the front, without a search, once `added` more are there. 0 unless that may be over
+   * `enough`, which spares frequent trims the count.
+   */
+  countOver(stream: StreamValue, limits: NodeLimits, added: number, enough: number): number {
+    if (this.#by === 'none' || stream.length <= enough || this.#sparesReferences(stream)) return 0
+    if (this.#by === 'maxlen' && stream.length + added - this.#length <= enough) return 0
+    const trim = this.trim(limits)
+    return trim.limit > 0 && trim.limit <= enough ? 0 : countWanted(stream, trim, added)
   }
 
   /**
    * What has to be known before `added` entries are added to `stream`, for apply(); undefined when nothing has.
    * @throws PageMiss, CorruptionError
    */
-  find(stream: StreamValue, limits: NodeLimits, added: number, range?: SearchRange): Trimmable | undefined {
+  find(stream: StreamValue, limits: NodeLimits, added: number, range: SearchRange): Trimmable | undefined {
     if (!this.#sparesReferences(stream)) return undefined
-    const found = findUnreferenced(stream, this.trim(limits), added, range)
+    const found = findTrimmable({ stream, trim: this.trim(limits), added, ...range })
     // The search reads no chunk, but a hole rewrites one.
-    if (hasChunks(stream)) preloadDeletion(stream, found.free.slice(0, found.removable), 'keep')
+    if (hasChunks(stream)) preloadDeletion(stream, found.free, 'keep')
     return found
   }
 
@@ -114,11 +119,11 @@ export class TrimClause {
     return this.#policy === 'acked' && this.#by !== 'none' && stream.groupCount > 0
   }
 
-  /** Trims `stream` and returns how many entries went. @throws PageMiss as find(), when that was not called before */
+  /** Trims `stream` and returns how many entries went. @param found what find() gave */
   apply(stream: StreamValue, limits: NodeLimits, found?: Trimmable): number {
     if (this.#by === 'none') return 0
     const trim = this.trim(limits)
-    if (this.#sparesReferences(stream)) return trimUnreferenced(stream, trim, found)
+    if (found !== undefined) return trimUnreferenced(stream, found)
     return this.policy === 'keep' ? stream.trim(trim) : trimWithReferences(stream, trim)
   }
 

@@ -2,13 +2,11 @@
 // no search: an exact MAXLEN for the entries at the front, and an XDEL for the others that ACKED removed.
 
 import type { BulkValue } from '../../../base/bulk.js'
-import { untilDone } from '../../../base/steps.js'
 import { compareIds, formatId, ID_MIN, STREAM_ID_TEXT_BYTES_MAX } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { GROUPS_AT_ONCE } from '../../../types/stream/groups/references.js'
-import { mayBeCold, preloadTrimWithReferences } from '../../../types/stream/preload.js'
-import { trimWithReferences } from '../../../types/stream/stream-api.js'
-import type { SearchRange, StreamValue, Trim, Trimmable } from '../../../types/stream/stream-api.js'
+import { mayBeCold, preloadDeletion, preloadTrimWithReferences } from '../../../types/stream/preload.js'
+import { hasManyGroups, Stream, trimWithReferences, untilSearched } from '../../../types/stream/stream-api.js'
+import type { ReferenceSearch, SearchRange, StreamValue, Trim, Trimmable } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/metadata.js'
 import { defineStreamCommand, keysAt } from '../../table/spec.js'
@@ -26,6 +24,12 @@ const STEP_BYTES = 16 << 20
 const PAGE_SHARE_BYTES = 8 << 10
 /** What a trim holds for an entry that it deletes. */
 const HOLE_BYTES = 256
+/** What a trim holds for a page that it removes, until a checkpoint. */
+const REMOVED_PAGE_BYTES = 256
+/** A step removes the pages of so many bytes from the front for each of its `stream-step-entries`. */
+const FRONT_BYTES_PER_ENTRY = 1024
+/** Passing an entry costs much less than removing it. */
+const PASSED_PER_REMOVED = 4
 const SAMPLED_ENTRIES = 1024
 const NO_HOLES: readonly StreamId[] = []
 
@@ -34,23 +38,21 @@ const NO_HOLES: readonly StreamId[] = []
  * go and reserves the outcome. The plan has a `next` if it is only a step.
  * @throws PageMiss, ReplyError, CorruptionError
  */
-function planTrim(ctx: CommandContext, trim: TrimClause, stream: StreamValue, added: number): Trimmable | undefined {
+function planTrim(
+  ctx: CommandContext,
+  trim: TrimClause,
+  stream: StreamValue,
+  added: number,
+  search: ReferenceSearch | undefined,
+): Trimmable | undefined {
   const limits = nodeLimits(ctx)
-  if (trim.policy === 'drop') {
-    const step = stepEntries(ctx)
-    const count = trim.droppedCount(stream, limits, added)
-    if (count > step + added) {
-      ctx.reserveMemory(referencesTo(stream, count) * PAGED_ROW_BYTES)
-      return { leading: step, free: NO_HOLES, removable: 0, end: undefined, next: ID_MIN }
-    }
-  }
+  const leading = firstStep(ctx, trim, stream, added)
+  if (leading > 0) return { leading, free: NO_HOLES, removable: 0, end: undefined, next: ID_MIN }
   trim.prepare(stream, limits, added)
-  const plan =
-    trim.policy === 'acked'
-      ? trim.find(stream, limits, added, rangeOf(ctx, stream, trim.searchFrom ?? ID_MIN))
-      : undefined
+  if (trim.policy !== 'acked') return undefined
+  const plan = trim.find(stream, limits, added, rangeOf(ctx, stream, trim.searchFrom ?? ID_MIN, search))
   if (plan === undefined) return undefined
-  if (plan.next !== undefined && trim.searchFrom === undefined)
+  if (plan.next !== undefined && trim.removedEarlier === 0 && plan.leading + plan.free.length > 0)
     ctx.reserveMemory(holesOf(stream, plan) * holeBytes(stream, plan.next))
   const { from, to, lengths } = ctx.request
   ctx.reserveEffects(to - from + lengths[1] + plan.free.length * ID_ARGUMENT_BYTES_MAX)
@@ -58,10 +60,44 @@ function planTrim(ctx: CommandContext, trim: TrimClause, stream: StreamValue, ad
   return added === 0 ? { ...plan, end: undefined } : plan
 }
 
+/** Of a trim that needs no search: the entries that a step removes, or 0 if the rest needs no more steps. */
+function firstStep(ctx: CommandContext, clause: TrimClause, stream: StreamValue, added: number): number {
+  const limits = nodeLimits(ctx)
+  if (clause.policy === 'drop' && stream.groupCount > 0) {
+    // Behind a hole each ID is noted by itself, and has several of the many groups catch up.
+    const isNoted = hasManyGroups(stream) && compareIds(stream.firstId, stream.maxDeletedId) <= 0
+    const step = isNoted ? Math.ceil(stepRows(ctx) / PASSED_PER_REMOVED) : stepEntries(ctx)
+    const count = clause.countOver(stream, limits, added, step)
+    if (count <= step + added) return 0
+    ctx.reserveMemory(referencesTo(stream, count) * PAGED_ROW_BYTES)
+    return step
+  }
+  if (stream.entryBytes <= frontBytes(ctx) || !(stream instanceof Stream)) return 0
+  const count = clause.countOver(stream, limits, added, stepRows(ctx)) - added
+  const step = frontStep(ctx, stream, count)
+  if (step >= count) return 0
+  const pages = Math.min(count, (stream.entryBytes * (count / stream.length)) / PAGE_SHARE_BYTES)
+  ctx.reserveMemory(pages * REMOVED_PAGE_BYTES)
+  const trim = clause.trim(limits)
+  if (clause.policy !== 'keep' || !trim.approximate) return step
+  // Only a macro node that is longer than a step goes in parts.
+  return stream.countInNodes({ ...trim, limit: step }) || Math.min(stream.countInNodes(trim), step)
+}
+
+function frontBytes(ctx: CommandContext): number {
+  return stepEntries(ctx) * FRONT_BYTES_PER_ENTRY
+}
+
+/** How many of `count` entries at the front one step removes. Its cost is that of their pages, which it leaves unread. */
+function frontStep(ctx: CommandContext, stream: StreamValue, count: number): number {
+  if (count <= stepRows(ctx)) return count
+  return Math.max(stream.countFitting(ID_MIN, count, frontBytes(ctx)), stepRows(ctx))
+}
+
 /** At most so many pending entries change when `count` entries go with their references. */
 function referencesTo(stream: StreamValue, count: number): number {
   // Among more groups, a trim notes what it removes, and changes only a few of them.
-  if (stream.groupCount > GROUPS_AT_ONCE) return count
+  if (hasManyGroups(stream)) return count
   let references = 0
   for (const group of stream.groups()) references += Math.min(count, group.pendingCount)
   return references
@@ -69,7 +105,7 @@ function referencesTo(stream: StreamValue, count: number): number {
 
 /** At most so many holes are made by an ACKED trim that begins with this step. */
 function holesOf(stream: StreamValue, { leading, removable, end }: Trimmable): number {
-  const groups = stream.groupCount > GROUPS_AT_ONCE ? [] : stream.groups()
+  const groups = hasManyGroups(stream) ? [] : stream.groups()
   const pending = groups.reduce((max, group) => Math.max(max, group.countPending(stream.firstId, end!)), 0)
   return Math.min(removable, stream.length - stream.countAfter(end!) - leading - pending)
 }
@@ -80,10 +116,11 @@ function holeBytes(stream: StreamValue, from: StreamId): number {
   return HOLE_BYTES + Math.min(stream.bytesFrom(from, sample) / sample, PAGE_SHARE_BYTES)
 }
 
-/** One step of an ACKED trim. Passing an entry costs much less than removing it. */
-function rangeOf(ctx: CommandContext, stream: StreamValue, from: StreamId): SearchRange {
-  const seenMax = Math.min(stepRows(ctx), Math.ceil(STEP_BYTES / holeBytes(stream, from)))
-  return { from, seenMax, mayHold: (seen, free) => seen < stepEntries(ctx) && free < seenMax }
+/** One step of an ACKED trim. */
+function rangeOf(ctx: CommandContext, stream: StreamValue, from: StreamId, search?: ReferenceSearch): SearchRange {
+  const freeMax = Math.min(stepRows(ctx), Math.ceil(STEP_BYTES / holeBytes(stream, from)))
+  const seenMax = Math.min(stepEntries(ctx), PASSED_PER_REMOVED * stepRows(ctx))
+  return { from, seenMax, freeMax, frontStep: count => frontStep(ctx, stream, count), search }
 }
 
 export class PlannedTrim {
@@ -102,8 +139,9 @@ export class PlannedTrim {
     private readonly clause: TrimClause,
     stream: StreamValue | undefined,
     added: number,
+    search: ReferenceSearch | undefined,
   ) {
-    this.#plan = stream && planTrim(ctx, clause, stream, added)
+    this.#plan = stream && planTrim(ctx, clause, stream, added, search)
     this.#observer = extensionOf(stream)?.beforeRemoval(ctx, key, stream!)
   }
 
@@ -114,15 +152,22 @@ export class PlannedTrim {
 
   takeStep(stream: StreamValue): void {
     const { ctx, clause } = this
-    this.#length = stream.length - this.#plan!.leading
-    const front: Trim = { by: 'maxlen', length: this.#length, approximate: false, limit: 0 }
-    if (clause.policy === 'drop' && mayBeCold(stream)) preloadTrimWithReferences(stream, front, 0)
-    ctx.keyspace.rows.misses.disarm()
-    if (clause.policy === 'drop') this.removed = trimWithReferences(stream, front)
-    else this.apply(stream)
-    this.journal(stream, true)
+    const { leading, free, next } = this.#plan!
+    if (leading + free.length > 0) {
+      this.#length = stream.length - leading
+      const front: Trim = { by: 'maxlen', length: this.#length, approximate: false, limit: 0 }
+      if (mayBeCold(stream)) {
+        if (clause.policy === 'drop') preloadTrimWithReferences(stream, front, 0)
+        else stream.prepareTrim(front, 0)
+        preloadDeletion(stream, free, 'keep')
+      }
+      ctx.keyspace.rows.misses.disarm()
+      if (clause.policy === 'drop') this.removed = trimWithReferences(stream, front)
+      else this.apply(stream)
+      this.journal(stream, true)
+    }
     clause.removedEarlier += this.removed
-    clause.searchFrom = this.#plan!.next
+    clause.searchFrom = next
   }
 
   apply(stream: StreamValue): void {
@@ -164,13 +209,17 @@ export class PlannedTrim {
 }
 
 /** False if the trim needs a further step. */
-function trimSome(ctx: CommandContext, { key, trim }: { readonly key: string; readonly trim: TrimClause }): boolean {
+function trimSome(
+  ctx: CommandContext,
+  { key, trim }: { readonly key: string; readonly trim: TrimClause },
+  search?: ReferenceSearch,
+): boolean {
   const stream = streamToWrite(ctx, key)
   if (stream === undefined) {
     ctx.reply.integer(trim.removedEarlier)
     return true
   }
-  const planned = new PlannedTrim(ctx, key, trim, stream, 0)
+  const planned = new PlannedTrim(ctx, key, trim, stream, 0, search)
   if (planned.isStep) {
     planned.takeStep(stream)
     return false
@@ -199,5 +248,5 @@ export const xtrim = defineStreamCommand({
     trim.check(true)
     return { key, trim }
   },
-  run: (ctx, options) => untilDone(trimSome, ctx, options),
+  run: (ctx, options) => untilSearched(trimSome, ctx, options),
 })

@@ -108,6 +108,10 @@ export class GroupDelivery implements GroupExtension {
     return needsIndex(this.policy) || (this.record.value(INDEXED_TO) ?? this.scheduler.purges.field) !== undefined
   }
 
+  get isScheduling(): boolean {
+    return this.hasOwnLag || this.scheduler.heldCount > 0 || this.limitsTenants
+  }
+
   /** Whether entries in flight keep their sub-queue, so that their tenant is known. */
   get limitsTenants(): boolean {
     const { maxPendingPer, ratePer, maxBacklogPer } = this.policy

@@ -1,6 +1,7 @@
 // IDLETTL: since when a stream has had no entry, pending entry or scheduled entry. Its timer marks it as idle, and the
 // mark holds until the stream's count of activity moves. So no other write has to look after the mark.
 
+import { hasPendingEntries, someExtendedGroup } from '../../stream/groups/many-groups.js'
 import type { StreamValue } from '../../stream/stream-value.js'
 import { limitsOf, policyOf, policyRecordOf } from '../accessors.js'
 import { RETENTION_DELAY_MS } from './stream-policy.js'
@@ -12,8 +13,12 @@ export const IDLE_ACTIVITY = 'idle-activity'
 
 /** It rises with whatever ends idleness. */
 function activityOf(stream: StreamValue): number {
-  const added = Number(stream.entriesAdded) + policyOf(stream)!.counter('sequence')
-  return stream.groups().reduce((sum, group) => sum + (policyRecordOf(group)?.counter('redriven') ?? 0), added)
+  let activity = Number(stream.entriesAdded) + policyOf(stream)!.counter('sequence')
+  someExtendedGroup(stream, group => {
+    activity += policyRecordOf(group)?.counter('redriven') ?? 0
+    return false
+  })
+  return activity
 }
 
 /** False without IDLETTL. @throws PageMiss */
@@ -21,7 +26,7 @@ export function isIdle(stream: StreamValue): boolean {
   if (limitsOf(stream)?.idlettl === undefined || stream.length > 0) return false
   const policy = policyOf(stream)!
   if ((policy.jobs?.count ?? 0) > 0) return false
-  return policy.schedule.count === 0 && stream.groups().every(group => group.pendingCount === 0)
+  return policy.schedule.count === 0 && !hasPendingEntries(stream)
 }
 
 /** Of an idle stream: the Unix ms from which it is deleted; undefined until it is marked. */

@@ -1,12 +1,13 @@
 // Decides which entries a stream's retention policy removes next, in bounded steps. It changes no data.
 
 import { TIMESTAMP_MIN_MS } from 'millrace-client/shared/clock'
-import { compareIds, ID_MAX, ID_MIN, idOf } from '../../../base/stream-id.js'
+import { compareIds, equalIds, ID_MAX, ID_MIN, idOf } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { isUnread, reachOf } from '../../stream/groups/unread.js'
-import { eachAmong } from '../../stream/id-order.js'
+import { finishedAtLeast, hasManyGroups, lowestReach } from '../../stream/groups/many-groups.js'
+import { findNeeded } from '../../stream/groups/reference-search.js'
+import type { ReferenceSearch } from '../../stream/groups/reference-search.js'
 import { jobsOf } from '../accessors.js'
-import type { StreamGroup, StreamValue } from '../../stream/stream-value.js'
+import type { StreamValue } from '../../stream/stream-value.js'
 import { skipUnread } from '../scheduler/unread-runs.js'
 import { addedMsOf, isCounter, marksOfStream } from './arrival.js'
 import type { ClockSteps } from './clock-steps.js'
@@ -24,10 +25,8 @@ export interface RetentionStep {
   prefix: number
   /** Finished entries behind one that is spared. */
   holes: StreamId[]
-  /** How many of the prefix some group has not read and acknowledged. */
-  unfinished: number
-  /** The pending entries among the prefix. */
-  pending: { group: StreamGroup; ids: StreamId[] }[]
+  /** DROP ANY: the entries at the front, which go whether or not a group needs them. There is no prefix then. */
+  dropped: readonly StreamId[]
   /** Entries that were examined and stay. */
   spared: number
   /** Where the next step continues, if not at the front. */
@@ -58,18 +57,19 @@ function sparedBy(maxBytes: number): number {
   return maxBytes === 0 ? 0 : 1
 }
 
-/**
- * @param cursor that of the previous step
- * @param isFrontOnly leaves the entries behind the first one that a group needs
- * @throws PageMiss
- */
-export function planRetention(
-  stream: StreamValue,
-  limits: StreamSettings,
-  { nowMs, steps }: { readonly nowMs: number; readonly steps: ClockSteps },
-  cursor?: StreamId,
-  isFrontOnly = false,
-): RetentionStep {
+export interface RetentionQuery {
+  readonly nowMs: number
+  readonly steps: ClockSteps
+  /** That of the previous step. */
+  readonly cursor: StreamId | undefined
+  /** Leaves the entries behind the first one that a group needs. */
+  readonly isFrontOnly: boolean
+  readonly search: ReferenceSearch | undefined
+}
+
+/** @throws PageMiss */
+export function planRetention(stream: StreamValue, limits: StreamSettings, query: RetentionQuery): RetentionStep {
+  const { nowMs, steps, cursor, isFrontOnly } = query
   const excess = excessEntries(stream, limits, steps.before(limits.maxage ?? Infinity, nowMs))
   const [read, finished] = [readCount(stream), finishedCount(stream)]
   const eligible = limits.drop === 'any' ? stream.length : isFrontOnly ? finished : read
@@ -77,8 +77,7 @@ export function planRetention(
   const step: RetentionStep = {
     prefix: 0,
     holes: [],
-    unfinished: 0,
-    pending: [],
+    dropped: [],
     spared: 0,
     cursor,
     more: false,
@@ -94,10 +93,11 @@ export function planRetention(
     const count = stream.countFitting(firstId, Math.min(end - start, SCAN_ENTRIES_MAX), SCAN_BYTES_MAX)
     const ids = stream.idsIn(firstId, ID_MAX, count)
     step.more = start + count < end
-    if (limits.drop === 'any') dropAll(stream, ids, read, step)
+    if (limits.drop === 'any') step.dropped = ids
     else {
-      dropFinished(stream, ids, start === 0, step)
-      if (step.more) step.cursor = stream.idAtRank(start + count)
+      const decided = dropFinished(stream, ids, start === 0, step, query.search)
+      step.more = start + decided < end
+      if (step.more && decided > 0) step.cursor = stream.idAtRank(start + decided)
     }
   }
   if (!step.more && limits.maxage !== undefined && end < eligible) {
@@ -146,17 +146,16 @@ function awaitsJobGroup(stream: StreamValue): boolean {
 }
 
 /** How many entries at the front all groups have looked at. */
-function readCount(stream: StreamValue): number {
+export function readCount(stream: StreamValue): number {
   if (awaitsJobGroup(stream)) return 0
-  let lastRead = ID_MAX
-  for (const group of stream.groups()) if (compareIds(reachOf(group), lastRead) < 0) lastRead = reachOf(group)
-  return stream.length - stream.countAfter(lastRead)
+  return stream.length - stream.countAfter(lowestReach(stream))
 }
 
-/** How many entries at the front precede the first entry that any group needs. */
+/** How many entries at the front precede the first entry that any group needs. Among many, maybe fewer. */
 function finishedCount(stream: StreamValue): number {
   if (awaitsJobGroup(stream)) return 0
   if (stream.groupCount === 0) return stream.length
+  if (hasManyGroups(stream)) return finishedAtLeast(stream)
   let lowWaterMark = ID_MAX
   let firstPending = ID_MAX
   for (const group of stream.groups()) {
@@ -168,31 +167,25 @@ function finishedCount(stream: StreamValue): number {
   return Math.min(stream.length - stream.countAfter(lowWaterMark), stream.rank(firstPending))
 }
 
-function dropAll(stream: StreamValue, ids: readonly StreamId[], read: number, step: RetentionStep): void {
-  const unfinished = new Set([...ids.slice(read), ...unreadAmong(stream, ids)])
-  step.pending = pendingByGroup(stream, ids)
-  for (const pending of step.pending) for (const id of pending.ids) unfinished.add(id)
-  step.prefix = ids.length
-  step.unfinished = unfinished.size
-}
-
-function dropFinished(stream: StreamValue, ids: readonly StreamId[], atFront: boolean, step: RetentionStep): void {
-  const spared = new Set([...pendingByGroup(stream, ids).flatMap(pending => pending.ids), ...unreadAmong(stream, ids)])
-  if (atFront) while (step.prefix < ids.length && !spared.has(ids[step.prefix])) step.prefix++
-  step.holes = ids.slice(step.prefix).filter(id => !spared.has(id))
-  step.spared = spared.size
-}
-
-/** In indexed groups. */
-function unreadAmong(stream: StreamValue, ids: readonly StreamId[]): StreamId[] {
-  const indexed = stream.groups().filter(group => group.isIndexed)
-  return indexed.flatMap(group => ids.filter(id => isUnread(group, id)))
-}
-
-/** Returns the objects of `ids` themselves, so that sets can compare them. */
-function pendingByGroup(stream: StreamValue, ids: readonly StreamId[]): RetentionStep['pending'] {
-  return stream.groups().flatMap(group => {
-    const isPending = group.pendingCount === 0 ? [] : eachAmong(ids, group.pendingAmong(ids))
-    return isPending.includes(true) ? [{ group, ids: ids.filter((_, i) => isPending[i]) }] : []
-  })
+/** Returns how many of `ids`, from the first on, it has decided about. Among many groups, that may take steps. */
+function dropFinished(
+  stream: StreamValue,
+  ids: readonly StreamId[],
+  atFront: boolean,
+  step: RetentionStep,
+  search: ReferenceSearch | undefined,
+): number {
+  const earlier = search?.idsIn(stream)
+  const searched = earlier?.some(id => equalIds(id, ids[0])) === true ? earlier : ids
+  const isNeeded = findNeeded(stream, searched, search)
+  if (isNeeded === undefined) return 0
+  let decided = 0
+  for (let at = 0; at < searched.length && decided < ids.length; at++) {
+    if (!equalIds(searched[at], ids[decided])) continue
+    if (isNeeded[at]) step.spared++
+    else if (atFront && step.spared === 0) step.prefix++
+    else step.holes.push(ids[decided])
+    decided++
+  }
+  return decided
 }

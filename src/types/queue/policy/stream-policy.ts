@@ -1,7 +1,6 @@
 // The policy record of a stream: its typed settings, and the timer and sync that a write to the stream calls for. A
 // stream also has one when only its groups have policies, because their timers find the key through it.
 
-import type { StreamId } from '../../../base/stream-id.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import type { PagedExtension } from '../../stream/extension.js'
 import { JOB_TREE } from '../jobs/job-indexes.js'
@@ -39,17 +38,9 @@ export interface StreamSettings {
 /** When the policy's timer may have work after a write to a paged stream. Reads no page. */
 type DueAfterWrite = (stream: TreeOwner, limits: StreamSettings, nowMs: number) => number
 
-/** A retention pass that takes several steps. Unloading the stream starts it over. */
-interface RetentionPass {
-  cursor: StreamId | undefined
-  spared: number
-  /** The stream's count of writes when it began. */
-  readonly writes: number
-}
-
 export class StreamPolicy extends PolicyRecord implements PagedExtension, WriteObserver {
-  /** Entries that can be added before any group could reach MAXBACKLOG; 0 when unknown. */
-  backlogHeadroom = 0
+  /** In pages: no group has more unread and pending entries, and this one had so many. Undefined when unknown. */
+  slowest: { readonly name: string | undefined; backlog: number } | undefined = undefined
   /** Scheduled entries are due, but the stream cannot take them. */
   scheduleBlocked = false
   /** On a full disk: the scheduled entries below this key all repeat, and wait for space. */
@@ -58,7 +49,6 @@ export class StreamPolicy extends PolicyRecord implements PagedExtension, WriteO
   schedulePrefetched: Buffer | undefined
   /** Commands that have changed the stream since it was loaded. */
   writes = 0
-  retentionPass: RetentionPass | undefined
   retentionPausedUntilMs = 0
   /** See delaysSweep(). */
   sweepDelay: { readonly sinceMs: number; unread: number; changedMs: number } | undefined
@@ -111,8 +101,8 @@ export class StreamPolicy extends PolicyRecord implements PagedExtension, WriteO
   }
 
   protected override settingsChanged(): void {
-    this.backlogHeadroom = this.retentionPausedUntilMs = 0
-    this.retentionPass = undefined
+    this.retentionPausedUntilMs = 0
+    this.slowest = undefined
   }
 
   get schedule(): ItemTree {
@@ -151,11 +141,11 @@ export class StreamPolicy extends PolicyRecord implements PagedExtension, WriteO
   }
 
   onAppended(): void {
-    if (this.backlogHeadroom > 0) this.backlogHeadroom--
+    if (this.slowest !== undefined) this.slowest.backlog++
   }
 
   onReferencesAdded(): void {
-    this.backlogHeadroom = 0
+    this.slowest = undefined
   }
 
   afterWrite(nowMs: number): boolean {

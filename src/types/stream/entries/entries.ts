@@ -5,7 +5,6 @@
 // record is marked dirty first: a checkpoint encodes its root, and so updates the tree, before the page can become
 // clean.
 
-import { assert } from '../../../base/assert.js'
 import { compareIds, equalIds, formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { DescriptorCursor } from '../../../storage/btree/descriptor-cursor.js'
@@ -493,32 +492,34 @@ export class Entries implements LiveEntries {
     return true
   }
 
-  /** The entry ids[from], and how many of those behind it in `ids` follow it in its page; undefined without one. */
-  runOf(ids: readonly StreamId[], from: number): EntryRun | undefined {
-    if (this.coldIdsAround(ids[from])?.some(id => equalIds(id, ids[from])) === false) return undefined
+  /**
+   * Removes the entry ids[from], and those of the following IDs that are in its page, by one rewrite. Sets `deleted` for
+   * each, and returns how many IDs it has dealt with.
+   */
+  deleteInPage(ids: readonly StreamId[], from: number, deleted: boolean[]): number {
+    if (this.coldIdsAround(ids[from])?.some(id => equalIds(id, ids[from])) === false) return 1
     const position = this.#tree.find(ids[from])
-    if (position === undefined) return undefined
-    const { index } = position
+    if (position === undefined) return 1
     const page = this.#tree.page(position.node)
-    const max = Math.min(ids.length - from, page.count - index)
-    let run = 1
-    while (run < max && page.isAt(index + run, ids[from + run])) run++
-    return new EntryRun(page, index, run)
-  }
-
-  /** Removes what runOf() gave. */
-  deleteRun({ page, firstId, index, entries }: EntryRun): void {
-    const position = this.#tree.find(firstId)
-    assert(position !== undefined && position.index === index, 'the entries to remove are there')
+    const indexes: number[] = []
+    let at = from
+    for (; at < ids.length; at++) {
+      const index = at === from ? position.index : page.lowerBound(ids[at])
+      if (index === page.count) break
+      deleted[at] = page.isAt(index, ids[at])
+      if (deleted[at]) indexes.push(index)
+    }
     const { rows } = this.#metadata
     const isDirty = position.node.dirtyEpoch === rows.epoch
     const before = this.bodyBytes
-    if (this.#cache !== undefined) for (let i = 0; i < entries; i++) this.#cache.delete(page.keyAt(index + i))
-    this.deleted += entries
-    this.#tree.willChange(position.node).removeRange(index, index + entries)
+    this.#metadata.markDirty()
+    if (this.#cache !== undefined) for (const index of indexes) this.#cache.delete(page.keyAt(index))
+    this.deleted += indexes.length
+    this.#tree.willChange(position.node).removeEach(indexes)
     this.#tree.changed(position.node)
     this.#forgetIfEmpty()
     rows.noteRemoval?.(before - this.bodyBytes, isDirty ? before - this.bodyBytes : 0)
+    return at - from
   }
 
   /** Reads what dropFirst() will need: the index blocks up to the cut, and the one page that is cut. */

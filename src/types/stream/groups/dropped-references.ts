@@ -24,9 +24,11 @@ export interface DroppedRange {
   readonly epoch: number
 }
 
-/** A group, as a round sees it. */
-export interface CatchesUp {
-  catchUp(): void
+/** The groups, as a round sees them. */
+export interface RoundOfGroups {
+  /** Of those that may have to catch up. */
+  numbers(): number[]
+  catchUp(number: number): void
 }
 
 export class DroppedReferences {
@@ -36,7 +38,7 @@ export class DroppedReferences {
   /** In the order in which they were noted. */
   ranges: DroppedRange[] = []
   /** A round over all groups, and what each has seen when it is over. */
-  #round: { groups: Iterator<CatchesUp>; epoch: number } | undefined
+  #round: { numbers: number[]; epoch: number } | undefined
 
   get size(): number {
     return this.ranges.length
@@ -65,9 +67,20 @@ export class DroppedReferences {
   /** What a group that has seen `epoch` has to catch up with: ranges, and single IDs, ascending. */
   since(epoch: number): { ranges: readonly DroppedRange[]; ids: readonly StreamId[] } {
     const missed = this.ranges.filter(range => range.epoch > epoch)
-    const isSingle = (range: DroppedRange): boolean => equalIds(range.first, range.last)
     const ids = missed.filter(isSingle).map(range => range.first)
     return { ranges: missed.filter(range => !isSingle(range)), ids: ids.sort(compareIds) }
+  }
+
+  /** As since(), from `start` on, and with no ID twice. */
+  disjointSince(epoch: number, start: StreamId): ReturnType<DroppedReferences['since']> {
+    const missed = this.ranges.filter(range => range.epoch > epoch && compareIds(range.last, start) >= 0)
+    const merged: DroppedRange[] = []
+    for (const range of missed.sort((a, b) => compareIds(a.first, b.first))) {
+      const before = merged.at(-1)
+      if (before === undefined || compareIds(range.first, before.last) > 0) merged.push(range)
+      else if (compareIds(range.last, before.last) > 0) merged[merged.length - 1] = { ...before, last: range.last }
+    }
+    return { ranges: merged.filter(range => !isSingle(range)), ids: merged.filter(isSingle).map(({ first }) => first) }
   }
 
   /**
@@ -75,12 +88,12 @@ export class DroppedReferences {
    * corrupt group is passed over.
    * @param onForget called before
    */
-  goRound(all: () => Iterator<CatchesUp>, max: number, onForget: () => void): void {
+  goRound(groups: RoundOfGroups, max: number, onForget: () => void): void {
     for (let left = max; left > 0 && this.ranges.length > 0; left--) {
-      const round = (this.#round ??= { groups: all(), epoch: this.epoch })
-      const next = round.groups.next()
-      if (next.done !== true) {
-        unlessCorrupt(() => next.value.catchUp(), undefined)
+      const round = (this.#round ??= { numbers: groups.numbers().reverse(), epoch: this.epoch })
+      const number = round.numbers.pop()
+      if (number !== undefined) {
+        unlessCorrupt(() => groups.catchUp(number), undefined)
         continue
       }
       onForget()
@@ -114,6 +127,10 @@ export class DroppedReferences {
     }
     return dropped
   }
+}
+
+function isSingle(range: DroppedRange): boolean {
+  return equalIds(range.first, range.last)
 }
 
 /** Of a stream that never noted anything. Not to be added to. */

@@ -2,13 +2,16 @@
 // object in the store, so they stay what they are when another group takes over.
 
 import { CorruptionError, unlessCorrupt } from '../../../base/errors.js'
-import { treeIdOfRoot } from '../../../storage/btree/tree-root.js'
+import { ID_MIN } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import { decodeRoot, treeIdOfRoot } from '../../../storage/btree/tree-root.js'
 import { StoreObject } from '../../../storage/row.js'
 import type { Rows } from '../../../storage/rows.js'
 import { CONSUMER_BYTES } from './consumer.js'
 import type { Consumer, ConsumerParent } from './consumer.js'
 import { Consumers } from './consumers.js'
 import { Pel } from '../pel/pel.js'
+import { pelCodec } from '../pel/pel-record.js'
 import type { PelObserver, Releases } from '../pel/pending.js'
 import type { GroupRow } from './group-row.js'
 
@@ -43,6 +46,7 @@ export class GroupContents implements ConsumerParent {
   pelRoot: Buffer | undefined
   #observer: PelObserver | undefined
   #pendingStored: number
+  #storedFrom: StreamId | undefined = undefined
 
   constructor(
     readonly rows: Rows,
@@ -70,6 +74,17 @@ export class GroupContents implements ConsumerParent {
 
   get pendingCount(): number {
     return this.pelIfOpen?.count ?? this.#pendingStored
+  }
+
+  /** No pending entry has a lower ID. Reads nothing. */
+  get pendingFrom(): StreamId {
+    if (this.pelIfOpen !== undefined) return this.pelIfOpen.lowerBound
+    return (this.#storedFrom ??= this.#firstSeparator() ?? ID_MIN)
+  }
+
+  #firstSeparator(): StreamId | undefined {
+    const root = this.pelRoot
+    return root && unlessCorrupt(() => decodeRoot(root, pelCodec, this.object).blocks[0]?.firstKey, undefined)
   }
 
   get consumerCount(): number {

@@ -1,7 +1,7 @@
 // The record of a consumer group in pages: how far it has read, its extension, and the way to what it holds.
 
 import { assert } from '../../../base/assert.js'
-import { ID_MAX, nextId } from '../../../base/stream-id.js'
+import { compareIds, ID_MAX, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { isUnloaded, Row, Table } from '../../../storage/row.js'
 import type { StoreObject } from '../../../storage/row.js'
@@ -11,7 +11,6 @@ import type { WireSlice } from '../entries/entry-run.js'
 import type { ExtensionRecord, GroupExtension } from '../extension.js'
 import type { GroupContents } from './group-contents.js'
 import { encodeGroupRow } from './group-row.js'
-import { referencesMayCome } from './group-search.js'
 import type { GroupStream } from './group-stream.js'
 import { PART, partKey } from '../part-key.js'
 import { atMost, lagOf } from './read-progress.js'
@@ -32,6 +31,8 @@ export abstract class GroupMetadata extends Row {
   /** As `extension`, before the group has caught up. */
   protected ownExtension: GroupExtension | undefined = undefined
   protected droppedSeen = 0
+  /** What countPendingLeft() has found. It is void once the group has caught up. */
+  #counted: { readonly epoch: number; readonly pending: number } | undefined = undefined
   dropped = false
 
   constructor(
@@ -89,6 +90,13 @@ export abstract class GroupMetadata extends Row {
   markDirty(): void {
     this.stream.rows.markDirty(this)
     this.stream.extension?.noteWrite(this.ownExtension && this.name)
+    this.stream.watches?.note(this.number)
+  }
+
+  /** It may need entries from now on that it did not need. */
+  protected referencesMayCome(): void {
+    this.stream.extension?.onReferencesAdded()
+    this.stream.watches?.note(this.number)
   }
 
   /** @param extension undefined removes the one that it has */
@@ -125,6 +133,65 @@ export abstract class GroupMetadata extends Row {
       })
     }
     this.droppedSeen = dropped.epoch
+    this.#counted = undefined
+  }
+
+  /** Makes `pendingAtMost` exact. Catching up would too, but keep the group in memory until a checkpoint. */
+  countPendingLeft(): void {
+    const { dropped } = this.stream
+    if (this.pendingAtMost === 0 || this.countedEpoch === dropped.epoch) return
+    const { ranges, ids } = dropped.disjointSince(this.droppedSeen, this.pendingFrom)
+    let pending = this.contents.pendingCount
+    for (const { first, last } of ranges) {
+      const { from, to } = this.contents.pel().span(first, last, pending, undefined)
+      pending -= to - from
+    }
+    if (ids.length > 0) pending -= this.contents.pel().among(ids).count
+    this.#counted = { epoch: dropped.epoch, pending }
+  }
+
+  // See GroupFigures. None of these catches up.
+
+  isBefore(id: StreamId): boolean {
+    return compareIds(this.lastDeliveredId, id) < 0
+  }
+
+  get pendingAtMost(): number {
+    return this.#counted?.pending ?? this.contents.pendingCount
+  }
+
+  get countedEpoch(): number {
+    return this.#counted?.epoch ?? this.droppedSeen
+  }
+
+  get hasRecords(): boolean {
+    return this.contents.pendingCount > 0
+  }
+
+  get pendingFrom(): StreamId {
+    return this.contents.pendingFrom
+  }
+
+  /** If it has records: none has a higher ID. */
+  get pendingTo(): StreamId {
+    return this.contents.pelIfOpen?.upperBound ?? ID_MAX
+  }
+
+  mayHavePending(start: StreamId, end: StreamId): boolean {
+    if (this.pendingAtMost === 0) return false
+    return this.contents.pelIfOpen?.mayHave(start, end) ?? compareIds(this.pendingFrom, end) <= 0
+  }
+
+  mayBePast(count: number): boolean {
+    return this.position !== undefined && this.position > count
+  }
+
+  get isExtended(): boolean {
+    return this.ownExtension !== undefined
+  }
+
+  get isScheduling(): boolean {
+    return this.ownExtension?.isScheduling === true
   }
 
   get extension(): GroupExtension | undefined {
@@ -180,7 +247,7 @@ export abstract class GroupMetadata extends Row {
   }
 
   setId(id: StreamId, entriesRead: Count | undefined): void {
-    referencesMayCome(this.stream)
+    this.referencesMayCome()
     this.passTo(id, entriesRead)
     this.ownExtension?.rewind()
   }

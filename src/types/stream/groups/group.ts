@@ -10,7 +10,7 @@ import { eachPelRecord, RELEASED } from '../pel/pel-record.js'
 import type { Consumer } from './consumer.js'
 import { GroupContents } from './group-contents.js'
 import { decodeGroupRow, GROUP } from './group-row.js'
-import { referencesMayCome } from './group-search.js'
+import type { GroupFigures } from './group-figures.js'
 import type { GroupCounters } from './read-progress.js'
 import type { GroupStream } from './group-stream.js'
 import { PART_PREFIX_BYTES } from '../part-key.js'
@@ -18,7 +18,7 @@ import type { StreamGroup } from '../stream-value.js'
 import { GROUP_BYTES } from './group-metadata.js'
 import { PendingGroup } from './pending-group.js'
 
-export class ConsumerGroup extends PendingGroup implements StreamGroup {
+export class ConsumerGroup extends PendingGroup implements StreamGroup, GroupFigures {
   /** A new one that holds nothing. */
   static create(
     stream: GroupStream,
@@ -30,7 +30,7 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup {
     const contents = new GroupContents(rows, new StoreObject(rows.newId(), stream.object))
     const group = new ConsumerGroup(stream, contents, name, lastDeliveredId, entriesRead)
     group.droppedSeen = stream.dropped.epoch
-    referencesMayCome(stream)
+    group.referencesMayCome()
     rows.markDirty(group)
     return group
   }
@@ -147,7 +147,7 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup {
 
   /** Marks the group dirty, for filling it as a copy. */
   contentsToRestore(): GroupContents {
-    referencesMayCome(this.stream)
+    this.referencesMayCome()
     this.markDirty()
     return this.contents
   }

@@ -1,4 +1,4 @@
-// The consumer groups of a stream.
+// The consumer groups of a stream in pages.
 
 import { assert } from '../../../base/assert.js'
 import { unlessCorrupt } from '../../../base/errors.js'
@@ -6,13 +6,20 @@ import type { StreamId } from '../../../base/stream-id.js'
 import type { Count } from '../count.js'
 import { ConsumerGroup } from './group.js'
 import type { GroupStream } from './group-stream.js'
-import { forgetSearches } from './group-search.js'
+import { encodeFigures, StoredFigures } from './group-figures.js'
+import type { GroupFigures, GroupFilter } from './group-figures.js'
 import { PartTable } from '../part-table.js'
 
 /** Whoever asks wants to know whether it is much. */
 const CHUNKS_REPORTED = 1000
+const COUNTED_AT_ONCE = 256
+const RANGES_PER_VISIT = 1024
+/** Steady DELREF deletions outdate the counts as fast as they are made, so counting then stops yielding. */
+const COUNTING_ROUNDS_MAX = 2
 
 export class Groups extends PartTable<ConsumerGroup, GroupStream> {
+  #countingRuns = 0
+
   protected get kind(): 'group' {
     return 'group'
   }
@@ -27,19 +34,54 @@ export class Groups extends PartTable<ConsumerGroup, GroupStream> {
   }
 
   protected figuresOf(group: ConsumerGroup): number[] {
-    const bytes = group.memoryUsage()
-    return [Math.floor(bytes / 2 ** 32), bytes % 2 ** 32]
+    return encodeFigures(group, group.pendingTo, Number(group.position ?? 0))
+  }
+
+  /** Visits the figures of all groups, the loaded ones first. `visit` must not load any. */
+  eachFigures(visit: (figures: GroupFigures) => void): void {
+    this.open()
+    for (const group of this.loaded()) visit(group)
+    const stored = new StoredFigures()
+    this.eachUnloaded((number, figures, at) => visit(stored.moveTo(number, figures, at)))
+  }
+
+  numbersWhere(filter: GroupFilter): number[] {
+    const numbers: number[] = []
+    this.eachFigures(figures => void (filter(figures) && numbers.push(figures.number)))
+    return numbers
+  }
+
+  /** Loads them, so there should be few. In no order. */
+  where(filter: GroupFilter): ConsumerGroup[] {
+    const numbers = this.numbersWhere(filter)
+    this.load(numbers.filter(number => this.loadedWithId(number) === undefined))
+    return numbers.map(number => this.loadedWithId(number)!)
+  }
+
+  /** As visit(), for each group that `filter` lets pass, without a pause. */
+  visitWhere(filter: GroupFilter, visit: (group: ConsumerGroup) => void): void {
+    for (const number of this.numbersWhere(filter)) this.visit(number, visit)
+  }
+
+  /** Makes each `pendingAtMost` exact. The figures keep its progress. @throws PageMiss */
+  countPending(): void {
+    const { dropped, rows } = this.parent
+    if (dropped.size === 0) return
+    const stale = this.numbersWhere(figures => figures.pendingAtMost > 0 && figures.countedEpoch !== dropped.epoch)
+    // A group whose count needs no read still costs a look at all that was dropped.
+    const atOnce = Math.ceil(COUNTED_AT_ONCE / (1 + dropped.size / RANGES_PER_VISIT))
+    const isRetried = ++this.#countingRuns <= (COUNTING_ROUNDS_MAX * this.size) / atOnce
+    for (const [i, number] of stale.entries()) {
+      if (i === atOnce && isRetried) rows.misses.yield()
+      this.visit(number, group => group.countPendingLeft())
+    }
+    this.#countingRuns = 0
   }
 
   memoryUsage(): number {
     let bytes = 0
-    this.eachUnloaded((_id, figures, at) => (bytes += figures[at] * 2 ** 32 + figures[at + 1]))
-    for (const group of this.loaded()) bytes += group.memoryUsage()
+    this.eachFigures(figures => (bytes += figures.memoryUsage()))
     return bytes
-  }
-
-  protected override onUnloaded(): void {
-    forgetSearches(this.parent)
   }
 
   /** How many objects there are to be dropped, as far as it is known, and not much further than CHUNKS_REPORTED. */
@@ -83,6 +125,7 @@ export class Groups extends PartTable<ConsumerGroup, GroupStream> {
   remove(group: ConsumerGroup): void {
     this.parent.rows.markDirty(group)
     group.removed = true
+    this.parent.watches?.note(group.number)
     this.erase(group)
   }
 

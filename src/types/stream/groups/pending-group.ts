@@ -8,11 +8,10 @@ import type { Consumer } from './consumer.js'
 import type { Count } from '../count.js'
 import type { Requests } from '../../../storage/cache/requests.js'
 import type { EntryRun, WireSlice } from '../entries/entry-run.js'
-import { referencesMayCome } from './group-search.js'
 import type { EntryLookup, PelMatches, PelSearch } from '../pel/pel-search.js'
 import type { Span, VisitPending } from '../pel/pel-read.js'
 import { HELD } from '../pel/pel-record.js'
-import type { Claimable, Located, PelState, Pending, Redelivery } from '../pel/pending.js'
+import type { Claimable, Located, Pending, Redelivery } from '../pel/pending.js'
 import { describeDelivery, entriesReadAfter, positionAfter } from './read-progress.js'
 import type { Delivery } from './read-progress.js'
 import { GroupMetadata } from './group-metadata.js'
@@ -51,6 +50,11 @@ export abstract class PendingGroup extends GroupMetadata {
   /** Loads nothing, so the consumer may have been deleted since the last checkpoint. */
   peekConsumer(number: number): Pick<Consumer, 'name' | 'seenMs'> | undefined {
     return this.held.consumers().peek(number)
+  }
+
+  /** See PartTable.visit(). */
+  visitConsumer(number: number, visit: (consumer: Consumer) => void): boolean {
+    return this.held.consumers().visit(number, visit)
   }
 
   ensureConsumer(name: string, nowMs: number): { consumer: Consumer; created: boolean } {
@@ -243,10 +247,6 @@ export abstract class PendingGroup extends GroupMetadata {
     return this.pendingCount === 0 ? NO_SPAN : this.held.pel().span(start, end, max, consumer)
   }
 
-  mayHavePending(start: StreamId, end: StreamId): boolean {
-    return this.pendingCount > 0 && this.held.pelIfOpen?.mayHave(start, end) !== false
-  }
-
   countPending(start: StreamId, end: StreamId): number {
     const { from, to } = this.pendingSpan(start, end, this.pendingCount)
     return to - from
@@ -275,11 +275,11 @@ export abstract class PendingGroup extends GroupMetadata {
   }
 
   setPending(id: StreamId, owner: Consumer, deliveredMs: number, deliveries: Count): void {
-    if (this.held.pel().set(id, owner, deliveredMs, deliveries)) referencesMayCome(this.stream)
+    if (this.held.pel().set(id, owner, deliveredMs, deliveries)) this.referencesMayCome()
   }
 
   setAllPending(changes: readonly Redelivery[], owner: Consumer, deliveredMs: number): void {
-    if (this.held.pel().setAll(changes, owner, deliveredMs)) referencesMayCome(this.stream)
+    if (this.held.pel().setAll(changes, owner, deliveredMs)) this.referencesMayCome()
   }
 
   setLocated(found: Located, owner: Consumer, deliveredMs: number, deliveries: Count): void {
@@ -291,16 +291,12 @@ export abstract class PendingGroup extends GroupMetadata {
   }
 
   release(id: StreamId, deliveries: Count): void {
-    if (this.held.pel().disown(id, deliveries)) referencesMayCome(this.stream)
+    if (this.held.pel().disown(id, deliveries)) this.referencesMayCome()
   }
 
   /** As release(), for an entry whose next delivery the extension decides. */
   hold(id: StreamId, deliveries: Count): void {
-    if (this.held.pel().set(id, undefined, HELD, deliveries)) referencesMayCome(this.stream)
-  }
-
-  pelState(): PelState | undefined {
-    return this.held.pelIfOpen?.state()
+    if (this.held.pel().set(id, undefined, HELD, deliveries)) this.referencesMayCome()
   }
 
   pendingAmong(ids: readonly StreamId[]): StreamIdList {

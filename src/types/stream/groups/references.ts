@@ -8,15 +8,14 @@ import { countWanted } from '../trim/trim.js'
 import type { DroppedReferences } from './dropped-references.js'
 import { ascending } from '../id-order.js'
 import type { StreamValue } from '../stream-value.js'
-import { Stream } from '../stream.js'
+import type { Stream } from '../stream.js'
 import type { Trim } from '../trim/trim.js'
-import { findTrimmable } from '../trim/trim-search.js'
-import type { SearchRange, Trimmable } from '../trim/trim-search.js'
+import type { Trimmable } from '../trim/trim-search.js'
+import { hasManyGroups } from './many-groups.js'
+import { referencedAmong } from './reference-search.js'
 
 export type ReferencePolicy = 'keep' | 'drop' | 'acked'
 
-/** References of more groups are not dropped by the command itself. */
-export const GROUPS_AT_ONCE = 64
 /** Groups that catch up with each command: a round over all ends before much more than NOTED_MAX IDs are noted. */
 const CATCH_UP_MIN = 8
 const NOTED_MAX = 65_536
@@ -68,10 +67,6 @@ export function trimWithReferences(stream: StreamValue, trim: Trim): number {
   return count
 }
 
-function hasManyGroups(stream: StreamValue): stream is Stream {
-  return stream.groupCount > GROUPS_AT_ONCE && stream instanceof Stream
-}
-
 function removeFirst(stream: StreamValue, count: number): number {
   return stream.trim({ by: 'maxlen', length: stream.length - count, approximate: false, limit: 0 })
 }
@@ -86,38 +81,25 @@ function note(stream: Stream, ids: number, add: (dropped: DroppedReferences) => 
   stream.catchUpGroups(Math.max(CATCH_UP_MIN, Math.ceil((stream.groupCount * ids) / NOTED_MAX)))
 }
 
-/** What trimUnreferenced() would remove when so many entries were added. @throws PageMiss as referencedAmong() */
-export function findUnreferenced(
-  stream: StreamValue,
-  trim: Trim,
-  added: number,
-  { from, seenMax, mayHold }: SearchRange = { from: ID_MIN },
-): Trimmable {
-  return findTrimmable({ stream, trim, added, from, seenMax, mayHold })
-}
-
 /**
- * Removes from the front what `trim` asks for, entry by entry, and passes over what is referred to. Approximate or not,
- * it stops at its target: only the limit of an approximate one is heeded as well.
- * @param found what findUnreferenced() gave before the last entry was added
- * @throws PageMiss as referencedAmong() when nothing was found before
+ * Removes what findTrimmable() has found, and the entry that was added since if that may go as well. Approximate or
+ * not, such a trim stops at its target: only the limit of an approximate one is heeded as well.
  */
-export function trimUnreferenced(stream: StreamValue, trim: Trim, found?: Trimmable): number {
-  const { leading, free, removable, end, next } = found ?? findUnreferenced(stream, trim, 0)
-  const listed = remove(stream, leading, free, Math.min(removable, free.length))
-  const removed = leading + listed
-  if (found === undefined || listed === removable || next !== undefined) return removed
+export function trimUnreferenced(stream: StreamValue, { leading, free, removable, end, next }: Trimmable): number {
+  const removed = leading + remove(stream, leading, free)
   // Groups that were set beyond the end of the stream do not need what was added.
-  if (end === undefined || compareIds(stream.lastId, end) > 0) return removed
-  const last = findTrimmable({ stream, trim, added: 0, from: stream.lastId })
-  return removed + remove(stream, 0, last.free, Math.min(removable - listed, last.free.length))
+  if (free.length === removable || next !== undefined || end === undefined) return removed
+  const { lastId } = stream
+  if (compareIds(lastId, end) > 0 || !stream.has(lastId) || referencedAmong(stream, [lastId]).size > 0) return removed
+  return removed + remove(stream, 0, [lastId])
 }
 
 /**
- * Removes `front` entries and the first `count` of `free`, which are there. What stands at the very front goes as by
+ * Removes `front` entries and those of `free`, which are there. What stands at the very front goes as by
  * any trim; the rest leaves holes, as XDEL does.
  */
-function remove(stream: StreamValue, front: number, free: readonly StreamId[], count: number): number {
+function remove(stream: StreamValue, front: number, free: readonly StreamId[]): number {
+  const count = free.length
   if (front > 0) removeFirst(stream, front)
   let leading = 0
   let from: StreamId | undefined = ID_MIN
@@ -129,6 +111,6 @@ function remove(stream: StreamValue, front: number, free: readonly StreamId[], c
     from = same > 0 && same === ids.length ? nextId(ids[same - 1]) : undefined
   }
   removeFirst(stream, leading)
-  stream.deleteAll(free.slice(leading, count))
+  stream.deleteAll(free.slice(leading))
   return count
 }

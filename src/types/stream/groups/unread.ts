@@ -3,8 +3,6 @@
 
 import { compareIds } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { StreamIdList } from '../../../base/stream-id-list.js'
-import { eachAmong } from '../id-order.js'
 import type { StreamGroup } from '../stream-value.js'
 
 /** The last ID that the group has looked at. */
@@ -20,19 +18,4 @@ export function needsAllAfter(group: StreamGroup): StreamId {
 /** Whether the group has yet to deliver an entry with this ID for the first time. */
 export function isUnread(group: StreamGroup, id: StreamId): boolean {
   return compareIds(id, group.lastDeliveredId) > 0 && (!group.isIndexed || group.extension!.isUnread(id))
-}
-
-/** True only if neededAmong() would give nothing. It reads nothing, and costs far less. */
-export function needsNoneOf(group: StreamGroup, ids: readonly StreamId[]): boolean {
-  return !group.isIndexed && !group.mayHavePending(ids[0], ids[ids.length - 1])
-}
-
-/** Those of `ids`, which ascend, that are pending, or unread in an indexed group. */
-export function neededAmong(group: StreamGroup, ids: readonly StreamId[]): StreamIdList {
-  const pending = group.pendingAmong(ids)
-  if (!group.isIndexed) return pending
-  const isPending = eachAmong(ids, pending)
-  const needed = new StreamIdList()
-  for (const [i, id] of ids.entries()) if (isPending[i] || isUnread(group, id)) needed.push(id)
-  return needed
 }

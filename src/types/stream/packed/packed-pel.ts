@@ -135,10 +135,6 @@ export abstract class PackedPel extends GroupCursor {
     return found
   }
 
-  pelState(): undefined {
-    return undefined
-  }
-
   ack(id: StreamId): boolean {
     const rank = this.#find(id)
     if (rank !== ABSENT) this.#remove(rank, rank + 1)

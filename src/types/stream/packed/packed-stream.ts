@@ -22,7 +22,7 @@ import { eachEntry } from '../entries/entry-run.js'
 import type { WireSlice } from '../entries/entry-run.js'
 import { extensionType } from '../extension-type.js'
 import type { PackedExtension } from '../extension.js'
-import { capacityOf } from '../stream-capacity.js'
+import { capacityOf, GroupSums } from '../stream-capacity.js'
 import type { StreamCapacity } from '../stream-capacity.js'
 import { digestStream } from '../stream-digest.js'
 import type { RangeRequest, StoredEntries, StreamGroup, StreamValue } from '../stream-value.js'
@@ -371,9 +371,12 @@ export class PackedStream implements StreamValue, GroupsParent {
 
   capacity(): StreamCapacity {
     const cached = chunkSpans(this.record).filter(({ id }) => this.rows.packed?.chunks.has(id) === true)
+    const groups = new GroupSums()
+    for (const group of this.groups()) groups.add(group.consumerCount, group.pendingCount, group.memoryUsage())
     return capacityOf(
       this,
       cached.reduce((all, { liveBytes }) => all + liveBytes, tailBytes(this.record)),
+      groups,
     )
   }
 
@@ -399,12 +402,8 @@ export class PackedStream implements StreamValue, GroupsParent {
     return groups
   }
 
-  eachGroup(): IterableIterator<PackedGroup> {
-    return this.groups().values()
-  }
-
   eachGroupLazily(): Iterator<PackedGroup> {
-    return this.eachGroup()
+    return this.groups().values()
   }
 
   groupsToCopy(): PackedGroup[] {

@@ -3,7 +3,7 @@
 // Invariants: (1) an ID is in the group's tree if and only if it is in exactly its owner's tree, or nobody owns it;
 // (2) the owner is a consumer of the group. Whatever may fail (a page to load) comes before the first change.
 
-import { compareIds, formatId, nextId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
+import { compareIds, formatId, ID_MAX, ID_MIN, nextId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { StreamIdList } from '../../../base/stream-id-list.js'
 import { DescriptorCursor } from '../../../storage/btree/descriptor-cursor.js'
@@ -26,7 +26,7 @@ import type { EntryLookup, PelMatches, PelSearch } from './pel-search.js'
 import { OwnedRead, pelRead, spanOf } from './pel-read.js'
 import type { Span, VisitPending } from './pel-read.js'
 import { Pending, pendingAt } from './pending.js'
-import type { Claimable, Located, PelObserver, PelState, Redelivery, Releases } from './pending.js'
+import type { Claimable, Located, PelObserver, Redelivery, Releases } from './pending.js'
 import { brokenPel, insertId, insertIdsOf, removeRunOf } from './pel-trees.js'
 import type { LongRead } from '../../long-read.js'
 import { RecentDeliveries } from './recent-deliveries.js'
@@ -191,11 +191,25 @@ export class Pel {
     return node && this.#pages.page(node).keyAt(node.count - 1)
   }
 
-  /** False only if no record lies in [start, end]. Looks only at a PEL of one page that is in memory. */
+  /** No record has a lower ID. Reads nothing. */
+  get lowerBound(): StreamId {
+    const [block] = this.#pages.blocks
+    if (block === undefined) return this.#recent.count > 0 ? this.#recent.firstId : ID_MIN
+    return block.body?.nodeIfAny(0)?.resident?.keyAt(0) ?? block.firstKey
+  }
+
+  /** No record has a higher ID. Reads nothing. */
+  get upperBound(): StreamId {
+    if (this.#recent.count > 0) return this.#recent.lastId
+    const page = this.#pages.lastIfLoaded()?.resident
+    return page?.keyAt(page.count - 1) ?? ID_MAX
+  }
+
+  /** False only if no record lies in [start, end]. Reads nothing. */
   mayHave(start: StreamId, end: StreamId): boolean {
     if (this.#recent.covers(end) && compareIds(start, this.#recent.lastId) <= 0) return true
     const page = this.#pages.pageCount === 1 ? this.#pages.lastIfLoaded()?.resident : undefined
-    if (page === undefined) return this.#pages.pageCount > 0
+    if (page === undefined) return this.#pages.pageCount > 0 && compareIds(this.lowerBound, end) <= 0
     const index = page.lowerBound(start)
     return index < page.count && page.compareAt(index, end) <= 0
   }
@@ -621,11 +635,6 @@ export class Pel {
       }
       from = nextId(id)
     }
-  }
-
-  /** As it is now. */
-  state(): PelState {
-    return { pel: this, version: this.#version }
   }
 }
 

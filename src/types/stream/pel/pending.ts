@@ -98,6 +98,3 @@ export interface PelObserver {
   onUnheld(id: StreamId): void
   onRemoved(id: StreamId): void
 }
-
-/** Identifies a PEL at one moment. */
-export type PelState = { readonly pel: object; readonly version: number }
