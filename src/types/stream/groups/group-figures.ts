@@ -144,7 +144,8 @@ export class StoredFigures implements GroupFigures {
   }
 
   #compare(field: number, id: StreamId): number {
-    const [figures, at] = [this.#figures, this.#at + field]
+    const figures = this.#figures
+    const at = this.#at + field
     return (
       figures[at] - id.msHi || figures[at + 1] - id.msLo || figures[at + 2] - id.seqHi || figures[at + 3] - id.seqLo
     )

@@ -4,12 +4,8 @@ import t from 'tap'
 import { formatId, ID_MAX, ID_MIN, idOf, previousId } from '../../../../../src/base/stream-id.js'
 import { MemoryRows } from '../../../../support/memory-rows.js'
 import { DroppedReferences } from '../../../../../src/types/stream/groups/dropped-references.js'
-import type { CatchesUp } from '../../../../../src/types/stream/groups/dropped-references.js'
-import {
-  dropReferences,
-  GROUPS_AT_ONCE,
-  trimWithReferences,
-} from '../../../../../src/types/stream/groups/references.js'
+import { GROUPS_AT_ONCE } from '../../../../../src/types/stream/groups/many-groups.js'
+import { dropReferences, trimWithReferences } from '../../../../../src/types/stream/groups/references.js'
 import { Stream } from '../../../../../src/types/stream/stream.js'
 import { seeded } from '../../../../support/seeded.js'
 import { SLOW } from '../../../../support/slow.js'
@@ -38,8 +34,7 @@ t.test('what is noted comes back from its bytes, which are checked', async t => 
 
 t.test('a round has each group catch up once, and then what was noted before it is forgotten', async t => {
   const seen: string[] = []
-  const groups: CatchesUp[] = ['a', 'b', 'c'].map(name => ({ catchUp: () => void seen.push(name) }))
-  const all = () => groups.values()
+  const all = { numbers: () => [0, 1, 2], catchUp: (number: number) => void seen.push('abc'[number]) }
   let forgets = 0
   const dropped = new DroppedReferences()
   dropped.goRound(all, 9, () => forgets++)

@@ -8,11 +8,17 @@ import {
   trimUnreferenced,
 } from '../../../../../src/types/stream/groups/references.js'
 import { Stream } from '../../../../../src/types/stream/stream.js'
+import { findTrimmable } from '../../../../../src/types/stream/trim/trim-search.js'
 import type { Trim } from '../../../../../src/types/stream/trim/trim.js'
 import { seeded } from '../../../../support/seeded.js'
 import { SLOW } from '../../../../support/slow.js'
 import { append, reopened } from '../stream-fixture.js'
 import { deliver } from '../../../../support/deliver.js'
+
+function trimAcked(stream: Stream, trim: Trim): number {
+  const whole = { from: ID_MIN, seenMax: Infinity, freeMax: Infinity, frontStep: Number, search: undefined }
+  return trimUnreferenced(stream, findTrimmable({ stream, trim, added: 0, ...whole }))
+}
 
 const idsOf = (stream: Stream) => {
   const ids: string[] = []
@@ -57,7 +63,7 @@ t.test('a trim that spares what is referred to does what one look at each entry 
       } else expected.push(text)
     }
     const maxDeleted = stream.maxDeletedId
-    t.equal(trimUnreferenced(stream, trim), removed, `round ${round}`)
+    t.equal(trimAcked(stream, trim), removed, `round ${round}`)
     t.same(idsOf(stream), expected)
     t.equal(stream.length, expected.length)
     let nodes = 0
@@ -70,8 +76,8 @@ t.test('a trim that spares what is referred to does what one look at each entry 
     )
     if (holes.length === 0) t.same(stream.maxDeletedId, maxDeleted, 'cut off at the front')
     else t.ok(compareIds(stream.maxDeletedId, idOf(Number(holes[holes.length - 1].split('-')[0]))) >= 0)
-    t.equal(trimUnreferenced(stream, { ...trim, limit: 0 }) + removed >= removed, true)
-    t.equal(trimUnreferenced(stream, { ...trim, limit: 0 }), 0, 'what is left is referred to, or wanted')
+    t.equal(trimAcked(stream, { ...trim, limit: 0 }) + removed >= removed, true)
+    t.equal(trimAcked(stream, { ...trim, limit: 0 }), 0, 'what is left is referred to, or wanted')
   }
 })
 
