@@ -1,6 +1,7 @@
 // The life of a consumer group in pages: creating, loading, copying, checking and dropping it. A group is an object of
 // the store of its own, so that it can be dropped as a whole with all its trees.
 
+import { CorruptionError } from '../../../base/errors.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import { getU48, markUnloaded, StoreObject } from '../../../storage/row.js'
@@ -10,7 +11,7 @@ import { eachPelRecord, RELEASED } from '../pel/pel-record.js'
 import type { Consumer } from './consumer.js'
 import { GroupContents } from './group-contents.js'
 import { decodeGroupRow, GROUP } from './group-row.js'
-import { referencesMayCome } from './group-search.js'
+import type { GroupFigures } from './group-figures.js'
 import type { GroupCounters } from './read-progress.js'
 import type { GroupStream } from './group-stream.js'
 import { PART_PREFIX_BYTES } from '../part-key.js'
@@ -18,7 +19,7 @@ import type { StreamGroup } from '../stream-value.js'
 import { GROUP_BYTES } from './group-metadata.js'
 import { PendingGroup } from './pending-group.js'
 
-export class ConsumerGroup extends PendingGroup implements StreamGroup {
+export class ConsumerGroup extends PendingGroup implements StreamGroup, GroupFigures {
   /** A new one that holds nothing. */
   static create(
     stream: GroupStream,
@@ -30,7 +31,7 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup {
     const contents = new GroupContents(rows, new StoreObject(rows.newId(), stream.object))
     const group = new ConsumerGroup(stream, contents, name, lastDeliveredId, entriesRead)
     group.droppedSeen = stream.dropped.epoch
-    referencesMayCome(stream)
+    group.referencesMayCome()
     rows.markDirty(group)
     return group
   }
@@ -133,8 +134,16 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup {
     return this.contentsToRestore().consumers().create(number, name, seenMs)
   }
 
-  pendingRecords(): Iterable<Buffer> {
-    return this.held.pendingRecords()
+  /** For reading only: an unloaded consumer stays so. It must exist. @throws PageMiss, CorruptionError */
+  storedConsumer(number: number): Consumer {
+    const consumer = this.held.consumers().peek(number)
+    if (consumer === undefined) throw new CorruptionError(`group ${this.object.id} has no consumer ${number}`)
+    return consumer
+  }
+
+  /** @param from a rank */
+  pendingRecords(from = 0): Iterable<Buffer> {
+    return this.held.pendingRecords(from)
   }
 
   restorePending(records: Buffer): void {
@@ -147,7 +156,7 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup {
 
   /** Marks the group dirty, for filling it as a copy. */
   contentsToRestore(): GroupContents {
-    referencesMayCome(this.stream)
+    this.referencesMayCome()
     this.markDirty()
     return this.contents
   }
