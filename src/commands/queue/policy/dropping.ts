@@ -1,4 +1,4 @@
-// What DROP ANY does to the groups when it removes entries at the front: it acknowledges them wherever they are pending.
+// What DROP ANY does to the groups: it acknowledges the entries that it removes, wherever they are pending.
 // Few groups acknowledge in the step that removes the entries. Many do so in the steps before, so that a pass which is
 // cut off leaves no pending entry behind that a later pass would miss.
 

@@ -88,7 +88,7 @@ function frontBytes(ctx: CommandContext): number {
   return stepEntries(ctx) * FRONT_BYTES_PER_ENTRY
 }
 
-/** How many of `count` entries at the front one step removes. Its cost is that of their pages, which it leaves unread. */
+/** How many of `count` entries at the front one step removes. Each of their pages is a record to delete. */
 function frontStep(ctx: CommandContext, stream: StreamValue, count: number): number {
   if (count <= stepRows(ctx)) return count
   return Math.max(stream.countFitting(ID_MIN, count, frontBytes(ctx)), stepRows(ctx))

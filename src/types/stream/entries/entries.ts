@@ -493,8 +493,8 @@ export class Entries implements LiveEntries {
   }
 
   /**
-   * Removes the entry ids[from], and those of the following IDs that are in its page, by one rewrite. Sets `deleted` for
-   * each, and returns how many IDs it has dealt with.
+   * Removes the entry ids[from], and those of the following IDs that are in its page, by one rewrite. Sets `deleted`
+   * for each, and returns how many IDs it has dealt with.
    */
   deleteInPage(ids: readonly StreamId[], from: number, deleted: boolean[]): number {
     if (this.coldIdsAround(ids[from])?.some(id => equalIds(id, ids[from])) === false) return 1

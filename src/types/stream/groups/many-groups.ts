@@ -1,5 +1,5 @@
-// Questions about all groups of a stream. A few groups are simply loaded. Among many, their figures answer, and only the
-// groups that matter are read.
+// Questions about all groups of a stream. A few groups are simply loaded. Among many, their figures answer, and only
+// the groups that matter are read.
 
 import { compareIds, ID_MAX, ID_MIN } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
