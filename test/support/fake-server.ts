@@ -177,3 +177,31 @@ export class FakeServer {
     return this.context.askAndWait(...args)
   }
 }
+
+/** Compares the exact replies of redis-server and ours to `lines`, in both protocols; a text is split at spaces. */
+export async function sameAsRedis(
+  t: Test,
+  lines: readonly (string | readonly string[])[],
+  flags: readonly string[] = [],
+  prepare: (server: FakeServer) => void = () => undefined,
+): Promise<void> {
+  if (findRedisServer() === undefined) {
+    t.skip('no redis-server here: nothing to compare with')
+    return
+  }
+  const redis = await startRedisServer(flags)
+  t.teardown(() => redis.stop())
+  for (const protocol of [2, 3] as const) {
+    const client = await RespClient.connect(redis.port)
+    t.teardown(() => client.close())
+    if (protocol === 3) await client.command('HELLO', 3)
+    const ours = new FakeServer()
+    ours.me.protocol = protocol
+    prepare(ours)
+    for (const line of lines) {
+      const args = typeof line === 'string' ? line.split(' ') : line
+      const expected = await client.text(...args)
+      t.equal(commonWording(ours.ask(...args)), commonWording(expected), `RESP${protocol} ${args.join(' ')}`)
+    }
+  }
+}
