@@ -1,7 +1,6 @@
 // The server as commands see it. Implemented in exec/ and joined in server.ts.
 
 import type { Steps } from '../../base/steps.js'
-import type { StoreObject } from '../../storage/row.js'
 import type { Clock } from 'millrace-client/shared/clock'
 import type { DiskUse, Headroom } from '../../base/disk-headroom.js'
 import type { Config } from '../../config/config.js'
@@ -109,6 +108,11 @@ export interface PolicyTimers {
   count(name: string, delta: number): void
 }
 
+export interface Pinnable {
+  pin(parts: boolean): void
+  unpin(parts: boolean): void
+}
+
 /** Work of a timer that takes steps, and gives the timer's next time. `owner` is the timer's policy. */
 export interface LongTimerWork {
   /**
@@ -116,12 +120,14 @@ export interface LongTimerWork {
    * @param premises the work ends when one of them changes
    * @param pinned stays loaded meanwhile
    */
-  begin(owner: object, premises: readonly unknown[], pinned: StoreObject, steps: Steps<number>): void
+  begin(owner: object, premises: readonly unknown[], pinned: Pinnable, steps: Steps<number>): void
   /** Whether the owner has work that was begun under these premises. Other work of it ends. */
   has(owner: object, premises: readonly unknown[]): boolean
   /** Takes one step. Undefined unless that was the last. @throws PageMiss, and what the work throws */
   advance(owner: object): number | undefined
   end(owner: object): void
+  /** For a packed stream, whose work is short and whose objects do not outlive the run. */
+  runToEnd(steps: Steps<number>): number
 }
 
 /** Which writes the disk has room for. */

@@ -4,11 +4,10 @@
 
 import { assert } from '../../base/assert.js'
 import type { Steps } from '../../base/steps.js'
-import type { LongTimerWork } from '../../commands/table/server.js'
+import type { LongTimerWork, Pinnable } from '../../commands/table/server.js'
 import type { Attempt } from '../../storage/cache/attempt.js'
 import { PageMiss } from '../../storage/cache/page-misses.js'
-import { StepRun } from '../../storage/cache/step-run.js'
-import type { StoreObject } from '../../storage/row.js'
+import { runToEnd, StepRun } from '../../storage/cache/step-run.js'
 
 /** Each keeps a stream loaded. Further work takes only its first steps until there is room. */
 const RUNS_MAX = 256
@@ -18,7 +17,7 @@ const ABANDONED_US = 10_000_000
 interface Run {
   readonly steps: StepRun<number>
   readonly premises: readonly unknown[]
-  readonly pinned: StoreObject
+  readonly pinned: Pinnable
   lastUs: number
 }
 
@@ -27,7 +26,7 @@ export class TimerWork implements LongTimerWork {
 
   constructor(private readonly host: { attempt(): Attempt; nowUs(): number }) {}
 
-  begin(owner: object, premises: readonly unknown[], pinned: StoreObject, steps: Steps<number>): void {
+  begin(owner: object, premises: readonly unknown[], pinned: Pinnable, steps: Steps<number>): void {
     assert(!this.#runs.has(owner), 'a timer has one piece of long work')
     if (this.#runs.size >= RUNS_MAX) return
     pinned.pin(false)
@@ -61,6 +60,10 @@ export class TimerWork implements LongTimerWork {
     this.#runs.delete(owner)
     run?.steps[Symbol.dispose]()
     run?.pinned.unpin(false)
+  }
+
+  runToEnd(steps: Steps<number>): number {
+    return runToEnd(steps, this.host.attempt())
   }
 
   endAbandoned(): void {

@@ -7,7 +7,6 @@ import { step } from '../../../base/steps.js'
 import type { Steps } from '../../../base/steps.js'
 import { formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { runToEnd } from '../../../storage/cache/step-run.js'
 import { deliveryOf } from '../../../types/queue/accessors.js'
 import {
   exceedsLimitsAtMs,
@@ -71,7 +70,7 @@ function advancePass(pass: Pass): number {
   const first = trimSome(pass, undefined, undefined)
   if (!first.more && first.dropped.length === 0) return endPass(pass, first, first.spared, false)
   const rest = finishPass(pass, first)
-  if (stream.object === undefined) return runToEnd(rest, stream.rows.attempt)
+  if (stream.object === undefined) return longWork.runToEnd(rest)
   longWork.begin(policy, [key, limits], stream.object, rest)
   return nowMs
 }
