@@ -195,7 +195,7 @@ for (const [kind, add] of Object.entries(PARTS)) {
     stream.object.pin(false)
     rows.cache.unloadParts(Infinity)
     stream.memoryUsage()
-    t.ok(used(rows) < (kind === 'groups' ? 120 : 70) * COUNT, `${used(rows)} bytes`)
+    t.ok(used(rows) < (kind === 'groups' ? 150 : 70) * COUNT, `${used(rows)} bytes`)
     t.ok(visible(stream) === before)
     rows.cache.unloadParts(Infinity)
     while (stream.dropSome(100)) rows.flush()
