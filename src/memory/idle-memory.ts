@@ -35,7 +35,7 @@ export interface IdleMemoryHost {
   trimSome(bytesMax: number, usMax: number): boolean
   collectGarbage(): unknown
   /** Calls `work` later. */
-  later(work: () => void, ms: number): Pick<Task, 'cancel'>
+  schedule(work: () => void, ms: number): Pick<Task, 'cancel'>
   /** Reports how long a slice took. */
   took(ms: number): void
   nowUs(): number
@@ -51,7 +51,7 @@ const SYSTEM = {
   trim: trimHeap,
   trimSome: trimHeapSome,
   collectGarbage,
-  later: (work: () => void, ms: number) => new Task(systemClock, { minUs: SLICE_US }, work).wake(ms),
+  schedule: (work: () => void, ms: number) => new Task(systemClock, { minUs: SLICE_US }, work).wake(ms),
 }
 
 export class IdleMemory {
@@ -86,7 +86,7 @@ export class IdleMemory {
   purge(): void {
     this.#host.collectGarbage()
     this.#nextSlice?.cancel()
-    this.#nextSlice = this.#host.later(() => this.#pass(Infinity), AFTER_COLLECTION_MS)
+    this.#nextSlice = this.#host.schedule(() => this.#pass(Infinity), AFTER_COLLECTION_MS)
   }
 
   /** Starts returning the larger free pieces, however busy the server is. */
@@ -111,7 +111,7 @@ export class IdleMemory {
     const host = this.#host
     const more = this.#timed(() => host.trimSome(Math.min(bytesMax, Number.MAX_SAFE_INTEGER), SLICE_US))
     if (more) {
-      this.#nextSlice = host.later(() => this.#pass(bytesMax), SLICE_PAUSE_MS)
+      this.#nextSlice = host.schedule(() => this.#pass(bytesMax), SLICE_PAUSE_MS)
       return
     }
     this.#nextSlice = undefined

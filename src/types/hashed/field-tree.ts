@@ -204,7 +204,7 @@ export class FieldTree implements Fields, Trees {
         last = place
       }
       const next = this.#pages.next(at.node)
-      if (next !== undefined && given >= count && !mayContinue(next.firstKey, last)) return last + 1
+      if (next !== undefined && given >= count && !mayBeginAt(next.firstKey, last)) return last + 1
       at = next === undefined ? undefined : { node: next, index: 0 }
     }
     return 0
@@ -259,7 +259,7 @@ function showFields(page: ItemPage, from: number, to: number, visit: (field: str
 /**
  * A page behind place `last` may begin at that very place; its separator, a prefix of its first key, may be shorter.
  */
-function mayContinue(separator: Buffer, last: number): boolean {
+function mayBeginAt(separator: Buffer, last: number): boolean {
   const low = Buffer.alloc(HASH_BYTES)
   separator.copy(low)
   return placeOf(low) <= last

@@ -27,12 +27,14 @@ const TYPES: Readonly<Record<string, LargeValue['type']>> = {
   stream: 'stream',
 }
 
-/** These act on the connection or on the server's role, and would end the sweep. None of them names a key. */
-const ABOUT_THE_SERVER =
-  /^(shutdown|monitor|p?sync|replconf|failover|replicaof|slaveof|debug|multi|quit|reset|auth|acl\||client\||config\||[ps]?subscribe)/
+/** These act on the connection or on the server's role, and would end the sweep. */
+const ABOUT_THE_SERVER = new RegExp(
+  '^((shutdown|monitor|p?sync|replconf|failover|replicaof|slaveof|debug|multi|quit|reset|auth|hello|select|' +
+    '[ps]?subscribe)$|(acl|client|config|debug)\\|)',
+)
 
 export const COMMANDS = commandTable().entries.filter(
-  ({ spec, children }) => children === undefined && !(spec.keys.length === 0 && ABOUT_THE_SERVER.test(spec.name)),
+  ({ spec, children }) => children === undefined && !ABOUT_THE_SERVER.test(spec.name),
 )
 
 /** @param port of a listener for MIGRATE */
@@ -61,7 +63,7 @@ function argumentOf(command: string, name: string, length: number, port: number)
     width: 50_000,
     height: 50_000,
     pattern: '*',
-    timeout: command === 'migrate' ? 1000 : 1,
+    timeout: 1,
     seconds: 86_400,
     milliseconds: 86_400_000,
     encoding: 'u8',
@@ -105,7 +107,8 @@ export function sampled(requests: readonly Request[], stride: number): Request[]
 }
 
 /** These leave a stream that later requests would not find as it was filled. */
-const RESHAPES = /^X(GROUP (DESTROY|SETID|DELCONSUMER)|CFG(SET|RESTORE)|JOBSET|SETID|TENANT|PREFIXSET|TRIM)|ACKED/
+const RESHAPES =
+  /^X(AUTOCLAIM|GROUP (DESTROY|SETID|DELCONSUMER)|CFG(SET|RESTORE)|JOBSET|SETID|TENANT|PREFIXSET|TRIM)|ACKED/
 
 /** Gives what a later request depends on in `s`. */
 export async function shapeOf(client: RespClient): Promise<{ bytes: number; rest: string }> {

@@ -64,7 +64,8 @@ export const VALUES: readonly LargeValue[] = [
   stream('pending entries', [40_000, 100_000]),
   withParts(
     'groups',
-    `call('XGROUP', 'CREATE', 's', 'g' .. i, 0) call('XREADGROUP', 'GROUP', 'g' .. i, 'c', 'COUNT', 1, 'STREAMS', 's', '>')`,
+    `call('XGROUP', 'CREATE', 's', 'g' .. i, 0)
+    call('XREADGROUP', 'GROUP', 'g' .. i, 'c', 'COUNT', 1, 'STREAMS', 's', '>')`,
   ),
   withParts('consumers', `call('XGROUP', 'CREATECONSUMER', 's', 'g', 'c' .. i)`),
   withParts(

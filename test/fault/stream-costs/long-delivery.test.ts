@@ -1,5 +1,5 @@
-// A read of more cold entries than one reply may hold reads only what it delivers. The garbage of more could exhaust the
-// memory before a collection ends.
+// A read of more cold entries than one reply may hold reads only what it delivers. The garbage of more could exhaust
+// the memory before a collection ends.
 
 import t from 'tap'
 import { DELIVERED_BYTES_MAX } from '../../../src/commands/stream/groups/delivery-bound.js'

@@ -25,7 +25,7 @@ function setUp() {
   const state = {
     loading: false,
     held: false,
-    keyspace: { directoryMemory: { hasRoomFor: () => true } },
+    keyspace: { directoryMemory: { hasRoomFor: () => true }, copies: { holding: new Set() } },
     memory: { bytesMax: 0, makeRoom: () => true },
     passwordRequired: false,
     pause: { mode: undefined as PauseMode | undefined },

@@ -38,7 +38,7 @@ function rig() {
       return --left > 0
     },
     collectGarbage: () => state.collections++,
-    later: work => {
+    schedule: work => {
       state.later.push(work)
       return { cancel: () => undefined }
     },

@@ -30,16 +30,16 @@ export class PlainRun {
   ) {}
 
   /** XSETID may have lowered the stream's last ID below `id`. */
-  #later(known: StreamId, id = ID_MIN): StreamId {
+  #laterOf(known: StreamId, id = ID_MIN): StreamId {
     return compareIds(id, known) > 0 && compareIds(id, this.reader.stream.lastId) <= 0 ? id : known
   }
 
   get #storedId(): StreamId {
-    return this.#later(this.backlog.reach, this.record.id(PLAIN_TO))
+    return this.#laterOf(this.backlog.reach, this.record.id(PLAIN_TO))
   }
 
   get lastId(): StreamId {
-    return this.#later(this.#storedId, this.#checkedId)
+    return this.#laterOf(this.#storedId, this.#checkedId)
   }
 
   get count(): number {
