@@ -244,7 +244,7 @@ const dataTypes = {
   'stream-step-entries': option(
     count(),
     0,
-    'A history read, trim or deletion over more entries works in steps. 0 stands for 16384.',
+    'A history read, trim or deletion over more entries works in steps. 0 stands for 4096.',
   ),
   'stream-group-ages': option(
     yesNo(),

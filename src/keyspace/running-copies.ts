@@ -27,6 +27,8 @@ export class RunningCopies {
   readonly holding = new Set<RunningCopy>()
 
   timerDelayMs(streamId: number): number {
-    return this.all.size === 0 ? 0 : Math.max(...Array.from(this.all, copy => copy.timerDelayMs(streamId)))
+    return this.all.size === 0
+      ? 0
+      : this.all.values().reduce((ms, copy) => Math.max(ms, copy.timerDelayMs(streamId)), 0)
   }
 }

@@ -222,12 +222,13 @@ t.test('a stepped read finishes beside more than a thousand slow replies', SLOW,
   const path = join(tempDir(t), 'socket')
   const flags = `--memory-budget 8gb --stream-step-entries 100 --unixsocket ${path}`
   const { client, stat, reader } = await started(t, flags, await reservePort())
-  await run(client, [...adding('s', 1, 3000), 'XGROUP CREATE s g 0', 'SAVE'])
+  const delivery = 'XREADGROUP GROUP g c COUNT 1500 STREAMS s >'
+  await run(client, [...adding('s', 1, 3000), 'XGROUP CREATE s g 0', delivery, delivery, 'SAVE'])
   // A Unix socket refuses connections beyond its backlog.
   for (let running = 50; running <= 1050; running += 50) {
     for (let i = 0; i < 50; i++) await reader('XRANGE s - +', path)
     await until(async () => (await stat('long_replies_running')) === running)
   }
-  const reply = await client.text(...'XREADGROUP GROUP g c STREAMS s >'.split(' '))
+  const reply = await client.text(...'XREADGROUP GROUP g c STREAMS s 0'.split(' '))
   t.ok(reply === `*1\r\n*2\r\n$1\r\ns\r\n${entries(1, 3000)}`)
 })

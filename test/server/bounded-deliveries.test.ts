@@ -92,7 +92,7 @@ t.test('pending records count towards the bound', SLOW, async t => {
   t.ok(length > 60_000 && length < 70_000, `${length} entries`)
   t.equal((await f.run('XPENDING s g'))[0], length)
   const [cursor, claimed] = await f.run('XAUTOCLAIM s g bob 0 0 COUNT 70000 JUSTID')
-  t.same([cursor, claimed.length], ['16385-0', 16_384])
+  t.same([cursor, claimed.length], ['8193-0', 8192])
 })
 
 t.test('trims behind a group lose no entry of a cold backlog', SLOW, async t => {

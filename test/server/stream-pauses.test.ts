@@ -49,8 +49,8 @@ t.test('a long history is read in steps, and a shorter one at once', SLOW, async
   const f = await allPending(t)
   const changed = longestRun(t, ConsumerGroup.prototype, 'setAllPending', claims => claims.length)
   const read = (count: number) => changed(() => f.run(`XREADGROUP GROUP g ann COUNT ${count} STREAMS s 0`))
-  const [whole, plain] = [await read(16_384), await read(17_000)]
-  t.same([whole.most, whole.steps, plain.most], [16_384, 0, 1024])
+  const [whole, plain] = [await read(4096), await read(17_000)]
+  t.same([whole.most, whole.steps, plain.most], [4096, 0, 1024])
   await f.run('XCFGSET s GROUP g MAXDELIVER 9')
   const { most, reply } = await read(17_000)
   t.equal(most, 1024)

@@ -6,7 +6,7 @@ import type { CommandContext } from '../table/context.js'
 export const CHANGED_ROW_BYTES = 512
 /** What a pending entry takes in the two trees of a PEL, whose changed pages stay in memory until a checkpoint. */
 export const PAGED_ROW_BYTES = 96
-const STEP_ENTRIES_DEFAULT = 16_384
+const STEP_ENTRIES_DEFAULT = 4096
 /** More objects would outlive the young generation, and fill the heap with garbage. */
 const STEP_ROWS_MAX = 1024
 

@@ -39,6 +39,8 @@ const GROWING: readonly [RegExp, RegExp, string][] = [
 /** These take a batch of a fixed size, which is above that of the streams here. ../bounded-work/ has longer ones. */
 const BATCHED: readonly [RegExp, RegExp][] = [
   [/^XREADGROUP GROUP g ann (?!COUNT)(?!.* 0\b).*>|^XAUTOCLAIM s g bob 0 0 COUNT/, /./],
+  [/^XREADGROUP GROUP g ann STREAMS s s 0 >/, /^(?!pending entries$)/],
+  [/^XAUTOCLAIM s g bob \d+ 0 COUNT/, /trimmed/],
   [/^XCFGSET s (QUEUE|GROUP g (FAIRBY|PRIORITYBY|FILTER|ORDERBY))/, /./],
   [
     /^XGROUP (DESTROY|SETID)|^XJOB[A-Z]+ s (ONCE token )?0 STATE|^XTENANT|^XREADGROUP GROUP g ann (?!COUNT).*>/,

@@ -66,7 +66,11 @@ t.test('reads are sized by the entries that they take', { ...SLOW, timeout: 600_
   const history = `XREADGROUP GROUP g ann ${ALL} STREAMS s 0`
   const listing = `XINFO STREAM s FULL ${ALL}`
   const streamed = async () => Number(/long_replies_started:(\d+)/.exec(await client.text('INFO', 'all'))![1])
-  for (const line of [...ranges, listing, `XREADGROUP GROUP g ann ${ALL} STREAMS s >`, history]) {
+  for (let left = LARGE; left > 0; left -= 7) {
+    const { bytes } = await drain(server.port, `XREADGROUP GROUP g ann COUNT ${left} STREAMS s >`)
+    t.equal(Math.floor(bytes / LARGE_BYTES), Math.min(left, 7), 'a delivery stops below 8 MiB')
+  }
+  for (const line of [...ranges, listing, history]) {
     const before = await streamed()
     t.ok((await drain(server.port, line)).bytes > LARGE * LARGE_BYTES, `${line} sends all`)
     t.ok((await streamed()) > before, `${line} is streamed`)

@@ -24,6 +24,8 @@ import { hasPendingAhead, readPathOf } from './read-path.js'
 
 /** One read looks at no more than this, since its reply is not streamed and others wait for it. */
 const ENTRIES_MAX = 10_000
+/** A turn may load its sub-queue's part of the index, so it costs far more than an entry in the order of the stream. */
+const TURNS_MAX = 1024
 /** The most entries that a read with TIMESLICE sets aside. A read and its probe() must have the same limit. */
 const SLICE_BLOCKED_MAX = 128
 
@@ -38,7 +40,7 @@ export function nextTurns(ctx: CommandContext, group: StreamGroup, options: Read
   const room = Math.min(options.noAck ? Infinity : pendingRoom, newEntriesMax(ctx, group, options))
   // Redriven entries are pending already, so a full disk does not hold them back.
   const held = options.noAck ? 0 : Math.min(scheduler.length(Queue.New), pendingRoom, 1)
-  return new Turns(scheduler, allowance, Math.min(options.count, fitting, ENTRIES_MAX), Math.max(room, held))
+  return new Turns(scheduler, allowance, Math.min(options.count, fitting, TURNS_MAX), Math.max(room, held))
 }
 
 export interface Planned {

@@ -34,7 +34,7 @@ import type { FoundEntry } from '../read/entries-by-id.js'
 import { CHANGED_ROW_BYTES } from '../steps.js'
 import { startAt } from '../arguments.js'
 import { commit } from './commit.js'
-import { deliveredBytesMax } from './delivery-bound.js'
+import { CLAIMED_ROW_BYTES, deliveredBytesMax } from './delivery-bound.js'
 import { DeliveryPlan } from './delivery-plan.js'
 import { firstIds, openGroup } from './preload.js'
 
@@ -112,12 +112,12 @@ function matchesOf(ctx: CommandContext, found: FoundGroup, options: AutoClaimOpt
     if (matches.claims.length + matches.deletedIds.length > fitting) throw new ReplyError(replyErrors.noMemory)
     return matches
   }
-  const matches = search(found, options, { nowMs, rowsMax: bytesMax / CHANGED_ROW_BYTES, pagesMax: STEP_PAGES })
+  const matches = search(found, options, { nowMs, rowsMax: bytesMax / CLAIMED_ROW_BYTES, pagesMax: STEP_PAGES })
   const { claims, deletedIds } = matches
-  if (options.justId || found.stream.entryBytes + claims.length * CHANGED_ROW_BYTES <= bytesMax) return matches
+  if (options.justId || found.stream.entryBytes + claims.length * CLAIMED_ROW_BYTES <= bytesMax) return matches
   // That count includes the entry that exceeds the bytes, or is the whole list.
   const ids = claims.map(({ row }) => row.id)
-  const count = Math.max(found.stream.countFittingAmong([...ids, ID_MAX], bytesMax, CHANGED_ROW_BYTES) - 1, 1)
+  const count = Math.max(found.stream.countFittingAmong([...ids, ID_MAX], bytesMax, CLAIMED_ROW_BYTES) - 1, 1)
   if (count >= claims.length) return matches
   const next = ids[count]
   return {

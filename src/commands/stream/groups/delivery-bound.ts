@@ -11,6 +11,9 @@ import type { FoundGroup, ReadTarget } from '../target.js'
 /** The entries of a reply together with their pending records. A reply may always have one entry. */
 export const DELIVERED_BYTES_MAX = 8 << 20
 
+/** What a claimed entry counts beside its own bytes. A claim takes ten times as long as a new entry's record. */
+export const CLAIMED_ROW_BYTES = 1024
+
 /** The bound of the running command. */
 export function deliveredBytesMax({ isTopLevel, isWoken }: CommandContext): number {
   return isTopLevel || isWoken ? DELIVERED_BYTES_MAX : Infinity

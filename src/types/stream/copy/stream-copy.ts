@@ -56,7 +56,9 @@ export class StreamCopy<S extends CopiedStream> implements RemovalWatcher, Dispo
   ) {
     this.#entries = new EntriesCopy(source, target)
     this.#nodes = new NodesCopy(source, target)
-    this.#groups = new GroupsCopy(source, target, host, (...args) => this.#extensionCopy.advanceGroup(...args))
+    this.#groups = new GroupsCopy(source, target, host, (from, to, step) =>
+      this.#extensionCopy.advanceGroup(from, to, step),
+    )
     this.#producers = new ProducersCopy(source, target)
     const deletions: PartCopy = {
       beginPass: () => void (this.#dueDeletions = this.#deletions.splice(0)),
