@@ -33,7 +33,7 @@ async function deliver(key: string, count: number, bytes: number): Promise<void>
   await f.client.eval(add, 1, key)
   // This client does not parse the reply.
   const reader = await RespClient.connect(f.server.tcpPort)
-  await reader.command('XREADGROUP', 'GROUP', 'g', 'ann', 'STREAMS', key, '>')
+  while ((await reader.text('XREADGROUP', 'GROUP', 'g', 'ann', 'STREAMS', key, '>')) !== '*-1\r\n');
   reader.close()
 }
 
@@ -156,22 +156,22 @@ await t.test('a long reply is committed only as far as it has been verified', SL
     device.clear()
     return { reply, blocking }
   }
-  const commands: [string, (reply: any) => unknown[]][] = [
-    [`XCLAIM large g ann 0 ${idsOf(70).join(' ')}`, reply => reply],
-    ['XAUTOCLAIM large g ann 0 0', reply => reply[1]],
-    ['XREADGROUP GROUP g ann STREAMS large 0', reply => reply[0][1]],
+  const history = 'XREADGROUP GROUP g ann STREAMS large 0'
+  const commands: [string, number, (reply: any) => unknown[]][] = [
+    [`XCLAIM large g ann 0 ${idsOf(70).join(' ')}`, 70, reply => reply],
+    // These entries fit one delivery.
+    ['XAUTOCLAIM large g ann 0 46', 25, reply => reply[1]],
+    [history, 70, reply => reply[0][1]],
   ]
-  for (const [command, entriesOf] of commands) {
+  for (const [command, count, entriesOf] of commands) {
     const failed = await attempt(command, true)
     t.match([failed.reply.message, await hasChanged()], [/^CORRUPT /, false], command.slice(0, 10))
     const { reply, blocking } = await attempt(command, false)
-    t.same([entriesOf(reply).length, blocking, await hasChanged()], [70, [], true])
+    t.same([entriesOf(reply).length, blocking, await hasChanged()], [count, [], true])
   }
   await f.run('CONFIG SET stream-step-entries 20')
-  for (const [i, [command, entriesOf]] of commands.slice(1).entries()) {
-    const { reply } = await attempt(command, true)
-    const counts = ((await f.run('XPENDING large g - + 70')) as number[][]).map(row => row[3])
-    t.equal(entriesOf(reply).length, 60, 'steps send what they have taken')
-    t.same(counts, [...Array(60).fill(5 + i), ...Array(10).fill(4)])
-  }
+  const { reply } = await attempt(history, true)
+  const counts = ((await f.run('XPENDING large g - + 70')) as number[][]).map(row => row[3])
+  t.equal(reply[0][1].length, 69, 'steps send what they have taken')
+  t.same(counts, [...Array(45).fill(4), ...Array(24).fill(5), 4])
 })

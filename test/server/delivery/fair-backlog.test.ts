@@ -98,7 +98,8 @@ t.test('an entry that was read ahead is not delivered after its deletion, or in 
 t.test('finished entries leave a moving backlog within a minute, and a still one at once', SLOW, async t => {
   const f = await TimerFixture.start(t)
   await fill(f, 'FAIRBY t', 12_000, 500, 0.5)
-  let unread = 12_000 - (await finish(f, 3000))
+  let unread = 12_000
+  for (let i = 0; i < 3; i++) unread -= await finish(f, 1000)
   // A sweep is delayed once the backlog has moved between two of its steps.
   f.clock.advance(100)
   const stream = f.server.keyspace.databases[0].peek('s')!.value as StreamValue
