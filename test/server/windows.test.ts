@@ -247,7 +247,7 @@ t.test('a checkpoint writes the pages of each stream together', async t => {
 const hasCli = String(spawnSync('redis-cli', ['--help']).output).includes('--tls')
 const skip = NEEDS_OPENSSL.skip || (!hasCli && 'no redis-cli with TLS') || whyNoCacheControl(t)
 
-t.test('a long log replays exactly in bounded memory, over TLS and from a replica', { ...SLOW, skip }, async t => {
+t.test('a log beyond the memory budget replays exactly, over TLS and from a replica', { ...SLOW, skip }, async t => {
   const [keys, dir, tlsPort] = [tempDir(t), tempDir(t), await reservePort()]
   makeCertificates(keys)
   const [ca, cert, key] = ['ca.crt', 'server.crt', 'server.key'].map(name => join(keys, name))
@@ -258,14 +258,13 @@ t.test('a long log replays exactly in bounded memory, over TLS and from a replic
     t.teardown(() => server.stop())
     return server
   }
-  const entries = entriesOf(sized(5000, 20_000), 15_000)
+  const entries = entriesOf(20_000, 15_000)
   const first = await start({ dir, args: base })
   const writer = await RespClient.connect(first.port)
   for (let at = 0; at < entries.length; at += 200) await writer.lines(adding('log', entries.slice(at, at + 200)))
   await first.stop()
   dropCache(join(dir, 'store/data.mdb'))
   const primary = await start({ dir, args: [...args, '--tls-auth-clients', 'no'] })
-  const idleBytes = primary.residentBytes()
   const wanted = entries
     .reduce((hash, { id, value }) => hash.update(`${id}\nf\n${value}\n`), createHash('md5'))
     .digest('hex')
@@ -284,7 +283,7 @@ t.test('a long log replays exactly in bounded memory, over TLS and from a replic
   }
   t.equal(await byIoredis(primary.port), wanted)
   t.equal(await byCli(`-p ${tlsPort} --tls --cacert ${ca}`), wanted)
-  t.ok(primary.residentBytes() < Math.min(256 * MIB, idleBytes + entries.length * entries[0].value.length))
+  t.ok(primary.residentBytes() < 256 * MIB)
 
   const replica = await start({ args: [...base, '--replicaof', '127.0.0.1', String(primary.port)] })
   const probe = await RespClient.connect(replica.port)
