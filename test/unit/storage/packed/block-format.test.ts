@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
 import { CODE_BITS_MAX, CODE_BYTES } from '../../../../src/native/huffman.js'
 import { BlockBuilder, bytesFilling, ListedKey, NO_ROOM } from '../../../../src/storage/packed/block-builder.js'
@@ -47,9 +48,7 @@ t.test('keys and records come back, also when the code was made for other conten
     const usual = Object.values(CONTENTS)[Math.floor(serial / 15) % 5]
     const next = () => (rng.chance(0.05) ? CONTENTS.noise : usual)(rng.below(rng.pick([3, 40, 700, 700, 60_000])))
     const block = fillBlock(builder, serial, next)
-    const isSame = readBlock(block, serial).every(
-      ({ record, ...key }, i) => record?.equals(block.added[i].record) && key.name === block.added[i].name,
-    )
+    const isSame = isDeepStrictEqual(readBlock(block, serial), block.added)
     if (!isSame || (block.added.length > 1 && block.records.length > BYTES_MAX)) wrong.push(serial)
   }
   t.same(wrong, [])
