@@ -40,3 +40,12 @@ t.test('every entry comes back, in any form and in steps, but not in a plain gro
   t.equal(await f.run(`XCFGSET s GROUP g ACKWAIT NONE; ${remove}`), 300)
   t.same([await f.run(READ), await f.run('XPENDING s g - + 1')], [null, []])
 })
+
+t.test('a consumer that CONSUMERTTL has deleted stays deleted after a crash', async t => {
+  const f = await TimerFixture.start(t)
+  await f.run('XGROUP CREATE s g 0 MKSTREAM; XCFGSET s GROUP g CONSUMERTTL 1000; XGROUP CREATECONSUMER s g c')
+  f.pass(2000)
+  t.same(await f.run('XINFO CONSUMERS s g'), [])
+  await f.replay()
+  t.same(await f.run('XINFO CONSUMERS s g'), [])
+})

@@ -39,6 +39,14 @@ t.test('a start is over before the appends have run, and a stream has them all w
   t.ok(cache.bytesUsed > 800_000)
 })
 
+t.test('the command that asks for them keeps its own time', SLOW, async t => {
+  const { dir } = await crashed(t, adds('s', 20_000))
+  const { keyspace } = (await startInProcess(t, dir)).server
+  const nowMs = (keyspace.nowMs = 2 ** 42)
+  t.equal((keyspace.database(0).findEvenExpired('s')!.value as Stream).length, 20_000)
+  t.equal(keyspace.nowMs, nowMs)
+})
+
 t.test('a checkpoint that is asked for at once has them all', SLOW, async t => {
   const { dir } = await crashed(t, BALLAST)
   const first = await startInProcess(t, dir)
