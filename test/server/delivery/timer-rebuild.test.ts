@@ -6,6 +6,8 @@ import { CorruptionError } from '../../../src/base/errors.js'
 import { queuesOf } from '../../../src/commands/queue/queues-of.js'
 import { RowStatus } from '../../../src/native/row-file.js'
 import type { RowFile } from '../../../src/native/row-file.js'
+import { policyOf } from '../../../src/types/queue/accessors.js'
+import { unloadEverything } from '../../support/unload.js'
 import { TimerFixture } from './timer-fixture.js'
 
 /** A stream with two timers, an empty index, and nothing in memory. */
@@ -70,4 +72,16 @@ t.test('a stream that stays unreadable is tried less and less, until it is delet
   await f.run('DEL s')
   f.pass(16_000)
   t.equal(await f.info('index_rebuilding'), 0)
+})
+
+t.test('a timer that moves without another change is stored, since a rebuild reads it from there', async t => {
+  const f = await TimerFixture.start(t, { packedMaxBytes: 0 })
+  await f.run('XADD s 1 k v; XCFGSET s MAXLEN 10')
+  f.pass(60_000)
+  await unloadEverything(f.server)
+  const policy = () => policyOf(f.server.keyspace.database(0).peek('s')!.value)!
+  t.notOk(policy().hasTimer)
+  policy().wakeAt(f.clock.nowMs() + 5000)
+  await unloadEverything(f.server)
+  t.ok(policy().hasTimer)
 })

@@ -1,4 +1,5 @@
-import { copyFileSync, cpSync, readFileSync, unlinkSync, writeFileSync } from 'node:fs'
+import fs, { copyFileSync, cpSync, readFileSync, unlinkSync, writeFileSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import t from 'tap'
 import { CorruptionError, UsageError } from '../../../../src/base/errors.js'
@@ -285,3 +286,20 @@ function flipped(bytes: Buffer): Buffer {
   bytes[9] ^= 1
   return bytes
 }
+
+t.test('the last segment is synced before the mark covers its records', async t => {
+  const folder = temporaryFolder(t)
+  await write(folder, ['one', 'two'])
+  const mark = join(folder, SYNC_MARK_NAME)
+  writeFileSync(mark, encodeSyncMark(1))
+  const marksAtSync: number[] = []
+  const { fsyncSync } = fs
+  const install = replacement => ((fs.fsyncSync = replacement), syncBuiltinESMExports())
+  t.teardown(() => install(fsyncSync))
+  install(fd => {
+    if (fs.readlinkSync(`/proc/self/fd/${fd}`).endsWith(segmentName(1))) marksAtSync.push(readSyncMark(folder))
+    fsyncSync(fd)
+  })
+  recover(folder)
+  t.same([marksAtSync, readSyncMark(folder)], [[1], 3])
+})
