@@ -131,6 +131,14 @@ t.test('WAIT and WAITAOF count the replicas that have the writes', async t => {
   t.equal(await waited, '1')
 })
 
+t.test('WAITAOF does not count a replica that has the writes and has not synced them', async t => {
+  const policy = (await replica.say('CONFIG GET appendfsync')).split(' ')[1]
+  await replica.say('CONFIG SET appendfsync no')
+  t.match(await primary.say('SET k 2', 'WAIT 1 0', 'MULTI', 'WAITAOF 0 1 0', 'EXEC'), /^OK 1 OK QUEUED \d 0$/)
+  t.match(await primary.say('WAITAOF 0 1 0'), /^\d 1$/)
+  await replica.say(`CONFIG SET appendfsync ${policy}`)
+})
+
 t.test('min-replicas-to-write and replica-serve-stale-data follow the link', async t => {
   t.equal(
     await primary.say('CONFIG SET min-replicas-to-write 1 min-replicas-max-lag 999', 'SET k 3', 'WAIT 1 0'),
