@@ -121,7 +121,7 @@ for (const [name, { sizes, batch, ms, steps }] of Object.entries(SHAPES)) {
 
 t.test('readers that share a cold stream read each page once, on threads, and cache none', async t => {
   const { server, client, connect, stat } = await started(t, { pageCacheBytes: 8 * MIB })
-  const entries = entriesOf(sized(6000, 12_000), 1000)
+  const entries = entriesOf(12_000, 1000)
   await client.lines(adding('s', entries))
   await unloadEverything(server)
   const device = emptyKernelCache(t)
