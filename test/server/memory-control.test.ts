@@ -6,8 +6,7 @@ import { runInNewContext } from 'node:vm'
 import t from 'tap'
 import { startInProcess } from '../support/in-process.js'
 import '../support/own-process.js'
-import { sized } from '../support/seeded.js'
-import '../support/slow-setup.js'
+import { SLOW } from '../support/slow.js'
 import { tempDir } from '../support/temp-dir.js'
 
 setFlagsFromString('--expose-gc')
@@ -29,37 +28,42 @@ async function usedMemory(ask: (...args: (string | number)[]) => Promise<string>
   return Number(/used_memory:(\d+)/.exec(await ask('INFO', 'memory'))![1])
 }
 
-t.test('used memory is near what keys and values really take', async t => {
+t.test('used memory is near what keys and values really take', SLOW, async t => {
   const { connect } = await startInProcess(t, tempDir(t))
   const client = await connect()
   const ask = (...args: (string | number)[]) => client.text(...args)
-  const kinds: Record<string, (i: number) => string | string[]> = {
-    'short strings': i => `SET string:${i} value-${i}`,
-    'strings that expire': i => `SET volatile:${i} value-${i} EX 10000`,
-    'strings of 2,000 bytes': i => `SET long:${i} ${'x'.repeat(2000)}`,
-    'small hashes': i => `HSET hash:${i} name n${i} city Ghent age ${i}`,
-    'small lists': i => `RPUSH list:${i} a b c${i}`,
-    'small sorted sets': i => `ZADD zset:${i} ${i} a ${i + 1} b`,
-    streams: i => `XADD stream:${i} * field value-${i}`,
-    'streams that were read': i => [`XADD read:${i} * f ${i}`, `XRANGE read:${i} - +`],
+  const kinds: Record<string, (i: number) => Promise<unknown>> = {
+    'short strings': i => ask('SET', `string:${i}`, `value ${i}`),
+    'strings that expire': i => ask('SET', `volatile:${i}`, `value ${i}`, 'EX', 10_000),
+    'strings of 2,000 bytes': i => ask('SET', `long:${i}`, 'x'.repeat(2000)),
+    'small hashes': i => ask('HSET', `hash:${i}`, 'name', `n${i}`, 'city', 'Ghent', 'age', i),
+    'small lists': i => ask('RPUSH', `list:${i}`, 'a', 'b', `c${i}`),
+    'small sorted sets': i => ask('ZADD', `zset:${i}`, i, 'a', i + 1, 'b'),
+    streams: i => ask('XADD', `stream:${i}`, '*', 'field', `value ${i}`),
+    'streams that were read': i =>
+      Promise.all([ask('XADD', `read:${i}`, '*', 'f', i), ask('XRANGE', `read:${i}`, '-', '+')]),
   }
   for (const [what, make] of Object.entries(kinds)) {
     // What is compiled and cached at first belongs to no key.
     const fill = async (from: number, to: number) => {
-      for (let at = from; at < to; at += 200)
-        await client.lines(Array.from({ length: 200 }, (_, i) => make(at + i)).flat())
+      for (let at = from; at < to; at += 200) {
+        client.socket.cork()
+        const replies = Array.from({ length: 200 }, (_, i) => make(at + i))
+        client.socket.uncork()
+        await Promise.all(replies)
+      }
     }
-    await fill(-sized(3000, 6000), 0)
+    await fill(-6000, 0)
     const live = await liveBytes()
     const used = await usedMemory(ask)
-    await fill(0, sized(10_000, 20_000))
+    await fill(0, 20_000)
     const really = (await liveBytes()) - live
     const counted = (await usedMemory(ask)) - used
     t.ok(counted > really * 0.6 && counted < really * 1.5, `${what}: ${counted} bytes counted, ${really} in use`)
   }
 })
 
-t.test('what is removed counts no more, whichever way it goes', async t => {
+t.test('what is removed counts no more, whichever way it goes', SLOW, async t => {
   const { connect, server } = await startInProcess(t, tempDir(t))
   const client = await connect()
   const ask = (...args: (string | number)[]) => client.text(...args)
@@ -98,7 +102,7 @@ t.test('what is removed counts no more, whichever way it goes', async t => {
   t.equal(held(), before, 'FLUSHALL after RENAME, COPY and SET over each')
 })
 
-t.test('a cache under allkeys-lru keeps to its limit, and what is gone is gone after a restart too', async t => {
+t.test('a cache under allkeys-lru keeps to its limit, and what is gone is gone after a restart too', SLOW, async t => {
   const dir = tempDir(t)
   const { connect, server } = await startInProcess(t, dir, { maxmemoryPolicy: 'allkeys-lru' })
   const client = await connect()
@@ -121,11 +125,9 @@ t.test('a cache under allkeys-lru keeps to its limit, and what is gone is gone a
   t.same([...again.server.keyspace.database(0).scanner.keys()].map(entry => entry.name).sort(), names)
 })
 
-t.test('maxmemory starts checkpoints early: changes take half of it at most', async t => {
+t.test('maxmemory starts checkpoints early: changes take half of it at most', SLOW, async t => {
   const { connect, server } = await startInProcess(t, tempDir(t), { maxmemory: 4_000_000 })
   const client = await connect()
-  const replies = new Set<string>()
-  for (let i = 0; i < 1000; i++) replies.add(await client.text('SET', `k${i % 500}`, 'v'.repeat(5000)))
-  t.same([...replies], ['+OK\r\n'])
+  for (let i = 0; i < 1000; i++) t.equal(await client.text('SET', `k${i % 500}`, 'v'.repeat(5000)), '+OK\r\n')
   t.ok(server.durability.figures()['checkpoints'] > 0)
 })
