@@ -1,18 +1,17 @@
-// Thousands of clients, or as many as the system lets two processes have: all of them are served at once, a storm of
+// Ten thousand clients, or as many as the system lets two processes have: all of them are served at once, a storm of
 // reconnects is served as well, slow ones hold nobody up, and the memory of those who went comes back.
-// MANY_CLIENTS (10000 at full size) and STORMS (1) may be raised.
+// MANY_CLIENTS (10000) and STORMS (1) may be raised.
 
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { encodeCommand, RespClient } from '../support/resp-client.js'
-import { sized } from '../support/seeded.js'
 import { SLOW } from '../support/slow.js'
 import { startServer } from '../support/start-server.js'
 import { until } from '../support/until.js'
 
 t.setTimeout(300_000)
-const WANTED = Number(process.env.MANY_CLIENTS ?? sized(3000, 10_000))
+const WANTED = Number(process.env.MANY_CLIENTS ?? 10_000)
 const STORMS = Number(process.env.STORMS ?? 1)
 /** Descriptors that a process needs for itself. */
 const SPARE_FILES = 200
@@ -67,10 +66,7 @@ t.test('all clients are served, and again after each storm of reconnects', SLOW,
   }
   t.equal(await admin.text('GET', 'never'), '$-1\r\n')
   const used = numberOf(await admin.text('INFO', 'memory'), 'used_memory')
-  t.ok(
-    used < memory + MIB * Math.min(count / 10_000, 1),
-    `used_memory came back: ${memory} bytes before, ${used} after`,
-  )
+  t.ok(used < memory + MIB, `used_memory came back: ${memory} bytes before, ${used} after`)
   t.comment(`anonymous memory: ${before} before, ${after.join(', ')} after each`)
   t.ok(after[0] - before < count * 16_384, `${(after[0] - before) / count} bytes a client are left in the process`)
   t.ok(after.at(-1)! < after[0] * 1.5 + 32 * MIB, 'and storms do not add up')

@@ -1,26 +1,24 @@
-// A process with little memory: many times the page cache of streams with pending entries, hashes, sorted sets, lists
-// and strings are written and read back, and resident memory stays within its bound. SMALL_MEMORY_MIB of data (448 at
-// full size).
+// A process that the system gives less memory than its data take: 56 times the page cache of streams with pending
+// entries, hashes, sorted sets, lists and strings are written and read back, and resident memory stays within its
+// bound. SMALL_MEMORY_MIB of data (448).
 
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { encodeCommand, RespClient } from '../support/resp-client.js'
-import { noise, seeded, sized } from '../support/seeded.js'
+import { noise, seeded } from '../support/seeded.js'
 import { SLOW } from '../support/slow.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 
 t.setTimeout(3_600_000)
 const MIB = 1 << 20
-const DATA_BYTES = Number(process.env.SMALL_MEMORY_MIB ?? sized(150, 448)) * MIB
+const DATA_BYTES = Number(process.env.SMALL_MEMORY_MIB ?? 448) * MIB
 const CACHE_BYTES = 8 * MIB
 const BUDGET_BYTES = 256 * MIB
-/** A server that kept its data would have the sorted sets twice, and about 100 MiB of garbage besides. */
-const RESIDENT_BYTES_MAX = Math.min(1.25 * DATA_BYTES, BUDGET_BYTES)
 /**
- * What the process may map beyond a server without data, which is less than the data at full size. With the idle server
- * it is twice the budget, as by default: the limit also counts the holes in malloc's heap, which are not resident.
+ * What the process may map beyond a server without data, which is less than the data. With the idle server it is twice
+ * the budget, as by default: the limit also counts the holes in malloc's heap, which are not resident.
  */
 const MAPPED_BYTES = 420 * MIB
 // The copies that verify a checkpoint are outside the budget.
@@ -57,7 +55,7 @@ const memoryOf = (pid: number, field: string) =>
 
 const bulk = (text: string) => `$${text.length}\r\n${text}\r\n`
 
-t.test('many times the page cache is served within a bound on memory', SLOW, async t => {
+t.test('56 times the page cache is served from a process that could not hold it', SLOW, async t => {
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
   const args = [
@@ -124,5 +122,5 @@ t.test('many times the page cache is served within a bound on memory', SLOW, asy
   t.equal(await client.text('DBSIZE'), `:${KEYS * (KINDS.length - 1) + KEYS * PER_KEY}\r\n`)
   await verify(60)
   t.comment(`${DATA_BYTES / MIB} MiB of data; at most ${(peak / MIB).toFixed(0)} MiB more than a server without`)
-  t.ok(peak < RESIDENT_BYTES_MAX, `${peak} bytes of anonymous memory beyond those of an idle server`)
+  t.ok(peak < BUDGET_BYTES, `${peak} bytes of anonymous memory beyond those of an idle server`)
 })

@@ -1,17 +1,16 @@
 // Streams that are written and trimmed for ever: file, journal and memory come to a level and stay there, whatever
-// goes through. STEADY_CYCLES rounds (9 or 14), each of which writes what the streams hold.
+// goes through. STEADY_CYCLES rounds (14), each of which writes what the streams hold.
 
 import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { encodeCommand, RespClient } from '../support/resp-client.js'
-import { sized } from '../support/seeded.js'
 import { SLOW } from '../support/slow.js'
 import { startServer } from '../support/start-server.js'
 
 t.setTimeout(3_600_000)
-const CYCLES = Number(process.env.STEADY_CYCLES ?? sized(9, 14))
+const CYCLES = Number(process.env.STEADY_CYCLES ?? 14)
 /** Until free pages and the heap have come to their level. */
 const WARM_CYCLES = 6
 const STREAMS = 4
