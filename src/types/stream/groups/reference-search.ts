@@ -60,13 +60,13 @@ export function untilSearched<A, B>(
   a: A,
   b: B,
 ): Steps | undefined {
-  return work(a, b, undefined) ? undefined : searchOn(search => work(a, b, search))
+  return work(a, b, undefined) ? undefined : searchOn(work, a, b)
 }
 
-function* searchOn(work: (search: ReferenceSearch) => boolean): Steps {
+function* searchOn<A, B>(work: (a: A, b: B, search: ReferenceSearch) => boolean, a: A, b: B): Steps {
   using search = new ReferenceSearch()
   yield
-  while (!(yield* step(() => work(search))));
+  while (!(yield* step(() => work(a, b, search))));
 }
 
 /**
