@@ -19,6 +19,7 @@ export interface RowFileAddon {
   rowFileReadWindow(handle: unknown, plan: Buffer, target: Buffer, mayWait: 0 | 1): number | undefined
   rowFileSubmit(handle: unknown, key: Buffer, target: Buffer, kind: number, id: number): number
   rowFileReadsWithoutWaiting(handle: unknown): number
+  rowFileDirectReads(handle: unknown): number
   rowFileClose(handle: unknown): void
 }
 
@@ -34,6 +35,11 @@ export const RowStatus = {
 export const RowFlag = { Compressed: 1, Checksummed: 2, Part: 4 } as const
 /** A query's flags hold the table number from this bit up, because a row's checksum covers the table number. */
 export const ROW_TABLE_SHIFT = 8
+
+/** In the order of native/src/storage/row_file.h. */
+const DIRECT_READS = ['off', 'cachestat', 'mincore'] as const
+/** The system call by which windows find the runs that they read past the kernel's cache, if they can. */
+export type DirectReads = (typeof DIRECT_READS)[number]
 
 /** A table as of one transaction, which the caller keeps open until its reads are done. */
 export interface Tree {
@@ -141,6 +147,10 @@ export class NativeRowFile implements RowFile {
   /** Whether the file system supports RWF_NOWAIT. If not, a non-blocking read() reports every row as uncached. */
   get readsWithoutWaiting(): boolean {
     return addon.rowFileReadsWithoutWaiting(this.#handle) === 1
+  }
+
+  get directReads(): DirectReads {
+    return DIRECT_READS[addon.rowFileDirectReads(this.#handle)]
   }
 
   read({ tree, key, flags, from }: RowQuery, target: Buffer, mayWait: boolean): number {

@@ -10,7 +10,7 @@ import { unlessCorrupt } from '../base/errors.js'
 import type { Log } from '../base/log.js'
 import { discardMemory } from '../native/memory-room.js'
 import { NativeRowFile } from '../native/row-file.js'
-import type { RowFile } from '../native/row-file.js'
+import type { DirectReads, RowFile } from '../native/row-file.js'
 import type { StoredRun } from './deltas/run-list.js'
 import { compressionDictionary } from './lmdb/binding.js'
 import { NOT_CACHED, RowReader, Source } from './lmdb/row-reader.js'
@@ -113,6 +113,7 @@ export class Store implements Rows {
   readonly windows: Windows
   /** False where the file system refuses RWF_NOWAIT, so that even a cached row is read by a thread. */
   readonly #readsWithoutWaiting: boolean
+  readonly #directReads: DirectReads
   readonly sink: JournalSink
   readonly disk: DiskSpace
   readonly claims: SpaceClaims
@@ -165,6 +166,7 @@ export class Store implements Rows {
     const { sink, cache, arena, attempt } = this
     const file = openRowFile(environment, options)
     this.#readsWithoutWaiting = file.readsWithoutWaiting
+    this.#directReads = file.directReads
     this.reader = new RowReader({
       environment,
       file: options.rowFile?.(file) ?? file,
@@ -586,6 +588,8 @@ export class Store implements Rows {
       coldReadsBlocking: stats.blocking,
       coldReadsInFlight: stats.inFlight,
       coldReadsNowait: Number(this.#readsWithoutWaiting),
+      coldReadsDirect: Number(this.#directReads !== 'off'),
+      coldReadsCachestat: Number(this.#directReads === 'cachestat'),
       coldReadBytes: stats.bytes,
       coldReadUs: Math.round(stats.totalUs),
       coldReadP50Us: stats.quantileUs(0.5),

@@ -12,6 +12,8 @@
 #include <fstream>
 #include <utility>
 
+#include "storage/file_residency.h"
+
 namespace millrace {
 namespace {
 
@@ -97,13 +99,8 @@ std::vector<bool> CacheSweeper::CachedPages() const {
   std::vector<unsigned char> flags(kResidencyWindowPages);
   for (size_t first = 0; first < cached.size(); first += kResidencyWindowPages) {
     const size_t count = std::min(kResidencyWindowPages, cached.size() - first);
-    const size_t bytes = count * page_bytes_;
-    void* const window = mmap(nullptr, bytes, PROT_NONE, MAP_SHARED, file_, static_cast<off_t>(first * page_bytes_));
-    if (window == MAP_FAILED) continue;
-    if (mincore(window, bytes, flags.data()) == 0) {
-      for (size_t i = 0; i < count; i++) cached[first + i] = (flags[i] & 1) != 0;
-    }
-    munmap(window, bytes);
+    if (!ReadResidency(file_, first, {flags.data(), count})) continue;
+    for (size_t i = 0; i < count; i++) cached[first + i] = (flags[i] & 1) != 0;
   }
   return cached;
 }

@@ -4,6 +4,7 @@
 #include <lz4.h>
 #include <linux/magic.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
 #include <sys/uio.h>
 #include <sys/vfs.h>
 #include <unistd.h>
@@ -11,10 +12,17 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <optional>
 #include <utility>
 
 #include "storage/crc32c.h"
+#include "storage/file_residency.h"
 #include "storage/lmdb_page.h"
+
+// The C library of Debian 12 does not declare it. The number is the same on x86-64 and arm64.
+#ifndef SYS_cachestat
+#define SYS_cachestat 451
+#endif
 
 namespace millrace {
 namespace {
@@ -92,6 +100,22 @@ int64_t Verified(const RowQuery& query, int64_t result) {
   return place == 0 || place == PlaceChecksum(query) ? result : kRowBadChecksum;
 }
 
+// How many bytes of the pages that hold this range are in the kernel's cache. Empty if the kernel refuses to tell.
+std::optional<uint64_t> CachedBytes(DirectReads way, int fd, uint64_t offset, uint64_t bytes) {
+  const auto page_bytes = static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
+  if (way == DirectReads::kByCachestat) {
+    const uint64_t range[] = {offset, bytes};
+    // The first count is that of cached pages.
+    uint64_t counts[5];
+    if (syscall(SYS_cachestat, fd, range, counts, 0) != 0) return std::nullopt;
+    return counts[0] * page_bytes;
+  }
+  unsigned char room[Scratch::kKeptBytes / RowFile::kDirectAlignment + 1];
+  const uint64_t first = offset / page_bytes, pages = (offset + bytes - 1) / page_bytes - first + 1;
+  if (pages > sizeof(room) || !ReadResidency(fd, first, {room, pages})) return std::nullopt;
+  return std::count_if(room, room + pages, [](unsigned char flag) { return (flag & 1) != 0; }) * page_bytes;
+}
+
 }  // namespace
 
 uint8_t* Scratch::Room(size_t bytes) {
@@ -120,6 +144,17 @@ RowFile::RowFile(int fd, int direct_fd, size_t page_bytes, std::string dictionar
   uint8_t byte = 0;
   const iovec range = {&byte, 1};
   takes_nowait_ = preadv2(fd, &range, 1, 0, RWF_NOWAIT) >= 0 || errno == EAGAIN || errno == EINTR;
+  direct_reads_ = ProbeDirectReads();
+}
+
+// cachestat costs a third of the system calls, but needs Linux 6.5, and many seccomp filters refuse it.
+DirectReads RowFile::ProbeDirectReads() const {
+  alignas(kDirectAlignment) uint8_t page[kDirectAlignment];
+  if (direct_fd_ < 0 || is_in_memory_ || !ReadDirect(0, 1, page)) return DirectReads::kOff;
+  for (const DirectReads way : {DirectReads::kByCachestat, DirectReads::kByMincore}) {
+    if (CachedBytes(way, fd_, 0, 1)) return way;
+  }
+  return DirectReads::kOff;
 }
 
 RowFile::~RowFile() {
@@ -128,13 +163,8 @@ RowFile::~RowFile() {
 }
 
 bool RowFile::IsUncached(uint64_t offset, uint64_t bytes) const {
-  if (direct_fd_ < 0 || is_in_memory_ || offset % kDirectAlignment != 0) return false;
-  // cachestat came with Linux 6.5, and the C library of Debian 12 does not declare it. It counts cached pages first.
-  constexpr long kCachestat = 451;
-  const uint64_t range[] = {offset, bytes};
-  const auto page_bytes = static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
-  uint64_t pages[5];
-  return syscall(kCachestat, fd_, range, pages, 0) == 0 && pages[0] * page_bytes < bytes / 2;
+  if (direct_reads_ == DirectReads::kOff || offset % kDirectAlignment != 0) return false;
+  return CachedBytes(direct_reads_, fd_, offset, bytes).value_or(bytes) < bytes / 2;
 }
 
 bool RowFile::ReadDirect(uint64_t offset, size_t bytes, uint8_t* target) const {
@@ -143,12 +173,14 @@ bool RowFile::ReadDirect(uint64_t offset, size_t bytes, uint8_t* target) const {
 }
 
 int64_t RowFile::ReadAt(uint64_t offset, size_t bytes, uint8_t* target, Mode mode) const {
-  if (mode == Mode::kCachedOnly && !is_in_memory_) {
-    if (!takes_nowait_) return kRowNotCached;
+  if (mode != Mode::kWait && !is_in_memory_) {
     const iovec range = {target, bytes};
     // Any failure counts as a miss, because the blocking read reports real errors.
-    const ssize_t got = preadv2(fd_, &range, 1, static_cast<off_t>(offset), RWF_NOWAIT);
-    return got == static_cast<ssize_t>(bytes) ? 0 : int64_t{kRowNotCached};
+    const ssize_t got = takes_nowait_ ? preadv2(fd_, &range, 1, static_cast<off_t>(offset), RWF_NOWAIT) : -1;
+    if (got == static_cast<ssize_t>(bytes)) return 0;
+    // On Linux 5.9 to 6.11, the attempt has not started the device.
+    if (mode == Mode::kCachedOrAdvise) Advise(offset, bytes);
+    return kRowNotCached;
   }
   for (size_t done = 0; done < bytes;) {
     const ssize_t got = pread(fd_, target + done, bytes - done, static_cast<off_t>(offset + done));

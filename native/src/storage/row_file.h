@@ -40,6 +40,10 @@ enum RowFlag : uint32_t {
 // A query's flags hold the table number from this bit up, because a row's checksum covers the table number.
 constexpr unsigned kRowTableShift = 8;
 
+// Whether long runs are read past the kernel's cache, and which call tells that they are not in it.
+// src/native/row-file.ts repeats the order.
+enum class DirectReads { kOff, kByCachestat, kByMincore };
+
 // Decodes a value that lmdb has compressed. Returns kRowBadChecksum or the length, which may exceed the target's.
 int64_t DecompressRow(ByteSpan stored, std::string_view dictionary, std::span<uint8_t> target);
 
@@ -80,7 +84,8 @@ class Scratch {
 // Any thread may use it, with a scratch buffer of its own.
 class RowFile {
  public:
-  enum class Mode { kWait, kCachedOnly };
+  // kCachedOrAdvise is kCachedOnly for a thread that will wait later: a miss has the kernel fetch the bytes.
+  enum class Mode { kWait, kCachedOnly, kCachedOrAdvise };
 
   // A read past the kernel's cache has an offset, a length and a target that are multiples of this.
   static constexpr size_t kDirectAlignment = 4096;
@@ -97,6 +102,7 @@ class RowFile {
   int64_t Locate(RowQuery& query, Mode mode, Scratch& scratch, const uint8_t** value);
   int64_t ReadAt(uint64_t offset, size_t bytes, uint8_t* target, Mode mode) const;
   // Whether a direct read is possible, and the kernel's cache has less than half of these bytes.
+  // They are at most Scratch::kKeptBytes.
   bool IsUncached(uint64_t offset, uint64_t bytes) const;
   // Reads past the kernel's cache, up to the next multiple of the alignment. After a failure, ReadAt() tells why.
   bool ReadDirect(uint64_t offset, size_t bytes, uint8_t* target) const;
@@ -108,6 +114,7 @@ class RowFile {
   void Advise(uint64_t offset, uint64_t bytes) const;
 
   bool reads_without_waiting() const { return takes_nowait_ || is_in_memory_; }
+  DirectReads direct_reads() const { return direct_reads_; }
 
   // Asks the kernel to prefetch the value, or the requested part. Reads only the tree's pages, and returns as Locate().
   int64_t ReadAhead(RowQuery& query, Mode mode, Scratch& scratch);
@@ -123,6 +130,7 @@ class RowFile {
     uint64_t reference = 0;
   };
 
+  DirectReads ProbeDirectReads() const;
   // Reads a whole value that has pages of its own, into `target` or else into the scratch buffer.
   int64_t ReadLargeValue(const Extent& extent, uint8_t* target, Mode mode, Scratch& scratch,
                          const uint8_t** value) const;
@@ -138,6 +146,7 @@ class RowFile {
   // The file system has no device behind it.
   bool is_in_memory_ = false;
   bool takes_nowait_ = true;
+  DirectReads direct_reads_ = DirectReads::kOff;
   // Guards the members below, and is never held during a system call that reads.
   std::mutex mutex_;
   // Two direct-mapped caches of verified pages: the slots for branches, followed by those for leaves.

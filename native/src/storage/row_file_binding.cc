@@ -175,12 +175,15 @@ int Submit(Binding* binding, std::string_view key, Bytes target, size_t kind, ui
 
 bool ReadsWithoutWaiting(Binding* binding) { return binding->file->reads_without_waiting(); }
 
+int DirectReadsOf(Binding* binding) { return static_cast<int>(binding->file->direct_reads()); }
+
 // No thread uses a target afterwards.
 void Close(Binding* binding) { binding->Close(); }
 
 const Exports kExports = {{"rowFileOpen", Bind<Open>}, {"rowFileRead", Bind<Read, Undefined>},
                           {"rowFileReadWindow", Bind<ReadWindow, Undefined>}, {"rowFileSubmit", Bind<Submit>},
-                          {"rowFileReadsWithoutWaiting", Bind<ReadsWithoutWaiting>}, {"rowFileClose", Bind<Close>}};
+                          {"rowFileReadsWithoutWaiting", Bind<ReadsWithoutWaiting>},
+                          {"rowFileDirectReads", Bind<DirectReadsOf>}, {"rowFileClose", Bind<Close>}};
 
 }  // namespace
 }  // namespace millrace

@@ -148,11 +148,12 @@ int64_t WindowReader::Read(WindowQuery& query, Mode allowed) {
 }
 
 int64_t WindowReader::LocateAll(WindowQuery& query, Mode allowed) {
-  // An attempt that does not wait usually starts its read, so the first pass has all missing leaves read together.
+  // The first pass does not wait, so that the device reads all missing leaves together.
+  const Mode first_pass = allowed == Mode::kWait ? Mode::kCachedOrAdvise : Mode::kCachedOnly;
   bool has_missed = false;
   size_t count = 0;
   for (; count < query.pages.size(); count++) {
-    const int64_t status = Locate(query, query.pages[count], Mode::kCachedOnly);
+    const int64_t status = Locate(query, query.pages[count], first_pass);
     if (status == kRowNotCached && allowed == Mode::kCachedOnly) return status;
     if (status < 0 && status != kRowNotCached) break;
     has_missed |= status == kRowNotCached;

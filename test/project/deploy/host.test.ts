@@ -91,10 +91,10 @@ t.test(
     const imports = execFileSync('nm', ['--dynamic', '--undefined-only', addon], { encoding: 'utf8' })
     const wrappers = imports.match(/\b(?!syscall@)\w+(?=@GLIBC_)/g)!.map(name => name.replace(/^posix_|(?<=v)64v/, ''))
     const direct = filesIn('native/src', ['.cc']).flatMap(file => textOf(file).match(/(?<=\bSYS_)\w+/g) ?? [])
-    const known = new Set(systemCalls(['@known']))
+    const known = new Set(systemCalls(['@known', 'cachestat']))
     const used = [...wrappers, ...direct].map(name => (known.has(name) ? name : name.replace(/64$/, '')))
     t.same(
-      ['fallocate', 'mincore', 'preadv2', 'sched_setattr'].filter(name => !used.includes(name)),
+      ['cachestat', 'fallocate', 'mincore', 'preadv2', 'sched_setattr'].filter(name => !used.includes(name)),
       [],
       'they are found',
     )
@@ -104,6 +104,7 @@ t.test(
       [],
     )
     t.match(UNIT, /^SystemCallErrorNumber=EPERM$/m)
+    t.same(textOf('deploy/millrace-host.service').match(/^SystemCall.*/gm), UNIT.match(/^SystemCall.*/gm))
   },
 )
 
