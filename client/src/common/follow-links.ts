@@ -9,6 +9,7 @@ import { isDenial } from './denials.js'
 import { selectedDb } from './open-client.js'
 import { addressOf } from './redis-client.js'
 import type { RedisClient } from './redis-client.js'
+import { isReplyError } from './reply-errors.js'
 import { Bell, waitAtMost } from './waiting.js'
 
 export type WireEntry = [id: Buffer, words: Buffer[]]
@@ -118,7 +119,7 @@ export class Link<Member, State = never> {
       (refusal: Error) => refusal,
     )
     if (error === undefined) this.#hasFollowed = true
-    else if (error.name !== 'ReplyError' || (isDenial(error) && !/to access/.test(error.message))) throw error
+    else if (!isReplyError(error) || (isDenial(error) && !/to access/.test(error.message))) throw error
     else for (const { members } of shares) this.links.drop(members)
     return error
   }

@@ -1,5 +1,6 @@
 // What the error of a request means: who has raised it, and whether the request may succeed later.
 
+import { isReplyError } from '../common/reply-errors.js'
 import { UsageError } from '../shared/usage-error.js'
 
 const PASSING = /^(CLUSTERDOWN|TRYAGAIN|UNCONFIRMED|NOREPLICAS|LOADING|MASTERDOWN|READONLY|BUSY) /
@@ -8,15 +9,6 @@ const TOO_MANY_CLIENTS = /^ERR max number of clients/
 /** The codes with which Node.js refuses a server's certificate, or reports that the server has refused the client's. */
 const CERTIFICATE_CODE = /CERT|CRL|(UNKNOWN|INVALID)_CA$|^UNABLE_TO_(VERIFY|DECODE)_/
 const OTHER_CERTIFICATE_CODES = ['INVALID_PURPOSE', 'PATH_LENGTH_EXCEEDED', 'HOSTNAME_MISMATCH', 'UNSPECIFIED']
-const ERROR_CODE = /^[A-Z]{2,}\b/
-
-/**
- * Whether the error is a server's reply. ioredis 5 names an error after its class, which a minifier renames, and the
- * class may belong to another copy of ioredis. Every version attaches the command to a reply, which begins with a code.
- */
-export function isReplyError(error: Error): boolean {
-  return error.name === 'ReplyError' || ('command' in error && ERROR_CODE.test(error.message))
-}
 
 /** Whether the server has refused a write for lack of disk space or memory. */
 export function lacksSpace({ message }: Error): boolean {

@@ -13,7 +13,8 @@ import { addressOf } from '../common/redis-client.js'
 import type { RedisClient, RedisTarget } from '../common/redis-client.js'
 import { waitAtMost } from '../common/waiting.js'
 import { ClusterCertificates } from './cluster-certificates.js'
-import { isCertificateError, isReplyError } from './error-kinds.js'
+import { isReplyError } from '../common/reply-errors.js'
+import { isCertificateError } from './error-kinds.js'
 import { SentinelCertificates } from './sentinel-certificates.js'
 
 /** No request waits longer than this beyond its BLOCK, even while the server sends bytes or loads its data. */

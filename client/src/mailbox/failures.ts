@@ -2,6 +2,7 @@
 
 import { UsageError } from '../shared/usage-error.js'
 import { CLOSED } from '../common/open-client.js'
+import { isReplyError } from '../common/reply-errors.js'
 import { MailboxError } from './mailbox-error.js'
 
 /** The last two are how Redis 7.0 and later servers deny a command within a script. */
@@ -27,7 +28,7 @@ export function isLasting(error: unknown): boolean {
 /** Whether the request is known to have moved no watermark. */
 export function isRefusal(error: unknown): boolean {
   if (error instanceof MailboxError) return true
-  return error instanceof Error && error.name === 'ReplyError' && !error.message.includes('UNCONFIRMED')
+  return error instanceof Error && isReplyError(error) && !error.message.includes('UNCONFIRMED')
 }
 
 /** Whether the client has lost the reply of a write that it must not send again. */

@@ -4,12 +4,15 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { runInNewContext } from 'node:vm'
 import { build } from 'esbuild'
+import type { Command } from 'ioredis'
 import t from 'tap'
 import { asError } from '../../src/common/events.js'
-import { isPassing, isReplyError } from '../../src/delivery/error-kinds.js'
+import { isReplyError } from '../../src/common/reply-errors.js'
+import { isPassing } from '../../src/delivery/error-kinds.js'
 import { isUnrecoverable, UnrecoverableError } from '../../src/delivery/errors.js'
 import { ROOT } from '../../../test/support/sources.js'
 import { tempDir } from '../../../test/support/temp-dir.js'
+import { until } from '../../../test/support/until.js'
 import { queue } from './queue.js'
 
 t.test('an UnrecoverableError is recognized in every form, but not as the cause of another error', async t => {
@@ -48,7 +51,8 @@ t.test('a minified bundle with ioredis 5 tells errors apart', async t => {
   const outfile = join(tempDir(t), 'bundle.cjs')
   const contents = `export { Redis } from 'ioredis'
     export * from './client/src/delivery/index.ts'
-    export * as mailbox from './client/src/mailbox/mailbox-error.ts'`
+    export * as mailbox from './client/src/mailbox/mailbox-error.ts'
+    export { isRefusal } from './client/src/mailbox/failures.ts'`
   const stdin = { contents, resolveDir: ROOT }
   await build({ stdin, outfile, bundle: true, minify: true, platform: 'node', alias: { ioredis: 'ioredis5' } })
   const bundle = createRequire(outfile)(outfile)
@@ -65,6 +69,34 @@ t.test('a minified bundle with ioredis 5 tells errors apart', async t => {
   const mail = new bundle.JobQueue('mail', { redis })
   await t.rejects(mail.result('a'), /NOPERM/)
   await mail.close()
+
+  t.ok(bundle.isRefusal(await redis.call('UNKNOWN').catch((error: Error) => error)), 'a mailbox knows a refusal')
+
+  await t.test('a key that becomes a string just before its XFOLLOW ends only its own listener', async t => {
+    const { prototype } = bundle.Redis
+    const { sendCommand } = prototype
+    prototype.sendCommand = function (command: Command, ...rest: unknown[]): unknown {
+      const send = (): void => void sendCommand.call(this, command, ...rest)
+      if (command.name === 'XFOLLOW' && command.args.join().includes('raced')) void f.run('SET raced text').then(send)
+      else send()
+      return command.promise
+    }
+    const gateway = new bundle.StreamGateway({ redis })
+    t.teardown(() => gateway.close())
+    const heard: string[] = []
+    const listen = (key: string): unknown =>
+      gateway.follow(key, '0', {
+        onEntries: () => heard.push(`${key} got an entry`),
+        onError: ({ message }: Error) => heard.push(`${key} ${message.split(' ')[0]}`),
+      })
+    listen('calm')
+    await until('the first key is followed', () => f.server.followers.size === 1)
+    listen('raced')
+    await until('a listener has failed', () => heard.length > 0)
+    await f.run('XADD calm * f v')
+    await until('the other has heard something', () => heard.length > 1)
+    t.same(heard, ['raced WRONGTYPE', 'calm got an entry'])
+  })
 
   t.ok(isUnrecoverable(structuredClone(new bundle.UnrecoverableError('no'))))
   const { mailbox } = bundle
