@@ -27,6 +27,7 @@ import { systemdNotifier } from './systemd.js'
 import { ignoreInspectorSignal } from './inspector-signal.js'
 import { refuseNestedDirectory } from './nested-directory.js'
 import { removePidFile, writePidFile } from './pid-file.js'
+import { checkShownPasswords } from './shown-passwords.js'
 import { connectToSupervisor } from './supervisor-channel.js'
 import type { SupervisorChannel } from './supervisor-channel.js'
 import { TOOLS, toolsUsage } from './tools.js'
@@ -57,6 +58,7 @@ async function main(): Promise<void> {
   }
   if (!CLIENT_TOOLS.has(argv[0])) installBusErrorHandler(UNREADABLE, UNWRITABLE)
   const tool = TOOLS.get(argv[0])
+  const exposure = checkShownPasswords(argv, tool !== undefined)
   if (tool === undefined || (argv[0] === 'cluster' && ['host', 'dev'].includes(argv[1]))) requireDataRoom()
   if (tool !== undefined) {
     const run = await tool.load()
@@ -75,6 +77,7 @@ async function main(): Promise<void> {
   }
   // A full disk or closed pipe behind these must not end the server.
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined)
+  if (exposure !== undefined) process.stderr.write(printableLines(`millrace: ${exposure}\n`))
   const supervisor = await connectToSupervisor()
   const inherited = supervisor?.commandLine ?? receiveFromLauncher()
   const commandLine = inherited ?? withEnvironmentDefaults(readCommandLine(argv), process.env)

@@ -7,6 +7,10 @@ import type { Directive } from './config-file.js'
 
 const PREFIX = 'MILLRACE_DEFAULT_'
 
+export function variableOf(directive: string): string {
+  return PREFIX + directive.toUpperCase().replaceAll('-', '_')
+}
+
 /** A variable's value is one argument, as after a flag, so it needs no quoting. */
 export function withEnvironmentDefaults(commandLine: CommandLine, environment: NodeJS.ProcessEnv): CommandLine {
   const defaults = Object.entries(environment)

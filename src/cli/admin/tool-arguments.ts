@@ -46,7 +46,8 @@ export function tool<Table extends Syntax>(name: string, syntax: Table) {
         } catch (error) {
           if (!(error instanceof CommanderError)) throw error
           if (error.exitCode === 0) return 0
-          const complaint = error.message.replace(/^error: /, '').replace(/\.?$/, '.')
+          // A surplus argument is often a password that has lost its option.
+          const complaint = error.message.replace(/^error: |(?<=but got \d+): .*/gs, '').replace(/\.?$/, '.')
           throw new UsageError(`${name}: ${complaint} See: ${command.name()} --help`)
         }
         return (await run(command.args, command.opts(), output)) ?? 0

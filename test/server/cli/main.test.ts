@@ -129,9 +129,47 @@ t.test('passwords leave the process list of the server and of a tool', async t =
 
 t.test("a tool's complaint repeats no password", SLOW, async t => {
   const url = 'redis://:s3cret@127.0.0.1:1'
-  for (const args of [[url], ['stats', url], ['mailbox', 'show', url, url], ['check', '.', '--password=s3cret']]) {
+  const surplus = [
+    ['vacuum', '--pass=', 's3cret', 'other'],
+    ['verify', 'a', 'b', 'line\ns3cret'],
+  ]
+  const misplaced = [[url], ['stats', url], ['mailbox', 'show', url, url], ['check', '.', '--password=s3cret']]
+  for (const args of [...surplus, ...misplaced]) {
     t.match(refused(...args), { status: 1, stderr: /^millrace: (?![^]*s3cret)/ }, args.join(' '))
   }
+})
+
+t.test('a password that a package manager would show is refused', SLOW, async t => {
+  const dir = tempDir(t)
+  writeFileSync(join(dir, 'package.json'), JSON.stringify({ scripts: { start: `node "${MAIN}"` } }))
+  // The unknown directive ends a start that is not refused.
+  const through = ([program, ...words]: string[], line: string[], env = {}): string =>
+    spawnSync(program, [...words, ...line, '--unknown', '1'], {
+      cwd: dir,
+      encoding: 'utf8',
+      env: { ...process.env, npm_config_logs_max: '0', npm_config_update_notifier: 'false', ...env },
+    }).stderr
+  const [npm, node] = ['npm start --silent --', 'node --run start --'].map(line => line.split(' '))
+  t.match(
+    through(npm, ['--requirepass', "s3'cr et"]),
+    /^millrace: (?![^]*s3)Every local user .* of npm\. .* millrace\.conf.* MILLRACE_DEFAULT_REQUIREPASS\.\n$/,
+  )
+  for (const [line, remedy] of Object.entries({
+    '--MASTERAUTH=s3cret': 'MILLRACE_DEFAULT_MASTERAUTH',
+    '--tls-key-file-pass s3cret': 'MILLRACE_DEFAULT_TLS_KEY_FILE_PASS',
+    '--user app on >s3cret': 'Put the setting into a configuration file',
+    'vacuum --pass s3cret': `Run ${MAIN} directly`,
+    'worker redis://:s3cret@127.0.0.1:1': `Run ${MAIN} directly`,
+  })) {
+    t.match(through(node, line.split(' ')), new RegExp(`^millrace: (?![^]*s3cret)Every local user .*${remedy}`), line)
+  }
+  const harmless = ['--user', 'app', 'on', 'nopass', '--masteruser', 'app', '--requirepass', '', '--dir', 'pass']
+  t.match(through(node, harmless, { MILLRACE_DEFAULT_MASTERAUTH: 's3cret' }), /^millrace: command line, 'unknown/)
+  t.match(
+    through(['timeout', '60', process.execPath, MAIN], ['--requirepass', 's3cret']),
+    /^millrace: Every local user .* of timeout\..*\nmillrace: command line, 'unknown/,
+    'another parent gets a warning',
+  )
 })
 
 t.test('a second SIGINT ends it at once', async t => {
