@@ -5,6 +5,8 @@
 // Used memory is counted, not measured: what the cache holds, what it cannot hold (directory, changed values), clients
 // and Lua. Every part is a running sum, so the question costs a few additions; the heap of the engine would answer only
 // after a garbage collection. It leaves out what does not grow with data or clients.
+//
+// The figure that clients see also leaves out clean data, which fills any limit and gives way at once.
 
 import { Task } from '../base/task.js'
 import type { Database, KeyInfo } from '../keyspace/keyspace.js'
@@ -26,6 +28,10 @@ export interface MemoryHost extends Omit<DataHost, 'store'> {
   readonly clients: ClientUsage
   readonly eviction: Eviction
   cache(): ClockCache
+  /** An estimate of the part of the cache's bytes that can be unloaded. */
+  cleanBytes(): number
+  /** How many checkpoints have been completed. */
+  checkpoints(): number
   luaBytes(): number
   /** False while no key may go: loading, a pause, a script that is being waited for, a journal that takes no writes. */
   mayEvict(): boolean
@@ -68,6 +74,8 @@ export class MemoryGuard {
   #reportedBytes = 0
   /** The part of it that the last poll saw. The rest survives the next poll, which may run before it is sent. */
   #polledReportedBytes = 0
+  /** What stayed loaded when all else was unloaded. Until the next checkpoint, that corrects the host's estimate. */
+  #kept = { bytes: 0, checkpoints: -1 }
 
   constructor(host: MemoryHost) {
     this.#host = host
@@ -100,9 +108,15 @@ export class MemoryGuard {
       if (measureClients) clients.noteAll()
       this.#luaBytes = this.#host.luaBytes()
     }
-    const used = this.#used()
+    const used = this.#used() - this.cleanBytes
     if (used > this.peakBytes) this.peakBytes = used
     return used
+  }
+
+  /** The loaded data that usedBytes() leaves out. */
+  get cleanBytes(): number {
+    const keptBytes = this.#kept.checkpoints === this.#host.checkpoints() ? this.#kept.bytes : 0
+    return Math.max(Math.min(this.#host.cleanBytes(), this.#loadedBytes - keptBytes), 0)
   }
 
   get exceededTotalMs(): number {
@@ -138,8 +152,12 @@ export class MemoryGuard {
   }
 
   get #dataBytes(): number {
+    return this.#loadedBytes + this.#host.keyspace().directoryMemory.usedBytes
+  }
+
+  get #loadedBytes(): number {
     const cache = this.#host.cache()
-    return cache.bytesUsed + cache.heldBytes + this.#host.keyspace().directoryMemory.usedBytes
+    return cache.bytesUsed + cache.heldBytes
   }
 
   get #exceededNowUs(): number {
@@ -172,6 +190,7 @@ export class MemoryGuard {
     const { clients, eviction } = this.#host
     this.#unload()
     if (this.#excessBytes <= 0) return 'enough'
+    this.#kept = { bytes: this.#loadedBytes, checkpoints: this.#host.checkpoints() }
     if (eviction.policy === 'noeviction') {
       this.#host.wantCheckpoint()
       return 'none'
@@ -222,7 +241,7 @@ export class MemoryGuard {
     this.#luaBytes = this.#host.luaBytes()
     this.#reportedBytes -= this.#polledReportedBytes
     this.#polledReportedBytes = this.#reportedBytes
-    const used = this.usedBytes()
+    const used = this.usedBytes() + this.cleanBytes
     if (this.#bytesMax > 0 && used > this.#bytesMax) this.#evictor.wake()
   }
 }

@@ -91,6 +91,8 @@ export class MemoryControl {
       clients: this.clients,
       eviction: this.#eviction,
       cache: () => host.dataset.store.cache,
+      cleanBytes: () => host.dataset.store.cleanBytes,
+      checkpoints: () => host.dataset.store.checkpoints.completed,
       luaBytes: () => host.scripts.memoryBytes,
       mayEvict: () => host.autonomous.mayEvict && !host.executor.busyClients.active,
       evict: ({ db, entry }) =>
@@ -193,6 +195,7 @@ export class MemoryControl {
     this.notePeak()
     return {
       used_memory: usedBytes,
+      used_memory_clean: guard.cleanBytes,
       used_memory_peak: guard.peakBytes,
       used_memory_peak_time: Math.floor(this.#peak.atMs / 1000),
       total_eviction_exceeded_time: guard.exceededTotalMs,

@@ -324,6 +324,11 @@ export class Store implements Rows {
     return cache.bytesUsed + cache.heldBytes + this.dirtyBytes + (sink.opened?.openBytes ?? 0)
   }
 
+  /** An estimate of the loaded data that can be unloaded at once. */
+  get cleanBytes(): number {
+    return this.#coordinator.cleanBytes
+  }
+
   get transactionBytes(): number {
     return this.#coordinator.transactionBytes
   }

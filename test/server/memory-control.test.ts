@@ -24,8 +24,15 @@ async function liveBytes(): Promise<number> {
   return heapUsed + external
 }
 
+/** With the clean data. */
 async function usedMemory(ask: (...args: (string | number)[]) => Promise<string>): Promise<number> {
-  return Number(/used_memory:(\d+)/.exec(await ask('INFO', 'memory'))![1])
+  const { used, clean } = figuresOf(await ask('INFO', 'memory'))
+  return used + clean
+}
+
+function figuresOf(info: string): { used: number; clean: number } {
+  const [used, clean] = [/used_memory:(\d+)/, /used_memory_clean:(\d+)/].map(field => Number(field.exec(info)![1]))
+  return { used, clean }
 }
 
 t.test('used memory is near what keys and values really take', SLOW, async t => {
@@ -131,3 +138,34 @@ t.test('maxmemory starts checkpoints early: changes take half of it at most', SL
   for (let i = 0; i < 1000; i++) t.equal(await client.text('SET', `k${i % 500}`, 'v'.repeat(5000)), '+OK\r\n')
   t.ok(server.durability.figures()['checkpoints'] > 0)
 })
+
+const MAXMEMORY = 4 << 20
+const WRITES = {
+  'long streams': "'XADD', 'log' .. i % 4, '*', 'row', string.rep('x', 1000)",
+  'small streams': "'XADD', 'inbox' .. i % 500, '*', 'row', string.rep('x', 1000)",
+  'a hash': "'HSET', 'table', i, string.rep('x', 1000)",
+}
+
+for (const [what, write] of Object.entries(WRITES)) {
+  t.test(`clean data does not look like full memory, and changes do: ${what}`, async t => {
+    const { connect } = await startInProcess(t, tempDir(t), { maxmemory: MAXMEMORY })
+    const client = await connect()
+    const figures = async () => figuresOf(await client.text('INFO', 'memory'))
+    const add = (from: number, count: number) =>
+      client.text('EVAL', `for i = ${from}, ${from + count - 1} do redis.call(${write}) end`, 0)
+    await add(0, 800)
+    t.ok((await figures()).used > 800_000, 'unsaved changes count')
+    for (let from = 800; from < 5000; from += 600) await client.text('SAVE').then(() => add(from, 600))
+    await client.text('SAVE')
+    const { used, clean } = await figures()
+    t.ok(used < MAXMEMORY / 4 && clean > MAXMEMORY / 4, 'saved ones do not', { used, clean })
+
+    // No checkpoint ends within one request.
+    client.socket.cork()
+    const replies = [add(10_000, 5000), client.text('SET', 'k', 'v'), client.text('INFO', 'memory')]
+    client.socket.uncork()
+    const [, reply, info] = await Promise.all(replies)
+    t.match(reply, /^-OOM/)
+    t.ok(figuresOf(info).used > MAXMEMORY, 'a server that refuses writes looks full')
+  })
+}

@@ -114,6 +114,8 @@ export class ExecHarness {
     eviction: this.eviction,
     keyspace: () => this.executor.keyspace,
     cache: () => this.rows.cache,
+    cleanBytes: () => 0,
+    checkpoints: () => 0,
     luaBytes: () => 0,
     mayEvict: () => this.durability.writeFault === undefined,
     background: work => this.executor.runner.background(work),

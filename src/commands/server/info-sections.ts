@@ -111,6 +111,7 @@ export function memoryFields(server: Server, readings: Readings): Fields[] {
   const fields = {
     used_memory: used,
     used_memory_human: humanBytes(used),
+    used_memory_clean: 0,
     used_memory_rss: rss,
     used_memory_rss_human: humanBytes(rss),
     used_memory_peak: peak,

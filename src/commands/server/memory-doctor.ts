@@ -8,14 +8,14 @@ import { humanBytes, memoryFigures } from './memory-figures.js'
 export type DoctorFigures = ReturnType<typeof doctorFigures>
 
 export function doctorFigures(server: Server) {
-  const { used, stats } = memoryFigures(server)
+  const { loaded, stats } = memoryFigures(server)
   const { values } = server.config
   const store = server.durability.figures()
   const fields = server.infoFields?.()
   let clients = 0
   for (const session of server.sessions()) if (!session.closing) clients++
   return {
-    usedBytes: used,
+    usedBytes: loaded,
     maxmemory: values.maxmemory,
     rssBytes: stats['allocator.resident'],
     baseBytes: BASE_BYTES,

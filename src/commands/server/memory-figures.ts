@@ -26,6 +26,8 @@ export function memoryFigures(
 ) {
   const known = fields?.get('used_memory')
   const used = typeof known === 'number' ? known : heapUsed + external
+  /** Clean data is not in `used`, but it is no fragmentation either. */
+  const loaded = used + Number(fields?.get('used_memory_clean') ?? 0)
   const seen = peaks.getOrInsert(server, { peak: used, startup: used })
   const peak = fields?.get('used_memory_peak')
   seen.peak = Math.max(seen.peak, used, typeof peak === 'number' ? peak : 0)
@@ -68,10 +70,10 @@ export function memoryFigures(
     'allocator-rss.bytes': resident - heapTotal - external,
     'rss-overhead.ratio': rss / resident,
     'rss-overhead.bytes': rss - resident,
-    fragmentation: used === 0 ? 0 : rss / used,
-    'fragmentation.bytes': rss - used,
+    fragmentation: loaded === 0 ? 0 : rss / loaded,
+    'fragmentation.bytes': rss - loaded,
   }
-  return { used, rss, peak: seen.peak, startup: seen.startup, breakdown, stats }
+  return { used, loaded, rss, peak: seen.peak, startup: seen.startup, breakdown, stats }
 }
 
 /** Ours, behind those of Redis: where the data are, in memory and on the disk. */

@@ -284,6 +284,14 @@ export class CheckpointCoordinator {
     return this.memory.transactionBytes(growth, disk.treeBytes, this.#loadedRowBytes).all
   }
 
+  /** An estimate of the loaded data that no change keeps in memory. */
+  get cleanBytes(): number {
+    const { sink, cache } = this.#parts
+    const { bytes = 0, bufferedBytes = 0 } = sink.opened ?? {}
+    const growth = this.#isDirty ? this.#rowGrowth(Math.max(bytes + bufferedBytes - this.#snapshotBytes, 0)) : 0
+    return Math.max(cache.bytesUsed + cache.heldBytes - this.memory.keptBytes(growth, this.checkpoints.bytesHeld), 0)
+  }
+
   get #isDirty(): boolean {
     return this.#parts.dirty.count > 0 || this.#parts.packed.dirtyBytes > 0
   }

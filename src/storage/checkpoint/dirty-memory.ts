@@ -77,11 +77,21 @@ export class DirtyMemory {
    * @param isRunning the records of the last snapshot are not clean yet
    */
   pinnedRatio(journaledBytes: number, isRunning = false): number {
-    const overhead = (this.#dirty.count + this.#ids.queuedCount) * RECORD_OVERHEAD_BYTES
-    this.#pinnedBytes = this.#recordBytes(journaledBytes) + overhead + this.#packed.dirtyBytes
+    this.#pinnedBytes = this.#epochBytes(journaledBytes)
     const limit = this.limits.pinnedBytes
     const taken = isRunning ? Math.min(this.#snapshotPinnedBytes / limit, CHECKPOINT_SHARE) : 0
     return this.#pinnedBytes / (limit * Math.min(1 - taken, CHECKPOINT_SHARE))
+  }
+
+  /** What all changes keep loaded. `snapshotBytes` is as for unwrittenBytes(). */
+  keptBytes(journaledBytes: number, snapshotBytes: number): number {
+    const running = snapshotBytes === 0 ? 0 : Math.max(snapshotBytes, this.#snapshotPinnedBytes)
+    return this.#epochBytes(journaledBytes) + running
+  }
+
+  #epochBytes(journaledBytes: number): number {
+    const overhead = (this.#dirty.count + this.#ids.queuedCount) * RECORD_OVERHEAD_BYTES
+    return this.#recordBytes(journaledBytes) + overhead + this.#packed.dirtyBytes
   }
 
   /**
