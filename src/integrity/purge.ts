@@ -35,15 +35,12 @@ export class Purge {
   /** What it is waiting for, as a phrase; empty while it works. */
   waitsFor = ''
   readonly #host: PurgeHost
-  readonly #withNames: boolean
   readonly #values: ValuePurge
   #dirtyBytes = 0
 
-  /** @param withNames also purges the names of removed keys and stream fields, which takes a read of each stream */
-  constructor(host: PurgeHost, withNames: boolean) {
+  constructor(host: PurgeHost) {
     this.#host = host
-    this.#withNames = withNames
-    this.#values = new ValuePurge(host.keyspace, withNames)
+    this.#values = new ValuePurge(host.keyspace)
   }
 
   get fraction(): number {
@@ -57,10 +54,22 @@ export class Purge {
     await this.checkpoint()
     await this.drive(this.#values.steps())
     await this.drive(freeQueued(keyspace))
-    if (this.#withNames && keyspace.extension !== undefined) await this.drive(keyspace.extension.purge())
+    if (keyspace.extension !== undefined) await this.drive(keyspace.extension.purge())
     const isDeleted = store.watchDeletions()
     await this.checkpoint()
     while (!isDeleted()) await this.recommit()
+    await this.#renewSeparators()
+  }
+
+  async #renewSeparators(): Promise<void> {
+    const { spaceReturn } = this.#host.store
+    for (let from: Uint8Array | undefined = new Uint8Array(); from !== undefined;) {
+      const { stale, failure = 'the checkpoint thread has ended' } = await spaceReturn.findSeparators(from)
+      this.throwIfEnded()
+      if (stale === undefined) throw new Error(failure)
+      if (stale.separators.length > 0) await this.recommit(stale.separators)
+      from = stale.next
+    }
   }
 
   async checkpoint(): Promise<void> {

@@ -20,16 +20,13 @@ const hasSteps = (type: string): boolean => type !== 'string' && type !== 'list'
 
 export class ValuePurge {
   readonly #keyspace: Keyspace
-  readonly #withNames: boolean
   /** The last one that was looked up. */
   #db: Database | undefined
   #keys = 1
   #visited = 0
 
-  /** @param withNames see KeyValue.purge() */
-  constructor(keyspace: Keyspace, withNames: boolean) {
+  constructor(keyspace: Keyspace) {
     this.#keyspace = keyspace
-    this.#withNames = withNames
   }
 
   /** An estimate, from 0 to 1. */
@@ -84,13 +81,13 @@ export class ValuePurge {
   #mayHoldRemoved(generation: Generation, ref: RecordRef): boolean {
     const type = typeByCode(generation.directory.records.typeCode(ref))!.name
     if (!hasSteps(type)) return false
-    return generation.ownsRows(ref) || (type === 'stream' && this.#withNames)
+    return generation.ownsRows(ref) || type === 'stream'
   }
 
   *#purge(generation: Generation, name: string, purged?: WeakSet<StoreObject>): Steps {
     const { steps, object } = yield* step(() => {
       const value = this.#find(generation, name)?.value
-      return { steps: value?.purge?.(this.#withNames), object: value?.object }
+      return { steps: value?.purge?.(), object: value?.object }
     })
     if (steps === undefined || object === undefined || purged?.has(object) === true) return
     object.pin()

@@ -198,7 +198,7 @@ export class Dataset {
   async purgeForCopy(signal: AbortSignal): Promise<void> {
     const host = this.purgeHost(signal)
     try {
-      await new Purge(host, false).run()
+      await new Purge(host).run()
     } catch (error) {
       stopIfInvariantBroken(error)
       if (signal.aborted || host.store.closed) throw error

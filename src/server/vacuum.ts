@@ -13,6 +13,8 @@ import type { SparseBlock } from '../keyspace/block-cleaner.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import type { Steps } from '../base/steps.js'
 import { FORMAT_NAME, isRedisFile } from '../storage/data-directory.js'
+import { AFTER_VACUUM, keepsOverwrittenBytes } from '../storage/disk/copy-on-write.js'
+import { DATA_FILE } from '../storage/lmdb/store-files.js'
 import type { BlockTable } from '../storage/packed/block-table.js'
 import { incomingPaths } from '../storage/store-swap.js'
 import type { Store } from '../storage/store.js'
@@ -26,8 +28,6 @@ type VacuumParts = ServerParts & { readonly dataset: Dataset; readonly autonomou
 
 const EXPIRED_PER_STEP = 32
 const BLOCKS_PER_STEP = 64
-/** So that they fit one write batch. */
-const SEPARATORS_MAX = 1024
 /** The shares of the progress that end with the values, the shared blocks and the store's file. */
 const DONE = { VALUES: 0.3, BLOCKS: 0.5, FILE: 0.99 } as const
 const READER = 'a reader of the store, such as a backup, a full sync or a long reply'
@@ -40,6 +40,7 @@ export class Vacuum {
   #next: Promise<void> | undefined
   #status: 'none' | 'ok' | 'failed' = 'none'
   #completedAtSeconds = 0
+  #isCopiedOnWrite = false
 
   constructor(parts: VacuumParts) {
     this.#parts = parts
@@ -60,17 +61,20 @@ export class Vacuum {
       vacuum_waits_for: this.#run?.purge.waitsFor ?? '',
       vacuum_last_status: this.#status,
       vacuum_last_time: this.#completedAtSeconds,
+      vacuum_last_copy_on_write: Number(this.#isCopiedOnWrite),
     }
   }
 
   async #perform(): Promise<void> {
-    const { clock, log } = this.#parts
+    const { clock, config, log } = this.#parts
     this.#next = undefined
     try {
       await (this.#run = new Run(this.#parts)).perform()
+      this.#isCopiedOnWrite = keepsOverwrittenBytes(join(config.values.dir, 'store', DATA_FILE))
       this.#status = 'ok'
       this.#completedAtSeconds = Math.floor(clock.nowMs() / 1000)
       log.notice('VACUUM has ended')
+      if (this.#isCopiedOnWrite) log.warning(`The data directory's file system copies on write. ${AFTER_VACUUM}`)
     } catch (error) {
       stopIfInvariantBroken(error)
       this.#status = 'failed'
@@ -94,7 +98,7 @@ class Run {
     this.#parts = parts
     this.#store = parts.dataset.store
     this.#keyspace = parts.dataset.keyspace
-    this.purge = new Purge(parts.dataset.purgeHost(), true)
+    this.purge = new Purge(parts.dataset.purgeHost())
   }
 
   async perform(): Promise<void> {
@@ -180,11 +184,7 @@ class Run {
         if (wiped === undefined) throw new Error(failure)
         done = Math.max(done, wiped.fraction)
         if (isDone) return undefined
-        const { separators = [], isWaiting } = wiped
-        for (let at = 0; at < separators.length; at += SEPARATORS_MAX) {
-          await purge.recommit(separators.slice(at, at + SEPARATORS_MAX))
-        }
-        if (isWaiting !== true) continue
+        if (wiped.isWaiting !== true) continue
         // The older meta page holds what the last commit has freed.
         await purge.recommit()
         wipe = 'continue'

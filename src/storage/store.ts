@@ -532,7 +532,7 @@ export class Store implements Rows {
 
   /**
    * Commits without a snapshot, which also deletes some rows of dropped objects. False if no commit was made.
-   * @param separators see WipeProgress
+   * @param separators see StaleSeparators
    */
   recommit(separators: readonly Uint8Array[] = []): Promise<boolean> {
     const rows = separators.map(key => ({ table: Table.Directory, key: Buffer.from(key), value: Buffer.alloc(0) }))

@@ -47,9 +47,8 @@ export interface KeyValue {
   /**
    * Has the next checkpoint rewrite whatever part of its stored form still holds removed data. A packed value does it
    * at once. Any other gives steps, during which it must stay pinned and not be dropped.
-   * @param withNames also field names and job IDs of removed entries, at the cost of more reads
    */
-  purge?(withNames: boolean): Steps | undefined
+  purge?(): Steps | undefined
   /** A deep copy under a new object id, for COPY. */
   copy(): KeyValue
   /** Bytes of the value, in memory and on disk together, for MEMORY USAGE; an estimate from descriptors. */

@@ -8,6 +8,7 @@ import type { Test } from 'tap'
 import { backupTool, restoreTool } from '../../src/cli/admin/backup.js'
 import { checkTool } from '../../src/cli/admin/check.js'
 import { compactTool } from '../../src/cli/admin/compact.js'
+import { vacuumTool } from '../../src/cli/admin/vacuum.js'
 import { runTool } from '../server/cli/admin/tool-run.js'
 import { startInProcess } from '../support/in-process.js'
 import '../support/slow-setup.js'
@@ -72,4 +73,16 @@ t.test('a store without checksums is reported, and every new copy of it has them
     )
   }
   t.same([await visit(t, dir), await visit(t, restored)], [[3], [2]])
+})
+
+t.test('VACUUM says what remains to be done where the store is copied on write', async t => {
+  for (const profile of ['dup', 'single'] as const) {
+    const dir = (await btrfs(t, profile))?.path('data')
+    if (dir === undefined) return
+    const { server, lines } = await startInProcess(t, dir)
+    const { status, out } = await runTool(vacuumTool, '--port', String(server.tcpPort))
+    const remedy = /copies on write\..* remains on the device\..*"millrace compact".*"fstrim"/
+    t.same([status, remedy.test(out), remedy.test(lines.join(''))], [0, profile === 'dup', profile === 'dup'], profile)
+    await server.close()
+  }
 })

@@ -9,6 +9,7 @@ import { isHostDirectory, shardsOf } from '../cluster/host/directory.js'
 import { findPoint, isArchiveRestore, POINT_OPTIONS } from './archive-point.js'
 import { restorePoint } from './archive-restore.js'
 import { isUsable, isWhole, STATUS_CORRUPT } from './check.js'
+import { STATUS_UNPURGED, unpurgedText } from './copy-purge.js'
 import { checkDirectory } from './directory-check.js'
 import { backUpDirectory, buildDirectory, copyDirectory } from './directory-copy.js'
 import type { CopyReport } from './directory-copy.js'
@@ -30,11 +31,14 @@ export const backupTool = tool('backup', {
     copies.push({ ...reports[i], whole })
     const verdict = whole === undefined ? '' : whole ? '; verified' : '; damaged, see: millrace check'
     if (json !== true) output.out(`${reportText(path, reports[i])}${verdict}\n`)
+    const { purgeFailure } = reports[i]
+    if (purgeFailure !== undefined) output.err(unpurgedText(path, purgeFailure))
   }
   const whole = check && copies.every(copy => copy.whole)
   if (json === true)
     output.out(`${JSON.stringify({ folder, target, ...(isHost ? { shards: copies, whole } : copies[0]) })}\n`)
-  return whole === false ? STATUS_CORRUPT : 0
+  if (whole === false) return STATUS_CORRUPT
+  return reports.some(({ purgeFailure }) => purgeFailure !== undefined) ? STATUS_UNPURGED : 0
 })
 
 export const restoreTool = tool('restore', {

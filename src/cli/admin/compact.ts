@@ -14,7 +14,7 @@ import { ReserveFile } from '../../storage/disk/reserve-file.js'
 import { fileBytes, volumeOf } from '../../storage/disk/volume.js'
 import { Environment } from '../../storage/lmdb/environment.js'
 import { DATA_FILE, READERS_FILE } from '../../storage/lmdb/store-files.js'
-import { filterDraft, purgeRows } from './copy-purge.js'
+import { filterDraft, purgeRows, STATUS_UNPURGED, unpurgedText } from './copy-purge.js'
 import { rewriteStore } from './store-rewrite.js'
 import { tool } from './tool-arguments.js'
 
@@ -26,13 +26,16 @@ export const compactTool = tool('compact', {
   if (placesIn(path).inUse) throw new UsageError(`The data folder ${path} is in use: stop the server to compact it.`)
   const file = join(path, 'store', DATA_FILE)
   const bytesBefore = fileBytes(file)
-  if (existsSync(file)) await purgeRows(path, output)
+  const purgeFailure = existsSync(file) ? await purgeRows(path) : undefined
   using cleanup = new DisposableStack()
   const folder = cleanup.adopt(new DataDirectory(path), locked => locked.release())
   if (existsSync(file)) await compact(folder, output)
   const bytesAfter = folder.fileBytes
-  if (json === true) output.out(`${JSON.stringify({ folder: path, bytesBefore, bytesAfter })}\n`)
+  if (json === true) output.out(`${JSON.stringify({ folder: path, bytesBefore, bytesAfter, purgeFailure })}\n`)
   else output.out(`${path}: the store had ${bytesBefore} bytes and now has ${bytesAfter}\n`)
+  if (purgeFailure === undefined) return 0
+  output.err(unpurgedText(path, purgeFailure))
+  return STATUS_UNPURGED
 })
 
 async function compact({ path, store }: DataDirectory, output: ToolOutput): Promise<void> {

@@ -24,24 +24,45 @@ import { Store } from '../../storage/store.js'
 const CACHE_BYTES = 32 << 20
 const CHUNK_BYTES = 1 << 20
 
-/** For a backup that has all its files. One of an earlier format keeps that format, and so its rows. */
-export async function purgeBackup(draft: string, output: ToolOutput): Promise<void> {
+/** The exit status of a tool whose copy is usable, but may hold removed data. */
+export const STATUS_UNPURGED = 3
+
+/** The error for a copy whose purge has failed. */
+export function unpurgedText(path: string, cause: string): string {
+  return (
+    `${path} is complete, but may hold removed data: deleted, trimmed or overwritten values, and the names of ` +
+    `deleted keys, fields and producers. It could not be purged: ${cause.replace(/\.$/, '')}. ` +
+    'Once that is remedied, "millrace compact" purges it.\n'
+  )
+}
+
+/**
+ * For a backup that has all its files. One of an earlier format keeps that format, and so its rows.
+ * Returns the cause if the purge has failed.
+ */
+export async function purgeBackup(draft: string, output: ToolOutput): Promise<string | undefined> {
   const store = join(draft, 'store')
-  if (!existsSync(join(store, DATA_FILE))) return
-  if (hasCurrentFormat(draft)) await purgeRows(draft, output)
+  if (!existsSync(join(store, DATA_FILE))) return undefined
+  const isCurrent = hasCurrentFormat(draft)
+  if (!isCurrent) output.err('warning: the copy keeps the format of an earlier release, so it may hold removed data\n')
+  const failure = isCurrent ? await purgeRows(draft) : undefined
   for (const path of [join(draft, LOCK_NAME), join(store, RESERVE_NAME)]) rmSync(path, { force: true })
-  await filterDraft(store)
+  const isFiltered = await filterDraft(store)
+  return failure ?? (isFiltered ? undefined : 'the trees of its store are corrupt')
 }
 
 /**
  * Runs a Purge on the last checkpoint, and raises the directory's format. The checkpoint's position stays, so the
- * journal still follows it. Any copy is better than none, so a failure is only a warning.
+ * journal still follows it. Any copy is better than none, so the cause of a failure is returned.
  */
-export async function purgeRows(dir: string, output: ToolOutput): Promise<void> {
-  await purgeStore(dir).catch((error: Error) => {
-    stopIfInvariantBroken(error)
-    output.err(`warning: the copy may hold removed data: ${error.message}\n`)
-  })
+export function purgeRows(dir: string): Promise<string | undefined> {
+  return purgeStore(dir).then(
+    () => undefined,
+    (error: Error) => {
+      stopIfInvariantBroken(error)
+      return error.message
+    },
+  )
 }
 
 async function purgeStore(dir: string): Promise<void> {
@@ -62,7 +83,7 @@ async function purgeStore(dir: string): Promise<void> {
     const checkpoint = async (): Promise<void> => {
       if (!(await store.checkpointInPlace())) throw new Error(store.checkpoints.failure)
     }
-    await new Purge({ clock, store, keyspace, background, checkpoint }, false).run()
+    await new Purge({ clock, store, keyspace, background, checkpoint }).run()
   } finally {
     await store.close()
   }
@@ -79,11 +100,14 @@ function loadKeys(keyspace: Keyspace): void {
   }
 }
 
-/** Applies a CopyFilter in place. A crash would corrupt the store, which must therefore be a draft. */
-export async function filterDraft(store: string): Promise<void> {
+/**
+ * Applies a CopyFilter in place. A crash would corrupt the store, which must therefore be a draft. False if its trees
+ * are corrupt.
+ */
+export async function filterDraft(store: string): Promise<boolean> {
   const path = join(store, DATA_FILE)
   const [chunk, before] = [Buffer.allocUnsafeSlow(CHUNK_BYTES), Buffer.allocUnsafeSlow(CHUNK_BYTES)]
-  withFile(path, 'r+', fd => {
+  const isFiltered = withFile(path, 'r+', fd => {
     const filter = unlessCorrupt(() => new CopyFilter(fd, intactMetas(path, fd)[0], false), undefined)
     for (let at = 0, { size } = statSync(path); filter !== undefined && at < size; at += CHUNK_BYTES) {
       const bytes = chunk.subarray(0, readSync(fd, chunk, 0, CHUNK_BYTES, at))
@@ -92,6 +116,8 @@ export async function filterDraft(store: string): Promise<void> {
       if (bytes.compare(before, 0, bytes.length) !== 0) writeAll(fd, bytes, at)
     }
     fdatasyncSync(fd)
+    return filter !== undefined
   })
   await dropFile(path)
+  return isFiltered
 }

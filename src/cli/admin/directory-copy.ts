@@ -58,6 +58,8 @@ export interface CopyReport {
   readonly records: number
   /** Of a cluster node's data. */
   readonly slots?: string
+  /** Why a backup may hold removed data. */
+  readonly purgeFailure?: string
 }
 
 /**
@@ -75,8 +77,9 @@ export async function backUpDirectory(from: string, to: string, output: ToolOutp
   const places = placesIn(from)
   return buildDirectory(to, async draft => {
     const report = await copyInto(draft, places, output)
-    await purgeBackup(draft, output)
-    return { ...report, storeBytes: fileBytes(join(draft, 'store', DATA_FILE)) }
+    const purgeFailure = await purgeBackup(draft, output)
+    const storeBytes = fileBytes(join(draft, 'store', DATA_FILE))
+    return { ...report, storeBytes, ...(purgeFailure !== undefined && { purgeFailure }) }
   })
 }
 

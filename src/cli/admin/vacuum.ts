@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { UsageError } from '../../base/errors.js'
 import { printable } from '../../base/printable.js'
 import type { ToolOutput } from '../../base/tool.js'
+import { AFTER_VACUUM } from '../../storage/disk/copy-on-write.js'
 import { tool } from './tool-arguments.js'
 import { CONNECTION_OPTIONS, connectTool, serverTarget } from './tool-connection.js'
 import type { ServerTarget } from './tool-connection.js'
@@ -24,8 +25,7 @@ export const vacuumTool = tool('vacuum', {
   const failed: string[] = []
   for (const node of nodes) {
     try {
-      await vacuum(node, output)
-      output.out(`${node.label}: done\n`)
+      output.out(`${node.label}: ${await vacuum(node, output)}\n`)
     } catch (error) {
       const message = error instanceof UsageError ? error.message : `${node.label}: ${(error as Error).message}`
       if (nodes.length === 1) throw new UsageError(message)
@@ -54,7 +54,8 @@ async function nodesOf(target: ServerTarget): Promise<ServerTarget[]> {
   }
 }
 
-async function vacuum(node: ServerTarget, output: ToolOutput): Promise<void> {
+/** Resolves with the outcome, in words. */
+async function vacuum(node: ServerTarget, output: ToolOutput): Promise<string> {
   using caller = await connectTool(node)
   using watcher = await connectTool(node)
   let shown = ''
@@ -78,6 +79,13 @@ async function vacuum(node: ServerTarget, output: ToolOutput): Promise<void> {
     }
     show(100, '')
     if (isCutOff) throw new Error('this replica had no link to its primary, so it may lack deletions')
+    const copies = /^vacuum_last_copy_on_write:(\d)/m.exec(await info('storage'))?.[1]
+    if (copies === '0') return 'done'
+    const finding =
+      copies === '1'
+        ? 'its file system copies on write.'
+        : 'INFO does not tell whether its file system copies on write. If it does:'
+    return `done, but ${finding} ${AFTER_VACUUM}`
   } finally {
     if (process.stderr.isTTY && shown !== '') process.stderr.write('\n')
   }

@@ -244,6 +244,7 @@ export function storageFields({ durability, keyspace }: Server, { store }: Readi
     vacuum_waits_for: '',
     vacuum_last_status: 'none',
     vacuum_last_time: 0,
+    vacuum_last_copy_on_write: 0,
     archive_enabled: 0,
     archive_status: 'off',
     archive_alert: 0,

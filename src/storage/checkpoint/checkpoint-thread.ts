@@ -5,10 +5,16 @@ import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_thread
 import type { MessagePort } from 'node:worker_threads'
 import { assert } from '../../base/assert.js'
 import { startWorker } from '../../runtime/worker-thread.js'
-import type { ReturnReply, ReturnRequest } from '../lmdb/page-returner.js'
-import type { WipeRequest } from '../lmdb/page-wiper.js'
+import type { ReturnReply } from '../lmdb/page-returner.js'
 import type { SyncWatch } from '../sync-watch.js'
-import type { BatchMessage, SyncNotice, WriterCommand, WriterData, WriterReply } from './checkpoint-writer.js'
+import type {
+  BatchMessage,
+  FileRequest,
+  SyncNotice,
+  WriterCommand,
+  WriterData,
+  WriterReply,
+} from './checkpoint-writer.js'
 import type { Batch } from './write-batch.js'
 
 /** Batches in flight before the sender has to wait. */
@@ -60,7 +66,7 @@ export class CheckpointThread {
    * Runs one step of returning or wiping free pages, after any open transaction. An undefined request ends the pass
    * that returns them. Never rejects. The previous step must have finished.
    */
-  returnSome(request: ReturnRequest | WipeRequest | undefined): Promise<ReturnReply> {
+  returnSome(request: FileRequest | undefined): Promise<ReturnReply> {
     assert(this.#finishReturn === undefined, 'pages are returned one step at a time')
     this.#worker ??= this.#start()
     this.#worker.ref()

@@ -17,11 +17,13 @@ import { Environment } from '../lmdb/environment.js'
 import { unlessPageIsCorrupt } from '../lmdb/lmdb-errors.js'
 import { PageReturner } from '../lmdb/page-returner.js'
 import type { ReturnReply, ReturnRequest } from '../lmdb/page-returner.js'
-import { PageWiper, renewSeparator } from '../lmdb/page-wiper.js'
+import { PageWiper } from '../lmdb/page-wiper.js'
 import type { WipeRequest } from '../lmdb/page-wiper.js'
 import { reclaimSome } from '../lmdb/pending-deletions.js'
 import type { Reclaimed } from '../lmdb/pending-deletions.js'
 import { sealValue, VALUE_CRC_BYTES } from '../lmdb/row-checksum.js'
+import { findStaleSeparators, renewSeparator } from '../lmdb/stale-separators.js'
+import type { SeparatorRequest } from '../lmdb/stale-separators.js'
 import { POSITION_KEY } from '../lmdb/store-position.js'
 import { LMDB_PAGE_BYTES, Table } from '../row.js'
 import { BATCH_BYTES, readBatch, unshared } from './write-batch.js'
@@ -37,9 +39,12 @@ export interface WriterData {
   readonly counters: Int32Array
 }
 
+/** Work on the file between two transactions. */
+export type FileRequest = ReturnRequest | WipeRequest | SeparatorRequest
+
 export type WriterCommand =
   | { readonly kind: 'run'; readonly run: number }
-  | { readonly kind: 'return'; readonly request: ReturnRequest | WipeRequest | undefined }
+  | { readonly kind: 'return'; readonly request: FileRequest | undefined }
   | { readonly kind: 'close' }
 
 export interface BatchMessage {
@@ -151,8 +156,9 @@ class Writer {
   }
 
   /** Runs one step of returning free pages. An undefined request ends the pass. */
-  returnSome(request: ReturnRequest | WipeRequest | undefined): ReturnReply {
+  returnSome(request: FileRequest | undefined): ReturnReply {
     if (request !== undefined && 'wipe' in request) return this.#wipeSome(request)
+    if (request !== undefined && 'separatorsFrom' in request) return this.#findSeparators(request)
     if (request !== undefined && this.#fatalFailure === undefined) {
       announceSync(0)
       return this.#returner.step(request, sliceFromNow(systemClock, RETURN_STEP_US))
@@ -169,6 +175,17 @@ class Writer {
       return { isDone: wiped === undefined, returnedBytes: 0, wiped: wiped ?? { fraction: 1 } }
     } catch (error) {
       this.#wiper.stop()
+      return { isDone: true, returnedBytes: 0, failure: (error as Error).message }
+    }
+  }
+
+  #findSeparators({ separatorsFrom }: SeparatorRequest): ReturnReply {
+    try {
+      if (this.#fatalFailure !== undefined) throw new Error(this.#fatalFailure)
+      announceSync(0)
+      const stale = findStaleSeparators(this.#environment, separatorsFrom, sliceFromNow(systemClock, RETURN_STEP_US))
+      return { isDone: true, returnedBytes: 0, stale }
+    } catch (error) {
       return { isDone: true, returnedBytes: 0, failure: (error as Error).message }
     }
   }

@@ -8,6 +8,8 @@ import { withFile } from '../../base/durable-file.js'
 import { addon } from '../../native/addon.js'
 
 const BTRFS_MAGIC = 0x9123683e
+/** ZFS, bcachefs, F2FS and NILFS2 write changed blocks to new places. */
+const RELOCATING_MAGICS = [0x2fc12fc1, 0xca451a4e, 0xf2f52010, 0x3434]
 const NEEDLESS_COPIES =
   'Btrfs copies store/data.mdb on each write, so deleting data may not make room on a full disk. ' +
   'To turn that off, stop the server and run "millrace compact".'
@@ -15,12 +17,21 @@ const NO_CHECKSUMS =
   'Btrfs keeps no checksums for store/data.mdb, so it cannot repair that file from its redundant copies. ' +
   'To turn them on, stop the server and run "millrace compact", on a mount without the option nodatacow.'
 
+export const AFTER_VACUUM =
+  'The files are clean, but removed data remains on the device. To erase it there, stop the server, run ' +
+  '"millrace compact", delete the snapshots that hold the old files, and run "fstrim" ("zpool trim" on ZFS).'
+
 export function isOnBtrfs(path: string): boolean {
   return statfsSync(path).type === BTRFS_MAGIC
 }
 
 export function isCopyOnWrite(path: string): boolean {
   return isOnBtrfs(path) && withFile(path, 'r', fd => addon.isCopyOnWrite(fd)) !== 0
+}
+
+/** Whether overwriting a part of the file leaves the old bytes on the device. */
+export function keepsOverwrittenBytes(path: string): boolean {
+  return RELOCATING_MAGICS.includes(statfsSync(path).type) || isCopyOnWrite(path)
 }
 
 /** Turns copy-on-write off for an empty file. Returns false if it stays on, as for a file that already has contents. */

@@ -4,6 +4,7 @@
 import type { Log } from '../../base/log.js'
 import type { CheckpointSink } from '../checkpoint/checkpoint.js'
 import { NO_HOLES } from '../lmdb/page-returner.js'
+import type { FileRequest } from '../checkpoint/checkpoint-writer.js'
 import type { ReturnReply, ReturnRequest } from '../lmdb/page-returner.js'
 import type { WipeRequest } from '../lmdb/page-wiper.js'
 import type { PackedStore } from '../packed/packed-store.js'
@@ -34,6 +35,8 @@ export interface Changes {
   /** The bytes removed from paged values; see DirtyRows.freedBytes. */
   readonly freedBytes: number
 }
+
+const UNSOUND = 'the store is corrupt, or its last checkpoint has failed'
 
 export class SpaceReturn {
   readonly #host: SpaceReturnHost
@@ -67,13 +70,18 @@ export class SpaceReturn {
   wipeSome(wipe: WipeRequest['wipe']): Promise<ReturnReply> {
     const { disk } = this.#host
     return this.#step(() => {
-      if (wipe !== 'end' && !this.#host.isSound()) return 'the store is corrupt, or its last checkpoint has failed'
+      if (wipe !== 'end' && !this.#host.isSound()) return UNSOUND
       return { wipe, mayPunch: this.#isProbed && this.#mayRun, isUrgent: disk.fault !== undefined }
     })
   }
 
+  /** Runs one step of findStaleSeparators(). Never rejects. */
+  findSeparators(separatorsFrom: Uint8Array): Promise<ReturnReply> {
+    return this.#step(() => (this.#host.isSound() ? { separatorsFrom } : UNSOUND))
+  }
+
   /** @param next gives the request when its turn has come, or else why there is none */
-  #step(next: () => ReturnRequest | WipeRequest | string | undefined): Promise<ReturnReply> {
+  #step(next: () => FileRequest | string | undefined): Promise<ReturnReply> {
     const { disk, writer } = this.#host
     const step = this.#lastStep.then(async (): Promise<ReturnReply> => {
       const request = this.#closed ? 'the store is closed' : next()

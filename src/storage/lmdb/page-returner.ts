@@ -40,6 +40,8 @@ export interface ReturnReply {
   readonly failure?: string | undefined
   /** Of a WipeRequest that has succeeded. */
   readonly wiped?: WipeProgress
+  /** Of a SeparatorRequest that has succeeded. */
+  readonly stale?: StaleSeparators
 }
 
 export interface WipeProgress {
@@ -47,8 +49,13 @@ export interface WipeProgress {
   readonly fraction: number
   /** The pages that are left need another commit, or are held by a reader. */
   readonly isWaiting?: boolean
-  /** Names of deleted keys in the branches of the directory table. They must be renewed before the next step. */
-  readonly separators?: readonly Uint8Array[]
+}
+
+export interface StaleSeparators {
+  /** Names of deleted keys in the branches of the directory table. */
+  readonly separators: readonly Uint8Array[]
+  /** Where the search goes on, unless it has ended. */
+  readonly next: Uint8Array | undefined
 }
 
 export const NO_HOLES = 'the file system cannot punch holes'

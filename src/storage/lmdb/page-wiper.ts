@@ -10,12 +10,11 @@ import { isOutOfSpace, withFile, writeAll } from '../../base/durable-file.js'
 import type { IsOver } from '../../base/task.js'
 import { punchHole } from '../disk/holes.js'
 import { isZeros } from '../disk/sparse-copy.js'
-import { Table } from '../row.js'
 import type { Environment } from './environment.js'
 import { FreeListCheck } from './free-list-check.js'
 import type { VisitPage } from './free-list-check.js'
 import type { Meta } from './meta-pages.js'
-import { childrenOf, eachLargeValue, gapOf, hasFlag, META_PAGES, PAGE, PAGE_FLAG, PageSet } from './page-file.js'
+import { eachLargeValue, gapOf, hasFlag, META_PAGES, PAGE, PAGE_FLAG, PageSet } from './page-file.js'
 import { PageFile } from './page-file.js'
 import { freePagesOf, lastMeta, unloadFreeList } from './page-returner.js'
 import type { WipeProgress } from './page-returner.js'
@@ -93,29 +92,20 @@ export class PageWiper {
   *#wipeSlack(): Steps {
     const { pageBytes, pageCount } = this.#meta
     const walk = new FreeListCheck(this.#step.fd, this.#meta)
-    let [separators, pages] = [[] as Buffer[], 0]
-    const visit: VisitPage = (page, number, table) => {
+    let pages = 0
+    const visit: VisitPage = (page, number) => {
       this.#wipeGap(page, number)
       pages++
-      if (hasFlag(page, PAGE_FLAG.LEAF)) {
-        eachLargeValue(page, (first, count, _, bytes) => {
-          this.#zero(first * pageBytes + PAGE.BODY + bytes, (first + count) * pageBytes)
-          pages += count
-        })
-      } else if (table === Table.Directory) {
-        for (const { key } of childrenOf(page)) if (this.#isStale(key)) separators.push(Buffer.from(key))
-      }
+      if (!hasFlag(page, PAGE_FLAG.LEAF)) return
+      eachLargeValue(page, (first, count, _, bytes) => {
+        this.#zero(first * pageBytes + PAGE.BODY + bytes, (first + count) * pageBytes)
+        pages += count
+      })
     }
-    for (let isDone = false; !isDone; separators = []) {
+    for (let isDone = false; !isDone;) {
       isDone = walk.advance(this.#step.fd, this.#step.isOver, this.#meta, visit)
-      yield { fraction: Math.min(pages / pageCount, 1) / 2, separators }
+      yield { fraction: Math.min(pages / pageCount, 1) / 2 }
     }
-  }
-
-  #isStale(separator: Buffer): boolean {
-    if (separator.length === 0) return false
-    const [first] = this.#environment.keys(Table.Directory, undefined, separator)
-    return first?.subarray(0, separator.length).equals(separator) !== true
   }
 
   /** The pages below `end` that one commit does not use, and those of them that its free list lacks as well. */
@@ -215,11 +205,4 @@ export class PageWiper {
       start += length
     }
   }
-}
-
-/** Makes the separator before the first key from `separator` on a prefix of that key. Call in a write transaction. */
-export function renewSeparator({ tables }: Environment, separator: Buffer): void {
-  const directory = tables[Table.Directory]
-  const [key] = directory.getKeys({ start: separator, limit: 1 })
-  if (key !== undefined) directory.putSync(key, directory.getBinary(key)!, { noDupData: true })
 }

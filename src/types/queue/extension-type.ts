@@ -32,9 +32,9 @@ export const policyExtensions: ExtensionType = {
     else if (policy.jobs === undefined) policy.check(inspection, 'scheduled entries')
     else checkPolicyWithJobs(policy, inspection)
   },
-  *purge(stream, withNames) {
+  *purge(stream) {
     const policy = policyOf(stream)!
-    if (withNames) yield* sweepAllIds(policy)
+    yield* sweepAllIds(policy)
     yield* policy.purge()
     const paged = stream as Stream
     for (const number of yield* step(() => paged.groupTable.numbersWhere(figures => figures.isExtended))) {

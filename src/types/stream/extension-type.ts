@@ -25,7 +25,7 @@ export interface ExtensionType {
   /** Checks the extension of a paged stream, or of one of its groups. */
   check(inspection: Inspection, stream: StreamValue | undefined, group?: StreamGroup): void
   /** As KeyValue.purge(), of the extensions of a paged stream and of its groups. */
-  purge(stream: StreamValue & MetadataRow, withNames: boolean): Steps
+  purge(stream: StreamValue & MetadataRow): Steps
   /** Checks the section of a packed stream whose header is intact. @throws CorruptionError */
   checkSection(record: NonNullable<StreamValue['record']>): void
   /** Whether the extensions of a small paged stream would fit in a packed record. */

@@ -179,11 +179,11 @@ export abstract class StreamRecord extends Row implements MetadataRow {
   }
 
   /** See KeyValue.purge(). */
-  *purge(this: StreamRecord & StreamValue, withNames: boolean): Steps {
+  *purge(this: StreamRecord & StreamValue): Steps {
     const { entries, nodes } = this
     yield* purgeTree(() => entries.tree)
-    if (withNames) yield* step(() => nodes.forgetRemovedNames(entries))
-    if (this.isExtended) yield* extensionType().purge(this, withNames)
+    yield* step(() => nodes.forgetRemovedNames(entries))
+    if (this.isExtended) yield* extensionType().purge(this)
   }
 
   /** Drops the record and its trees. It stays encodable, for a checkpoint that is running. */

@@ -94,7 +94,7 @@ t.test('copies hold no removed value', SLOW, async t => {
   extractStore(join(base, 'store'), readCatalog(archiveDir)[0].bases[0], () => undefined)
 
   for (const [what, dir] of Object.entries({ backup, compacted, replica: replica.dir, base })) {
-    holdsOnlyLive(t, what, dir, model, model.removedValues)
+    holdsOnlyLive(t, what, dir, model, [...model.removedValues, ...model.removedNames])
     t.same(strayPages(dir), [], `${what} has zeros where it has no row`)
     if (dir !== base) await opensWhole(t, dir, digest)
   }

@@ -15,6 +15,7 @@ import { millraceMailbox, StreamDispatchLog } from '../../../client/src/mailbox/
 import { serviceOf } from '../../../client/test/mailbox/contract/service.js'
 import { backupTool } from '../../../src/cli/admin/backup.js'
 import { checkTool } from '../../../src/cli/admin/check.js'
+import { compactTool } from '../../../src/cli/admin/compact.js'
 import { vacuumTool } from '../../../src/cli/admin/vacuum.js'
 import type { ConfigValues } from '../../../src/config/config.js'
 import { ValuePurge } from '../../../src/keyspace/value-purge.js'
@@ -147,15 +148,26 @@ t.test('a replica waits for the removal of an expired field, and not for one tha
   t.notOk(search(replica.dir).has(marker))
 })
 
-t.test('a backup whose keys do not fit in memory is whole, and warns', async t => {
-  const [node, copy] = [await startNode(t), tempDir(t)]
-  await node.say('SET key value')
+t.test('a copy whose purge fails is whole, but its tool fails and says what it may hold', async t => {
+  const [node, copy, marker] = [await startNode(t), tempDir(t), newMarker(random)]
+  await node.say('SET key value', ...trimmed('log', marker))
   await node.server.close({ save: true })
   const { freemem } = os
   const setFreemem = (read: () => number) => (Object.assign(os, { freemem: read }), syncBuiltinESMExports())
-  setFreemem(() => 0)
-  const result = await runTool(backupTool, node.dir, copy).finally(() => setFreemem(freemem))
-  t.match(result, { status: 0, err: 'may hold removed data: its keys do not fit in memory' })
+  const withoutMemory = (...args: Parameters<typeof runTool>) => {
+    setFreemem(() => 0)
+    return runTool(...args).finally(() => setFreemem(freemem))
+  }
+  const failure = {
+    status: 3,
+    out: '"purgeFailure":"its keys do not fit in memory"',
+    err: /is complete, but may hold removed data: .* names of deleted keys.*: its keys do not fit in memory\./,
+  }
+  t.match(await withoutMemory(backupTool, node.dir, copy, '--json'), failure)
+  t.match(await withoutMemory(compactTool, copy, '--json'), failure)
+  t.ok(search(copy).has(marker))
+  t.match(await runTool(compactTool, copy), { status: 0 })
+  t.notOk(search(copy).has(marker), 'the remedy works')
   t.equal(await (await startNode(t, {}, copy)).say('GET key'), 'value')
 })
 
@@ -164,7 +176,7 @@ t.test('the purge for a copy ends while clients keep renaming keys', async t => 
   await node.say('SET text 1', ...times(300, i => `ZADD set ${i} ${filler(200)}`))
   let steps = 0
   const { keyspace } = node.server
-  const run = new BackgroundRun(new ValuePurge(keyspace, false).steps(), keyspace.rows.attempt)
+  const run = new BackgroundRun(new ValuePurge(keyspace).steps(), keyspace.rows.attempt)
   while (!run.isDone) {
     await keyspace.rows.fetch(run.runSlice(() => true) ?? [])
     if (++steps === 1000) break
@@ -206,7 +218,7 @@ t.test('a value that is renamed, copied or swapped during the scan is purged', a
   const marker = newMarker(random)
   await node.say(...trimmed('from', marker), 'SELECT 1', 'SET other 1', 'SELECT 0', 'MOVE from 1', 'SAVE')
   const { keyspace } = node.server
-  const run = new BackgroundRun(new ValuePurge(keyspace, true).steps(), keyspace.rows.attempt)
+  const run = new BackgroundRun(new ValuePurge(keyspace).steps(), keyspace.rows.attempt)
   // Database 0 is empty, so the scan has passed it after one step.
   run.advance()
   await node.say('SELECT 1', 'COPY from copy DB 0', 'RENAME from to', 'MOVE to 0', 'SWAPDB 0 2', 'SAVE')

@@ -465,8 +465,8 @@ export class PackedStream implements StreamValue, GroupsParent {
     })
   }
 
-  purge(withNames: boolean): undefined {
-    if (withNames) forgetRemovedNames(this)
+  purge(): undefined {
+    forgetRemovedNames(this)
     if (deadBytes(this.record) > 0) compactFirstChunk(this)
   }
 
