@@ -75,8 +75,11 @@ export class JournalReceiver implements Receiver {
       if (type === FrameType.Records) await this.#applyFrame(applier, body)
       else if (type === FrameType.Round) host.answer(decodeRound(body))
       else if (type === FrameType.Epoch) this.#enterEpoch(body)
-      else if (type === FrameType.Ping || type === FrameType.Sync) host.acknowledge(type === FrameType.Sync)
-      else if (type === FrameType.Message && viewCommand(this.#request, body)) {
+      else if (type === FrameType.Sync) host.acknowledge(true)
+      else if (type === FrameType.Ping) {
+        this.#parts.dataset.retentionPause.set(body.length > 0)
+        host.acknowledge(false)
+      } else if (type === FrameType.Message && viewCommand(this.#request, body)) {
         await applier.run(() => {
           applier.publish(this.#request)
           return false

@@ -24,6 +24,7 @@ export class JournalSender extends Sender {
   /** Frames that must follow all records below their `sequence`. */
   readonly #queue: { readonly sequence: number; readonly frame: Buffer }[] = []
   #queuedBytes = 0
+  #hasToldPause = false
   /** The oldest and the newest unsent round. An answer covers all earlier rounds. */
   readonly #rounds: { readonly sequence: number; readonly round: number; readonly frame: Buffer }[] = []
   readonly #unanswered: number[] = []
@@ -67,13 +68,25 @@ export class JournalSender extends Sender {
   }
 
   requestAcknowledgement(synced: boolean): void {
-    this.enqueue(encodeFrame(synced ? FrameType.Sync : FrameType.Ping))
+    this.enqueue(synced ? encodeFrame(FrameType.Sync) : this.#ping())
   }
 
   override tick(): void {
     super.tick()
+    this.#tellPause()
     if (this.#unanswered.length > 0) return
-    if (this.streaming && this.parts.session.transport.unsentBytes === 0) this.send(encodeFrame(FrameType.Ping))
+    if (this.streaming && this.parts.session.transport.unsentBytes === 0) this.send(this.#ping())
+  }
+
+  /** It tells whether retention is paused, so that a failover trims no restored data. */
+  #ping(): Buffer {
+    this.#hasToldPause = this.parts.dataset.retentionPause.isPaused
+    return encodeFrame(FrameType.Ping, Buffer.alloc(Number(this.#hasToldPause), 1))
+  }
+
+  /** A busy link has no other pings. */
+  #tellPause(): void {
+    if (this.streaming && this.#hasToldPause !== this.parts.dataset.retentionPause.isPaused) this.send(this.#ping())
   }
 
   override close(error?: Error): void {
@@ -90,6 +103,7 @@ export class JournalSender extends Sender {
       await this.#sendFile(snapshot)
     }
     this.streaming = true
+    this.#tellPause()
   }
 
   #begin(reply: string): void {

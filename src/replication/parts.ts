@@ -8,6 +8,7 @@ import type { Executor } from '../exec/executor.js'
 import type { NodeLimitsJournal } from '../exec/node-limits-journal.js'
 import type { Integrity } from '../integrity/integrity.js'
 import type { MemoryBudget } from '../memory/memory-budget.js'
+import type { RetentionPause } from '../keyspace/retention-pause.js'
 import type { Store } from '../storage/store.js'
 import type { SyncWatch } from '../storage/sync-watch.js'
 import type { ApplyState } from './apply-state.js'
@@ -37,6 +38,7 @@ export interface ReplicationParts {
     readonly applyState: ApplyState
     readonly integrity: Pick<Integrity, 'corruption' | 'requestScrub' | 'report'>
     readonly syncWatch: SyncWatch
+    readonly retentionPause: RetentionPause
     observer: DatasetObserver | undefined
     replace(): Promise<void>
     purgeForCopy(signal: AbortSignal): Promise<void>

@@ -3,11 +3,12 @@
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Archiver } from '../archive/archiver.js'
-import { withQueues } from '../commands/queue/queues-of.js'
+import { queuesOf, withQueues } from '../commands/queue/queues-of.js'
 import { stopIfInvariantBroken } from '../base/assert.js'
 import { ReplyError } from '../base/errors.js'
 import { printable } from '../base/printable.js'
 import { LOADING } from '../exec/admission.js'
+import { RetentionPause } from '../keyspace/retention-pause.js'
 import { ChangeFeed } from '../replication/change-feed.js'
 import { ApplyState } from '../replication/apply-state.js'
 import type { DatasetObserver } from '../replication/parts.js'
@@ -40,6 +41,7 @@ export class Dataset {
   readonly applyState = new ApplyState()
   readonly integrity: Integrity
   readonly scrub: Scrub
+  readonly retentionPause: RetentionPause
   readonly syncWatch: SyncWatch
   observer: DatasetObserver | undefined
   archiver: Pick<Archiver, 'retiring' | 'reopening' | 'stop'> | undefined
@@ -73,6 +75,7 @@ export class Dataset {
     this.scrub = new Scrub({ config, log, clock, integrity: this.integrity, store: () => this.store })
     this.syncWatch = new SyncWatch(clock, log, () => this.followStall())
     this.store = this.#openStore()
+    this.retentionPause = new RetentionPause(config.values.dir, log)
     this.keyspace = this.#newKeyspace()
     this.feed = new ChangeFeed(this.store.sink)
   }
@@ -248,6 +251,7 @@ export class Dataset {
       extend: withQueues,
     })
     memory.adopt(keyspace)
+    queuesOf(keyspace).retentionPause = this.retentionPause
     return keyspace
   }
 

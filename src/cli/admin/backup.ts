@@ -5,13 +5,14 @@
 import { join } from 'node:path'
 import { UsageError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
+import { RETENTION_PAUSED } from '../../keyspace/retention-pause.js'
 import { isHostDirectory, shardsOf } from '../cluster/host/directory.js'
 import { findPoint, isArchiveRestore, POINT_OPTIONS } from './archive-point.js'
 import { restorePoint } from './archive-restore.js'
 import { isUsable, isWhole, STATUS_CORRUPT } from './check.js'
 import { STATUS_UNPURGED, unpurgedText } from './copy-purge.js'
 import { checkDirectory } from './directory-check.js'
-import { backUpDirectory, buildDirectory, copyDirectory } from './directory-copy.js'
+import { backUpDirectory, buildRestored, restoreDirectory } from './directory-copy.js'
 import type { CopyReport } from './directory-copy.js'
 import { backUpHost, copyHost } from './host-copy.js'
 import { tool } from './tool-arguments.js'
@@ -53,14 +54,16 @@ export const restoreTool = tool('restore', {
     if (isHost)
       throw new UsageError(`${backup} is a host's folder or a backup, which holds one moment. Name an archive.`)
     const plans = await findPoint(backup, flags, output)
-    const restored = await buildDirectory(folder, draft => restorePoint(plans, draft, flags, output))
+    const restored = await buildRestored(folder, draft => restorePoint(plans, draft, flags, output))
     output.out(`${folder}: ${restored}\n`)
+    output.err(`note: ${RETENTION_PAUSED}\n`)
     return
   }
   if (flags.check === true) for (const path of dataDirectoriesIn(backup)) await refuseCorrupt(path, output)
-  const copy = (from: string, to: string): Promise<CopyReport> => copyDirectory(from, to, output)
+  const copy = (from: string, to: string): Promise<CopyReport> => restoreDirectory(from, to, output)
   const reports = isHost ? await copyHost(backup, folder, copy) : [await copy(backup, folder)]
   for (const [i, path] of dataDirectoriesIn(folder).entries()) output.out(`${reportText(path, reports[i])}\n`)
+  output.err(`note: ${RETENTION_PAUSED}\n`)
 })
 
 function dataDirectoriesIn(folder: string): string[] {

@@ -42,6 +42,7 @@ import { lostCheckpoint, readTrimMark } from '../../storage/wal/trim-mark.js'
 import { LOCK_NAME } from '../../storage/lock.js'
 import { EMPTY_POSITION } from '../../storage/lmdb/store-position.js'
 import type { JournalPosition } from '../../storage/lmdb/store-position.js'
+import { markRetentionPaused } from '../../keyspace/retention-pause.js'
 import { storeFailureText } from '../../storage/system-error.js'
 import { purgeBackup } from './copy-purge.js'
 import { checkJournal, latestPosition } from './journal-check.js'
@@ -70,6 +71,21 @@ export interface CopyReport {
 export async function copyDirectory(from: string, to: string, output: ToolOutput): Promise<CopyReport> {
   const places = placesIn(from)
   return buildDirectory(to, draft => copyInto(draft, places, output))
+}
+
+/** As copyDirectory(), with retention paused. */
+export async function restoreDirectory(from: string, to: string, output: ToolOutput): Promise<CopyReport> {
+  const places = placesIn(from)
+  return buildRestored(to, draft => copyInto(draft, places, output))
+}
+
+/** As buildDirectory(), with retention paused. */
+export function buildRestored<T>(to: string, fill: (draft: string) => Promise<T>): Promise<T> {
+  return buildDirectory(to, async draft => {
+    const report = await fill(draft)
+    markRetentionPaused(draft)
+    return report
+  })
 }
 
 /** As copyDirectory(), without the data that was removed before the last checkpoint. */

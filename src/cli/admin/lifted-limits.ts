@@ -1,6 +1,7 @@
-// Keeps retention away from a stream that is being restored, because retention may be what had emptied it.
+// Keeps retention away from a stream that is being loaded or restored, whose entries may have passed its limits.
 
 import type { Redis } from 'ioredis'
+import { quoted } from '../../integrity/finding-text.js'
 
 const LIMITS = ['MAXAGE', 'MAXLEN', 'MAXBYTES', 'IDLETTL']
 /** NONE would let a prefix's limit apply. */
@@ -13,6 +14,12 @@ export class LiftedLimits {
   readonly former = new Map<string, string>()
   /** Send these options before the stream takes its key. They also keep a queue's set-up from adding its defaults. */
   readonly options = each(LIMITS, UNLIMITED)
+
+  /** What to tell the operator once the stream is settled; empty if it had no limits. @param key latin1 */
+  note(key: string): string {
+    const former = [...this.former].flat().join(' ')
+    return former && `note: Its limits are lifted. To put them back: XCFGSET ${quoted(key)} ${former}\n`
+  }
 
   /** @param options of XCFGSET, each with one value */
   without(options: readonly Buffer[]): Buffer[] {

@@ -15,11 +15,14 @@ import { timeText } from '../../base/time-text.js'
 import { CONNECTION_OPTIONS, connectTool, serverTarget, splitUrl } from './tool-connection.js'
 import type { ByteReader } from '../../storage/pages/byte-reader.js'
 import { quoted } from '../../integrity/finding-text.js'
-import type { LiftedLimits } from './lifted-limits.js'
+import { excessOf } from './exceeded-limits.js'
+import type { Excess } from './exceeded-limits.js'
+import { LiftedLimits } from './lifted-limits.js'
 import { deadLetterAt, readPolicySection } from './policy-sections.js'
 import { readStreamFile, SECTION } from './stream-file.js'
 import { tool } from './tool-arguments.js'
 import { isUnknownCommand } from './verify-pair.js'
+import type { Reply } from './verify-pair.js'
 
 const COMMANDS_PER_BATCH = 1000
 const IDS_PER_CLAIM = 1000
@@ -47,6 +50,7 @@ export const loadStreamTool = tool('load-stream', {
   '--key <name>': 'another name for the stream',
   '--replace': 'takes the place of the key if there is one',
   '--no-policies': 'leaves out policies, scheduled entries, and in Redis idempotent IDs',
+  '--keep-limits': 'lets its own and inherited retention limits trim it at once',
   '--no-expiry': 'leaves out the time at which the key expires',
   ...CONNECTION_OPTIONS,
 }).action(async (args, options, output) => {
@@ -61,7 +65,14 @@ export const loadStreamTool = tool('load-stream', {
   const key = options.key === undefined ? Buffer.from(heading.key, 'latin1') : Buffer.from(options.key)
   using client = await connectTool({ ...target, db: target.db ?? heading.database }, 'The stream was not loaded')
   const load = new StreamLoad(client, file, heading, key)
-  const words = await load.run(options.replace === true, options.policies).catch(notLoaded)
+  const limits = options.keepLimits === true ? undefined : new LiftedLimits()
+  const words = await load.run(options.replace === true, options.policies, limits, 'if needed').catch(notLoaded)
+  const { excess } = load
+  if (excess?.isTrimmed === true) output.err(limits!.note(key.latin1Slice()))
+  else if (excess !== undefined && excess.limits.length > 0) {
+    const exceeded = excess.limits.join(' and ')
+    output.err(`note: It exceeds its retention limit ${exceeded}, so entries go once no group needs them.\n`)
+  }
   output.out(`${quoted(key.latin1Slice())}: ${words}\n`)
 })
 
@@ -133,6 +144,8 @@ async function prefixesOf(client: Redis): Promise<string[]> {
 }
 
 export class StreamLoad {
+  /** Set by a run that lifts limits only if needed. */
+  excess: Excess | undefined
   readonly #client: Redis
   readonly #file: string
   readonly #heading: Heading
@@ -152,6 +165,7 @@ export class StreamLoad {
   /** For each group, the arguments of XGROUP SETID after the key. */
   readonly #progress: Argument[][] = []
   #pending = 0
+  #entryBytes = 0
   #hasPolicies = false
   #isCluster: boolean | undefined
   #limits: LiftedLimits | undefined
@@ -166,12 +180,13 @@ export class StreamLoad {
   }
 
   /** Returns what was loaded, in words. */
-  async run(replace: boolean, policies: boolean, limits?: LiftedLimits): Promise<string> {
+  async run(replace: boolean, policies: boolean, limits?: LiftedLimits, lifts?: 'if needed'): Promise<string> {
     const target = this.#target
     if (!replace && (await this.#client.exists(target)) > 0) {
       throw new UsageError(`The server has the key ${quoted(target.latin1Slice())} already; --replace takes its place.`)
     }
-    this.#key = latin1(temporaryName(target.latin1Slice(), await prefixesOf(this.#client)))
+    const prefixes = await prefixesOf(this.#client)
+    this.#key = latin1(temporaryName(target.latin1Slice(), prefixes))
     const { expireAtMs, length, groups, idempotence } = this.#heading
     const isRedis = await this.#client.call('XCFGGET', this.#key).then(() => false, isUnknownCommand)
     this.#limits = isRedis ? undefined : limits
@@ -179,6 +194,10 @@ export class StreamLoad {
       if (isRedis && policies && (idempotence?.ids ?? 0) > 0) throw cannotHold('idempotent IDs')
       await this.#fill(this.#base?.payload ?? (isRedis ? undefined : idempotence?.payload))
       if (isRedis && policies && this.#hasPolicies) throw cannotHold('policies or scheduled entries')
+      if (this.#limits !== undefined && lifts === 'if needed') {
+        this.excess = await this.#findExcess(policies && this.#hasPolicies, prefixes)
+        if (!this.excess.isTrimmed) this.#limits = undefined
+      }
       if (policies && this.#hasPolicies) await this.#loadPolicies()
       const unlimited = this.#limits?.options
       if (unlimited !== undefined) this.#send('XCFGSET', this.#key, ...unlimited)
@@ -193,6 +212,19 @@ export class StreamLoad {
       await this.#client.unlink(this.#key).catch(() => undefined)
       throw error
     }
+  }
+
+  async #findExcess(hasOwnOptions: boolean, prefixes: readonly string[]): Promise<Excess> {
+    const options: Reply[] = []
+    for (const { kind, body } of hasOwnOptions ? readStreamFile(this.#file) : []) {
+      if (kind === SECTION.streamOptions) for (const args of readPolicySection(body)) options.push(...args.map(String))
+    }
+    for (const prefix of prefixes.filter(one => this.#target.latin1Slice().startsWith(one))) {
+      options.push(...((await this.#client.call('XPREFIXGET', latin1(prefix))) as Reply[]))
+    }
+    return options.length === 0
+      ? { limits: [], isTrimmed: false }
+      : excessOf(this.#client, this.#key, options, this.#entryBytes)
   }
 
   async #fill(payload: Buffer | undefined): Promise<void> {
@@ -274,7 +306,9 @@ export class StreamLoad {
 
   #entries(body: ByteReader): void {
     body.varint()
-    for (const [id, fields] of entriesIn(body.sized())) {
+    const bytes = body.sized()
+    this.#entryBytes += bytes.length
+    for (const [id, fields] of entriesIn(bytes)) {
       this.#deletedBefore(idOf(id))
       this.#leadingDeleted ??= this.#nextDeleted
       this.#sendList('XADD', [this.#key, id, ...fields])

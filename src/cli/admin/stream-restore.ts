@@ -76,8 +76,7 @@ export const restoreStreamTool = tool('restore-stream', {
     const loading = new StreamLoad(client, file, { ...heading, expireAtMs: 0 }, Buffer.from(name, 'latin1'))
     return loading.run(options.replace === true, options.policies, limits)
   })
-  const former = [...(limits?.former ?? [])].flat().join(' ')
-  if (former !== '') output.err(`note: Its limits are lifted. To put them back: XCFGSET ${quoted(name)} ${former}\n`)
+  if (limits !== undefined) output.err(limits.note(name))
   output.out(`${quoted(name)}: ${report}\n`)
 })
 

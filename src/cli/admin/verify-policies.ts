@@ -69,8 +69,10 @@ async function* compareState(pair: ServerPair, key: string, infos: Fields[], gro
   const hasPolicies = states.includes(undefined) ? await pair.ifKnown(['XCFGGET', key]) : states
   const [a, b] = states.map(state => fieldsOf(state ?? []))
   const ids = infos.map(info => Number(info['iids-tracked'] ?? 0))
+  const isRedis = hasPolicies.map(reply => reply === undefined)
+  const isLate = holdsIdsLonger(pair, infos, isRedis)
   // Redis forgets expired IDs with a delay.
-  if (hasPolicies.includes(undefined) ? ids.includes(0) : true) yield pair.differs('the number of idempotent IDs', ids)
+  if (!isLate && (!isRedis.includes(true) || ids.includes(0))) yield pair.differs('the number of idempotent IDs', ids)
   const kinds = [...new Set([...Object.keys(a), ...Object.keys(b)])].filter(kind => kind !== IDEMPOTENT_IDS)
   if (hasPolicies.includes(undefined)) {
     const missing = pair.missing('', hasPolicies[0] !== undefined, hasPolicies[1] !== undefined)
@@ -78,7 +80,7 @@ async function* compareState(pair: ServerPair, key: string, infos: Fields[], gro
   }
   // An earlier release has policies, but cannot count their state.
   const isCounted = !states.includes(undefined)
-  if (isCounted && kinds.length === 0) return yield* compareDigests(pair, key, ids[0] > 0 ? [undefined] : [])
+  if (isCounted && kinds.length === 0) return yield* compareDigests(pair, key, ids[0] > 0 ? [undefined] : [], isLate)
   yield compareFields(pair, 'the stream', STREAM_FIELDS, await pair.both(['XCFGGET', key]))
   for (const group of groups) {
     yield compareFields(pair, `group ${shown(group)}`, GROUP_FIELDS, await pair.both(['XCFGGET', key, 'GROUP', group]))
@@ -100,15 +102,26 @@ async function* compareState(pair: ServerPair, key: string, infos: Fields[], gro
       items => compareFields(pair, `a ${state} job`, JOB_FIELDS, items),
     )
   }
-  if (isCounted) yield* compareDigests(pair, key, [undefined, ...groups])
+  if (isCounted) yield* compareDigests(pair, key, [undefined, ...groups], isLate)
 }
 
-/** @param groups undefined stands for the stream itself */
-async function* compareDigests(pair: ServerPair, key: string, groups: (string | undefined)[]): Checks {
+/**
+ * Whether one server only has idempotent IDs that have expired on the other. An ID's window begins when a server
+ * applies its write, so a replica that was late keeps it longer, also after it has left its Redis primary.
+ */
+function holdsIdsLonger(pair: ServerPair, infos: Fields[], isRedis: boolean[]): boolean {
+  const [ids, added] = ['iids-tracked', 'iids-added'].map(name => infos.map(info => Number(info[name] ?? 0)))
+  if (ids[0] === ids[1]) return false
+  const more = Number(ids[1] > ids[0])
+  return pair.isLive ? more !== pair.primary : isRedis[1 - more] && added[1 - more] >= ids[more]
+}
+
+/** @param groups undefined stands for the stream itself @param isLate see holdsIdsLonger() */
+async function* compareDigests(pair: ServerPair, key: string, groups: (string | undefined)[], isLate: boolean): Checks {
   for (const group of groups) {
     const [selector, of] = group === undefined ? [[], 'the stream'] : [['GROUP', group], `group ${shown(group)}`]
     const [a, b] = (await pair.both(['XCFGGET', key, ...selector, 'DIGEST'])).map(fieldsOf)
-    const kind = Object.keys({ ...a, ...b }).find(one => a[one] !== b[one])
+    const kind = Object.keys({ ...a, ...b }).find(one => a[one] !== b[one] && !(isLate && one === IDEMPOTENT_IDS))
     if (kind !== undefined) yield { what: `the ${kind} of ${of} differ` }
   }
 }

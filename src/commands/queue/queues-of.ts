@@ -3,6 +3,7 @@
 import type { Database } from '../../keyspace/database.js'
 import type { Keyspace } from '../../keyspace/keyspace.js'
 import type { KeyspaceExtension } from '../../keyspace/stream-keys.js'
+import type { RetentionPause } from '../../keyspace/retention-pause.js'
 import { TimerIndex } from '../../types/queue/policy/timer-index.js'
 import { PrefixRegistry } from '../../types/queue/prefix/prefix-registry.js'
 import { QueueDatabase } from './queue-database.js'
@@ -10,6 +11,8 @@ import { QueueDatabase } from './queue-database.js'
 export interface KeyspaceQueues extends KeyspaceExtension {
   readonly timers: TimerIndex
   readonly prefixes: PrefixRegistry
+  /** The server sets it. */
+  retentionPause?: RetentionPause
   /** After a flush. Nothing opens its packed streams, so their timers would stay until they are due. */
   dropPackedTimers(): void
 }

@@ -4,6 +4,7 @@
 import { awaited } from '../../base/steps.js'
 import type { Steps } from '../../base/steps.js'
 import { ReplyError } from '../../base/errors.js'
+import { queuesOf } from '../queue/queues-of.js'
 import { takeTimeoutMs } from '../stream/read/options.js'
 import type { CommandContext } from '../table/context.js'
 import type { WaitRequest } from '../table/replication.js'
@@ -101,6 +102,21 @@ export const durabilityCommands: readonly CommandSpec<never>[] = [
     run(ctx) {
       if (ctx.server.vacuum === undefined) throw new ReplyError('ERR This server has no data directory')
       return answerWhenDone(ctx, ctx.server.vacuum.request())
+    },
+  }),
+  defineServerCommand({
+    name: 'retention',
+    arity: 2,
+    flags: ADMIN,
+    since: '7.0.0',
+    syntax: 'RESUME',
+    summary: 'Lets retention go on, which `millrace restore` has paused. Replicas follow their primary.',
+    tips: ['request_policy:all_shards', 'response_policy:all_succeeded'],
+    run({ keyspace, reply, request, server }) {
+      if (request.text(1).toUpperCase() !== 'RESUME') throw new ReplyError('ERR syntax error')
+      if (server.replication.isReplica) throw new ReplyError('ERR A replica follows its primary; send RETENTION there')
+      queuesOf(keyspace).retentionPause?.set(false)
+      reply.ok()
     },
   }),
   defineServerCommand({

@@ -9,6 +9,7 @@ import { plainPort } from '../../config/plain-port.js'
 import { systemdSocket } from '../../config/supervision.js'
 import type { Readings } from './info-readings.js'
 import type { Fields } from './info-text.js'
+import { queuesOf } from '../queue/queues-of.js'
 import type { CommandStat, Server } from '../table/server.js'
 
 const DAY_S = 86400
@@ -229,6 +230,7 @@ export function persistenceFields(server: Server, readings: Readings): Fields {
 export function storageFields({ durability, keyspace }: Server, { store }: Readings): Fields[] {
   const fields: Fields = {
     write_fault: durability.writeFault ?? durability.disk.refusal('growth', 0) ?? '',
+    retention_paused: Number(queuesOf(keyspace)?.retentionPause?.isPaused === true),
     data_corrupt: 0,
     data_corruption: '',
     scrub_enabled: 0,

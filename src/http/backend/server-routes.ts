@@ -5,6 +5,8 @@ import type { Server } from '../../commands/table/server.js'
 import type { Health } from '../api.js'
 import type { StreamReader } from '../health/stream-reader.js'
 import { HttpError } from '../http-error.js'
+import { queuesOf } from '../../commands/queue/queues-of.js'
+import { RETENTION_PAUSED } from '../../keyspace/retention-pause.js'
 import { fromName } from '../names.js'
 import { PAGE_ITEMS } from './context.js'
 import type { Handlers } from './context.js'
@@ -18,8 +20,10 @@ const SECTIONS = ['server', 'clients', 'memory', 'storage', 'delivery', 'stats',
 
 /** Anyone may see it, so the messages name no path, key or host. */
 export function healthOf(reader: StreamReader): Health {
-  const alert = reader.executor.server.archiver?.alert
-  return { ...stateOf(reader), ...(alert !== undefined && { alerts: [alert] }) }
+  const { archiver, keyspace } = reader.executor.server
+  const isPaused = queuesOf(keyspace).retentionPause?.isPaused === true
+  const alerts = [archiver?.alert, isPaused ? RETENTION_PAUSED : undefined].filter(alert => alert !== undefined)
+  return { ...stateOf(reader), ...(alerts.length > 0 && { alerts }) }
 }
 
 function stateOf(reader: StreamReader): Health {

@@ -12,6 +12,7 @@ export const UNSENT: ReadonlyMap<string, string> = new Map([
   ['pfselftest', 'takes the reference seconds; differential/corrections runs it'],
   ['slotmove', 'the reference has no such command; test/cluster/reshard proves it'],
   ['scrub', 'the reference has no such command; test/unit/integrity proves it'],
+  ['retention', 'the reference has no such command; test/server/cli/admin/restored-retention.test.ts proves it'],
   ['vacuum', 'the reference has no such command; test/server/erasure proves it'],
   ['cluster|evidence', 'the reference has no such command; test/cluster/recovery proves it'],
   ['cluster|myshardid', 'the reference has no such command; test/cluster/clients proves it'],

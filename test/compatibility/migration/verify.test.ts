@@ -3,7 +3,8 @@
 import t from 'tap'
 import { verifyTool } from '../../../src/cli/admin/verify.js'
 import '../../support/slow-setup.js'
-import { differences, runTool, SAMPLE, startMillrace } from './peers.js'
+import { until } from '../../support/until.js'
+import { differences, REDIS8, runTool, SAMPLE, startMillrace, startRedis } from './peers.js'
 
 const [a, b] = await Promise.all([startMillrace(t), startMillrace(t)])
 const PAGED = `EVAL "for i = 1, 300 do redis.call('XADD', 'long', i, 'f', i) redis.call('RPUSH', 'queue', i) end" 0`
@@ -62,3 +63,31 @@ t.test('notes, databases, passwords and the exit status', async t => {
   t.same(await runTool(verifyTool, `${urls[0]}/9`, urls[1]), { status: 0, out: 'Compared 1 keys: no differences\n' })
   await t.rejects(differences(a, b), /NOAUTH/)
 })
+
+t.test(
+  'idempotent IDs that a replica holds longer are no difference, but lost ones are',
+  { skip: REDIS8.skip },
+  async t => {
+    const [redis, replica] = await Promise.all([
+      startRedis(t, REDIS8, ['--repl-diskless-sync-delay', '0']),
+      startMillrace(t),
+    ])
+    await redis.client.lines([
+      'XADD s 1 f v',
+      'XCFGSET s IDMP-DURATION 500',
+      'XADD s IDMP shop a * f v',
+      'XCFGSET s IDMP-DURATION 600',
+    ])
+    await replica.client.lines(['CONFIG SET replica-read-only no', `REPLICAOF 127.0.0.1 ${redis.port}`])
+    await until('the sync', async () => (await replica.client.text('INFO')).includes('master_link_status:up'))
+    // Redis has forgotten its ID, as after the window.
+    t.same(await replica.client.lines(['XIDMPRECORD s shop a 1-0']), ['+OK\r\n'])
+    t.match(await replica.client.text('XINFO', 'STREAM', 's'), 'iids-tracked\r\n:1')
+    t.same([await differences(redis, replica), await differences(replica, redis)], [[], []])
+    await replica.client.lines(['REPLICAOF NO ONE'])
+    t.same(await differences(redis, replica), [], 'nor after the switch')
+    await replica.client.lines(['XCFGSET s IDMP-DURATION 500', 'XCFGSET s IDMP-DURATION 600'])
+    await redis.client.lines(['XIDMPRECORD s shop a 1-0'])
+    t.match(await differences(redis, replica), [/the number of idempotent IDs is 1 on/])
+  },
+)

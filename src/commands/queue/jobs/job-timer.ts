@@ -15,6 +15,7 @@ import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { isDepleted, limitsConsumers } from '../../stream/groups/disk-limits.js'
 import { changeState } from '../policy/policies.js'
+import { pausedUntilMs } from '../policy/postponement.js'
 import { catchUpOnce } from './job-catch-up.js'
 import { cancelJobs } from './job-events.js'
 import { removeJobs } from './job-removal.js'
@@ -41,7 +42,8 @@ const LETTER_POLL_MS = 60_000
 export function runJobTimer(ctx: CommandContext, key: string, stream: StreamValue): number {
   const target = jobsToChange(ctx, key, stream)
   if (target === undefined) return Infinity
-  const expiryMs = Math.min(expireAtPace(ctx, target), expireDead(ctx, target), expireReceipts(ctx, target))
+  const recordsMs = pausedUntilMs(ctx) ?? Math.min(expireAtPace(ctx, target), expireDead(ctx, target))
+  const expiryMs = Math.min(recordsMs, expireReceipts(ctx, target))
   const isCaughtUp = isDepleted(ctx) || catchUpOnce(ctx, target)
   const pollMs = target.jobs.policy.tree(JOB_TREE.LETTERS).count > 0 ? LETTER_POLL_MS : Infinity
   return Math.min(expiryMs, ctx.nowMs + (isCaughtUp ? pollMs : 0), sweep(ctx, target))

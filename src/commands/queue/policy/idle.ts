@@ -14,17 +14,17 @@ import { idempotenceDefaults } from '../../stream/write/idempotence.js'
 import type { CommandContext } from '../../table/context.js'
 import { waitingLetters } from '../delivery/letter-count.js'
 import { profileOf } from '../prefix/adoption.js'
-import { awaitsCheck, CHECK_POLL_MS } from '../prefix/unchecked.js'
 import { queuesOf } from '../queues-of.js'
 import { changeState, EFFECT_FRAMING_BYTES } from './policies.js'
+import { postponedUntilMs } from './postponement.js'
 
 /** The shortest time between two checks of a stream that is kept beyond its IDLETTL. */
 const HELD_MS_MIN = 1000
 
 /** Before the timer's other work. Returns whether the stream is gone. */
 export function deleteIfIdle(ctx: CommandContext, key: string, stream: StreamValue): boolean {
-  if (!isIdle(stream) || (expiryOf(ctx, stream) ?? Infinity) > ctx.nowMs || awaitsCheck(ctx, key)) return false
-  if (isHeld(ctx, key, stream)) return false
+  if (!isIdle(stream) || (expiryOf(ctx, stream) ?? Infinity) > ctx.nowMs) return false
+  if (postponedUntilMs(ctx, key) !== undefined || isHeld(ctx, key, stream)) return false
   ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
   ctx.db.preloadRemoval(ctx.db.findEvenExpired(key)!)
   ctx.db.remove(key)
@@ -43,7 +43,7 @@ export function noteIfIdle(ctx: CommandContext, key: string, stream: StreamValue
     // A stream is not notified when its letters are trimmed, so IDLETTL restarts and the check is repeated later.
     setIdleSince(ctx, key, stream, ctx.nowMs + Math.max(HELD_MS_MIN - limitsOf(stream)!.idlettl!, 0))
   }
-  return Math.max(expiryOf(ctx, stream) ?? Infinity, awaitsCheck(ctx, key) ? ctx.nowMs + CHECK_POLL_MS : 0)
+  return Math.max(expiryOf(ctx, stream) ?? Infinity, postponedUntilMs(ctx, key) ?? 0)
 }
 
 function expiryOf(ctx: CommandContext, stream: StreamValue): number | undefined {

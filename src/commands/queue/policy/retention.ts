@@ -25,9 +25,9 @@ import { noteRemoval } from '../../stream/forms.js'
 import type { CommandContext } from '../../table/context.js'
 import { advanceAging } from '../clock/stream-aging.js'
 import { HeldEntries } from '../delivery/deleted-entries.js'
-import { awaitsCheck, CHECK_POLL_MS } from '../prefix/unchecked.js'
 import { Dropping } from './dropping.js'
 import { addToCounter, EFFECT_FRAMING_BYTES, ID_ARGUMENT_BYTES } from './policies.js'
+import { pausedUntilMs, postponedUntilMs } from './postponement.js'
 
 /** A pass is followed by a pause in proportion to the work that the next one repeats. */
 const SPARED_PER_PAUSE_MS = 50
@@ -65,7 +65,8 @@ function advancePass(pass: Pass): number {
     longWork.end(policy)
     return dueMs
   }
-  if (awaitsCheck(ctx, key)) return nowMs + CHECK_POLL_MS
+  const postponedMs = postponedUntilMs(ctx, key)
+  if (postponedMs !== undefined) return postponedMs
   if (longWork.has(policy, [key, limits])) return longWork.advance(policy) ?? nowMs
   const first = trimSome(pass, undefined, undefined)
   if (!first.more && first.dropped.length === 0) return endPass(pass, first, first.spared, false)
@@ -163,6 +164,7 @@ function scatteredBacklog(group: StreamGroup): number {
  * to the timer if the trim would read the store, or if the journal has no room.
  */
 export function trimFinished(ctx: CommandContext, key: string, stream: StreamValue, limits: StreamSettings): void {
+  if (pausedUntilMs(ctx) !== undefined) return
   const keptMs = limits.maxage === undefined ? 0 : ctx.server.timers!.steps.before(limits.maxage, ctx.nowMs)
   const count = mayBeCold(stream) ? residentExcess(stream, limits, keptMs) : finishedExcess(stream, limits, keptMs)
   if (count === 0 || !ctx.reserveSideEffect(2 * (EFFECT_FRAMING_BYTES + key.length))) return
