@@ -39,6 +39,7 @@ const EVENTS: Record<string, (f: TimerFixture) => Promise<unknown>> = {
     await f.close(false)
     await restoreTool([backup, (f.dir = join(tempDir(f.t), 'restored'))], QUIET)
     await f.open()
+    await f.run('RETENTION RESUME')
   },
   async 'a check of the directory'(f) {
     await f.close(true)

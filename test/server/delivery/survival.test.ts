@@ -82,6 +82,7 @@ const JOURNEYS: Record<string, (f: TimerFixture) => Promise<unknown>> = {
     await restoreTool([backup, (f.dir = join(tempDir(f.t), 'restored'))], QUIET)
     await compactTool([f.dir], QUIET)
     await f.open()
+    await f.run('RETENTION RESUME')
   },
   async 'dump-stream and load-stream'(f) {
     await loadStreamTool([await dumped(f), '--port', String(f.server.tcpPort), '--replace'], QUIET)

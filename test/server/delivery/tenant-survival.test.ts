@@ -42,6 +42,7 @@ const JOURNEYS: Record<string, (t: Test, f: PrefixFixture) => Promise<PrefixFixt
     await f.close(false)
     await restoreTool([backup, (f.dir = join(tempDir(t), 'restored'))], QUIET)
     await f.open()
+    await f.run('RETENTION RESUME')
     return f
   },
   'a failover after a full sync': (t, f) => promoted(t, f, 'before'),

@@ -73,6 +73,7 @@ const JOURNEYS: Record<string, (f: PrefixFixture) => Promise<unknown>> = {
     await restoreTool([backup, (f.dir = join(tempDir(f.t), 'restored'))], QUIET)
     await compactTool([f.dir], QUIET)
     await f.open()
+    await f.run('RETENTION RESUME')
   },
   async 'dump-stream and load-stream'(f) {
     const file = join(tempDir(f.t), 'stream')
