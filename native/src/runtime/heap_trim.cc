@@ -6,11 +6,15 @@
 // own, once SetHeapThresholds has been called. If it extended the heap, the next pass would hold that part too, and the
 // address space would grow with every pass.
 //
-// It reaches free blocks of 32 KiB or more in the calling thread's arena. A pass belongs to one thread.
+// Small requests still extend the heap during a pass. `ulimit -d` counts that address space, and V8 aborts when it is
+// used up, so under that limit malloc_trim takes the place of a pass.
+//
+// A pass reaches free blocks of 32 KiB or more in the calling thread's arena. A pass belongs to one thread.
 
 #include <fcntl.h>
 #include <malloc.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <chrono>
@@ -147,7 +151,17 @@ bool HeapPass::TakeOne(uint64_t bytes_max) {
 
 thread_local HeapPass pass;
 
-bool TrimSome(size_t bytes_max, size_t us_max) { return pass.Step(bytes_max, us_max); }
+bool HasDataLimit() {
+  rlimit limit{};
+  return getrlimit(RLIMIT_DATA, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY;
+}
+
+bool TrimSome(size_t bytes_max, size_t us_max) {
+  static const bool is_limited = HasDataLimit();
+  if (is_limited) malloc_trim(0);
+  return !is_limited && pass.Step(bytes_max, us_max);
+}
+
 int TrimAll() { return malloc_trim(0); }
 
 const Exports kExports = {

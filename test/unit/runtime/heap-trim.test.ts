@@ -96,6 +96,18 @@ t.test('passes beside a program that allocates do not make the address space gro
   t.ok(Math.min(...sizes.slice(-3)) < sizes[0] + 40e6, `bytes mapped after each pass: ${sizes}`)
 })
 
+t.test('under a data limit, a pass holds no block between its slices', SLOW, async t => {
+  const program = `
+    const { trimHeapSome } = await import(${JSON.stringify(MODULE)})
+    ${BLOCKS}
+    const before = process.memoryUsage.rss()
+    console.log(JSON.stringify([trimHeapSome(1e12, 0), before - process.memoryUsage.rss(), blocks.length]))`
+  const args = ['--data=8000000000', process.execPath, '--expose-gc', '--import', 'tsx', '--input-type=module', '-e']
+  const [goesOn, returned] = JSON.parse(execFileSync('prlimit', [...args, program], { encoding: 'utf8' }))
+  t.equal(goesOn, false)
+  t.ok(returned > 60e6, `${returned} bytes were returned`)
+})
+
 t.test('a pass of another thread is its own', SLOW, async t => {
   const program = `
     const { Worker } = await import('node:worker_threads')
