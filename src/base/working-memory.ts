@@ -8,6 +8,8 @@ import { availableMemory } from './process-limits.js'
 export const UNCHECKED_BYTES = 4 * 1024 * 1024
 /** Left for the young generation, which the heap's limit includes, and for other clients. */
 export const RESERVE_BYTES = 64 * 1024 * 1024
+/** What a command must leave, whatever it has estimated. The checkpoint thread takes that much when it starts. */
+const FLOOR_BYTES = 96 * 1024 * 1024
 /** The share of free memory that one command may take. */
 const SHARE = 0.7
 /** An array that grows much beyond this ends the process, however large the heap. */
@@ -92,6 +94,8 @@ export class WorkingMemory {
   #bytes = 0
   #items = 0
   #allowedBytes: number | undefined
+  /** The estimates leave out garbage and the pages that the command loads. */
+  #leavesRoom: ((bytes: number) => boolean) | undefined = undefined
 
   /** @param replaying a command from the journal was acknowledged, so it is never refused */
   constructor(replaying = false) {
@@ -104,6 +108,8 @@ export class WorkingMemory {
     this.#bytes += bytesEach * items
     if (this.#bytes <= UNCHECKED_BYTES || this.#allowedBytes === Infinity) return
     this.#allowedBytes ??= allowance()
-    if (this.#bytes > this.#allowedBytes || this.#items > ITEMS_MAX) throw new ReplyError(replyErrors.noMemory)
+    this.#leavesRoom ??= checkedAhead(() => unpromisedMemory() > FLOOR_BYTES)
+    const fits = this.#bytes <= this.#allowedBytes && this.#items <= ITEMS_MAX && this.#leavesRoom(this.#bytes)
+    if (!fits) throw new ReplyError(replyErrors.noMemory)
   }
 }

@@ -239,6 +239,17 @@ export class ExecContext implements CommandContext {
     throw new ReplyError(replyErrors.noMemory)
   }
 
+  building<T>(build: (check: () => void) => T): T {
+    if (this.#depth > 0) return build(() => this.admitToGroup(0, 0))
+    try {
+      return build(() => {
+        if (!this.replaying && !this.memory.admits(0, 0)) throw new ReplyError(replyErrors.noMemory)
+      })
+    } finally {
+      this.memory.end()
+    }
+  }
+
   reserveOutput(bytes: number, areSharedZeros = false): void {
     if (this.replaying) return this.keyspace.rows.noteOutput?.(bytes)
     if (this.#depth > 0) this.admitToGroup(0, bytes)

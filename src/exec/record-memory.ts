@@ -42,7 +42,10 @@ export class RecordMemory {
     private readonly sink: EffectSink,
   ) {}
 
-  /** Before a command of a script or transaction journals `journalBytes`, and stores `outputBytes` besides. */
+  /**
+   * Before a command of a script or transaction journals `journalBytes`, and stores `outputBytes` besides. Also before
+   * each piece of a value that one command builds.
+   */
   admits(journalBytes: number, outputBytes: number): boolean {
     if (this.#isExhausted) return false
     const heldBytes = (this.rows.usedBytes ?? 0) + this.luaBytes
@@ -69,7 +72,7 @@ export class RecordMemory {
     this.sink.reserve?.(bytes + UNCHECKED_BYTES)
   }
 
-  /** The script or transaction has ended. */
+  /** The script, transaction or value has ended. */
   end(): void {
     this.#commands = 0
     this.#isExhausted = false

@@ -27,6 +27,8 @@ export interface ReadLimits {
   readonly unpackedBytesMax: number
   /** Stands for the time of an entry whose ID is a counter or lies in the future. */
   readonly nowMs?: number
+  /** Is called before each piece is made, and may throw. */
+  readonly check?: () => void
 }
 
 /** The field names of a hash template; see hash-templates.ts. */
@@ -67,6 +69,7 @@ export class RdbReader {
 
   /** Accounts for `bytes` that are about to be made out of less. @throws PayloadError beyond the limit */
   spend(bytes: number): void {
+    this.limits.check?.()
     this.spent += bytes
     if (this.spent > this.limits.unpackedBytesMax) throw new PayloadError('unpacks to too much')
   }

@@ -1,9 +1,11 @@
 // Writes the primitives of Redis' RDB format, up to a bound.
 
-import { ReplyError } from '../base/errors.js'
+import { allocate } from '../base/allocation.js'
+import { ReplyError, replyErrors } from '../base/errors.js'
 import { readInt64 } from '../base/numbers.js'
 import { putId, STREAM_ID_BYTES } from '../base/stream-id.js'
 import type { StreamId } from '../base/stream-id.js'
+import { buffersFit } from '../base/working-memory.js'
 import { LOSSLESS, RDB_VERSION } from './rdb-dialect.js'
 import type { Dialect } from './rdb-dialect.js'
 
@@ -137,7 +139,10 @@ export class RdbWriter {
     const end = at + bytes
     if (end > this.#bytes.length) {
       if (end > this.bytesMax) throw new ReplyError(TOO_LONG)
-      const grown = Buffer.allocUnsafeSlow(Math.min(Math.max(this.#bytes.length * 2, end), this.bytesMax))
+      const size = Math.min(Math.max(this.#bytes.length * 2, end), this.bytesMax)
+      // Whoever takes the result copies it.
+      if (!buffersFit(size)) throw new ReplyError(replyErrors.noMemory)
+      const grown = allocate(size)
       this.#bytes.copy(grown, 0, 0, at)
       this.#bytes = grown
     }

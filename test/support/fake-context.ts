@@ -159,6 +159,10 @@ export class FakeContext implements CommandContext {
   }
   changedSession(): void {}
   reserveMemory(): void {}
+
+  building<T>(build: (check: () => void) => T): T {
+    return build(() => undefined)
+  }
   reserveEffects(): void {}
   reserveOutput(): void {}
 

@@ -78,7 +78,7 @@ function restored(ctx: CommandContext, key: string, given: Buffer): { value: Key
   try {
     const payload = journaledPayload(given, limits)
     if (payload !== given) ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length + payload.length)
-    return { value: valueOf(payload, ctx.keyspace.rows, limits, packing), payload }
+    return { value: ctx.building(check => valueOf(payload, ctx.keyspace.rows, { ...limits, check }, packing)), payload }
   } catch (error) {
     if (!(error instanceof PayloadError)) throw error
     // For the versions that Redis 8.8 reads, the reply is the same as its.

@@ -101,10 +101,18 @@ function store(ctx: CommandContext, name: string, operation: Operation, to: stri
   const sets = setsAt(ctx, keys)
   const most = operation === subtract && leavesHashtable(sets, integersMax(ctx)) ? 0 : integersMax(ctx)
   let result: SetValue | undefined
-  operation(sets, member => {
-    result ??= SetValue.create(ctx.keyspace.rows)
-    result.add(member, most)
-  })
+  try {
+    ctx.building(check =>
+      operation(sets, member => {
+        check()
+        result ??= SetValue.create(ctx.keyspace.rows)
+        result.add(member, most)
+      }),
+    )
+  } catch (error) {
+    result?.drop()
+    throw error
+  }
   storeResult(ctx, to, ctx.db.peek(to)?.type, result, name)
 }
 

@@ -60,7 +60,8 @@ function runSetWith(ctx: CommandContext, key: string, content: GivenContent, opt
     if (expireAtMs === 0 && condition === undefined) ctx.changed()
     else journalSet(ctx, key, content, expireAtMs, options.keepTtl)
   }
-  if (old !== undefined) return streamString(ctx, old, store)
+  // A replay needs no reply, which would hold the whole string.
+  if (old !== undefined && !ctx.replaying) return streamString(ctx, old, store)
   store()
   if (options.get || refused) ctx.reply.nullBulk()
   else ctx.reply.ok()
@@ -156,7 +157,7 @@ const getset = defineStringCommand({
       overwrite(ctx, key, entry, content)
       commitChange(ctx, '$', 'set', key)
     }
-    if (entry !== undefined) return streamString(ctx, stringOf(entry), store)
+    if (entry !== undefined && !ctx.replaying) return streamString(ctx, stringOf(entry), store)
     ctx.reply.nullBulk()
     store()
   },

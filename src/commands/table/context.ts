@@ -70,6 +70,11 @@ export interface CommandContext {
    * @throws ReplyError OOM if it cannot pause and that does not fit, but never in a replay
    */
   reserveMemory(bytes: number): void
+  /**
+   * Runs `build`, which fills a new value of unknown size before the command's first change, and calls `check` for each
+   * piece. `check` throws ReplyError OOM while enough memory is left, but never in a replay.
+   */
+  building<T>(build: (check: () => void) => T): T
   /** Journals the request now, if changed() called for that, so that further effects can follow it. */
   journalRequest(): void
   /** Holds the reply until the journal is synced, for a command that confirms what an earlier one wrote. */

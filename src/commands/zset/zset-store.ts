@@ -10,7 +10,8 @@ export const { toRead: zsetAt, toWrite: zsetToWrite, create: createZset } = look
 /** As storeResult(). */
 export function storeMembers(ctx: CommandContext, key: string, members: readonly ScoredMember[], event: string): void {
   const before = ctx.db.peek(key)?.type
-  const zset = members.length === 0 ? undefined : ZsetValue.of(ctx.keyspace.rows, members, zsetLimits(ctx))
+  const build = (check: () => void): ZsetValue => ZsetValue.of(ctx.keyspace.rows, members, zsetLimits(ctx), check)
+  const zset = members.length === 0 ? undefined : ctx.building(build)
   storeResult(ctx, key, before, zset, event)
 }
 

@@ -8,7 +8,7 @@ import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import type { Rows } from '../../storage/rows.js'
 import { CollectionValue } from '../collection-value.js'
 import type { TreeParent } from '../collection-value.js'
-import { growthBytesMax } from '../key-value.js'
+import { filledOrDropped, growthBytesMax } from '../key-value.js'
 import type { TypeSpec } from '../key-value.js'
 import type { LongRead } from '../long-read.js'
 import type { Poppable, RequestRelated } from '../pop-requests.js'
@@ -40,12 +40,17 @@ export class ZsetValue extends CollectionValue<ScoredMembers> implements Poppabl
   }
 
   /** A new sorted set of these members, which must differ; in the form that fits them all. */
-  static of(rows: Rows, members: readonly ScoredMember[], limits: ZsetLimits): ZsetValue {
+  static of(rows: Rows, members: readonly ScoredMember[], limits: ZsetLimits, check?: () => void): ZsetValue {
     const { entriesMax, memberBytesMax } = limits
     const isListpack = members.length <= entriesMax && members.every(({ member }) => member.length <= memberBytesMax)
-    const zset = new ZsetValue(rows).asNew(PackedScores.empty(isListpack ? ZSET_FORM.listpack : ZSET_FORM.packed))
-    for (const { member, score } of members) zset.set(member, score, undefined, limits)
-    return zset
+    const form = isListpack ? ZSET_FORM.listpack : ZSET_FORM.packed
+    const fill = (zset: ZsetValue): void => {
+      for (const { member, score } of members) {
+        check?.()
+        zset.set(member, score, undefined, limits)
+      }
+    }
+    return filledOrDropped(rows, () => new ZsetValue(rows).asNew(PackedScores.empty(form)), fill)
   }
 
   get encoding(): string {
