@@ -9,6 +9,7 @@ import { makeCertificates, NEEDS_OPENSSL } from '../../unit/net/tls/fixture.js'
 import { FAIR_REST, fairCommands, restOf } from '../../compatibility/formats/fair-workload.js'
 import { tenantCommands } from '../../compatibility/formats/tenant-workload.js'
 import { Workload } from '../../fault/simulation/workload.js'
+import { inSteps } from '../../server/copy/between-steps.js'
 import { startInProcess } from '../../support/in-process.js'
 import { SEED, Seeded } from '../../support/seeded.js'
 import { tempDir } from '../../support/temp-dir.js'
@@ -256,6 +257,22 @@ t.test('slot moves', { skip: needsEtcd.skip || NEEDS_OPENSSL.skip }, async t => 
     source.server.timers.runDue()
     t.equal(await source.run('XLEN {b}s'), 2)
     t.same(await source.run('KEYS {b}*'), ['{b}s'])
+  })
+
+  await t.test('a COPY that ends during the move arrives, and one that outlasts it is redirected', async t => {
+    const fill = `for i = 1, 9000 do redis.call('XADD', KEYS[1], i .. '-0', 'f', i) end`
+    await source.client.call('EVAL', fill, 1, '{b}s')
+    await source.run('XGROUP CREATE {b}s g 0', 'XREADGROUP GROUP g ann COUNT 50 STREAMS {b}s >')
+    const { sent, received } = await move(() => source.run('COPY {b}s {b}c'))
+    t.same(received, sent)
+    t.same([await source.run('XLEN {b}c'), await target.run('DBSIZE')], [9000, 0])
+
+    const copier = new NodeClient(source.port)
+    t.teardown(() => copier.close())
+    const client = { call: (name: string, args: string[]) => copier.call(name, ...args) }
+    t.match(await inSteps({ client } as never, 'COPY {b}s {b}d', steps => steps === 1 && move()), /^MOVED/)
+    t.same([await source.run('EXISTS {b}d'), await source.run('XLEN {b}s')], [0, 9000])
+    t.same([target.server.keyspace.copies.all.size, await target.run('DBSIZE')], [0, 0])
   })
 
   await t.test('a wrong password shows in the status until it is corrected', async t => {

@@ -1,5 +1,6 @@
 // COPY of a stream in steps: how it ends, who waits for it, and what an unfinished copy leaves behind.
 
+import { randomBytes } from 'node:crypto'
 import { cpSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import os from 'node:os'
@@ -151,6 +152,27 @@ t.test('a crash or a lost connection leaves nothing of the copy', SLOW, async t 
   f.dir = images.at(-1)!
   await f.open()
   t.same(await f.run('KEYS *'), ['s'])
+  freeAll(f)
+  await f.close(true)
+  t.same(await leftOver(f.dir), [])
+})
+
+t.test('a copy that the disk cannot take is refused, at its start or in a later step', SLOW, async t => {
+  const f = await TimerFixture.start(t, { maxDiskBytes: 16 << 20, diskReserveBytes: 1 << 20, streamStepEntries: 4 })
+  for (let i = 1; i <= 30; i++) await f.client.xadd('s', `${i}-0`, 'f', randomBytes(30_000))
+  await f.run('SAVE')
+  const other = f.connect()
+  const fill = async (): Promise<void> => {
+    for (let i = 0, refusals = 0; refusals < 3 && i < 500; i++) {
+      await other.set(`filler${i}`, randomBytes(200_000)).catch(() => (refusals++, other.save()))
+    }
+  }
+  const before = await f.run('DEBUG DIGEST-VALUE s')
+  t.match(await inSteps(f, 'COPY s c', steps => steps === 2 && fill()), /^MISCONF/)
+  t.match(await inSteps(f, 'COPY s c', () => t.fail('it has begun')), /^MISCONF/)
+  t.same([await f.run('EXISTS c'), await f.run('DEBUG DIGEST-VALUE s')], [0, before])
+  t.equal(await f.run('CONFIG SET max-disk-bytes 100mb; SAVE').then(() => f.run('COPY s c')), 1)
+  t.same(await f.run('DEBUG DIGEST-VALUE c'), before)
   freeAll(f)
   await f.close(true)
   t.same(await leftOver(f.dir), [])

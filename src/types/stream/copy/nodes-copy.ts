@@ -6,7 +6,8 @@ import type { StreamId } from '../../../base/stream-id.js'
 import type { RecordPage } from '../../../storage/pages/record-page.js'
 import { CLOSED_NODE, ClosedNodes } from '../trim/closed-nodes.js'
 import type { CopiedStream } from './copied-stream.js'
-import type { CopyStep, PartCopy } from './copy-step.js'
+import type { CopyStep } from './copy-step.js'
+import { SequenceCopy } from './sequence-copy.js'
 
 interface NodeRecord {
   readonly key: StreamId
@@ -16,41 +17,20 @@ interface NodeRecord {
 /** A few pages, because a miss wastes what was read before it. */
 const NODES_AT_ONCE = 128
 
-export class NodesCopy implements PartCopy {
-  readonly #source: CopiedStream
-  readonly #target: CopiedStream
-  #isTrimmed = false
-  #end = ID_MIN
-
-  constructor(source: CopiedStream, target: CopiedStream) {
-    this.#source = source
-    this.#target = target
-  }
-
-  beginPass(): void {
-    this.#isTrimmed = false
-    this.#end = this.#source.lastId
-  }
-
-  advance(step: CopyStep): boolean {
-    if (this.#isTrimmed) return this.#append(step)
-    this.#isTrimmed = this.#trim(step)
-    return false
-  }
-
+export class NodesCopy extends SequenceCopy {
   /** Brings the node that holds this ID up to date, if the copy has it. */
   refresh(id: StreamId, step: CopyStep): void {
-    const [copied] = recordsFrom(this.#target, id, 1)
+    const [copied] = recordsFrom(this.target, id, 1)
     if (copied !== undefined && compareIds(copied.key, id) <= 0) this.#refresh(copied, step)
   }
 
   /** True if the node was up to date. */
   #refresh({ key, payload }: NodeRecord, step: CopyStep): boolean {
-    const [original] = recordsFrom(this.#source, key, 1)
+    const [original] = recordsFrom(this.source, key, 1)
     const exists = original !== undefined && equalIds(original.key, key)
     if (exists && original.payload.equals(payload)) return true
     step.write({ rows: 1 }, () => {
-      this.#target.nodes.closed!.changeAt(key, (page, index) => {
+      this.target.nodes.closed!.changeAt(key, (page, index) => {
         if (exists) page.bytes.set(original.payload, page.payloadAt(index))
         else page.removeRange(index, index + 1)
       })
@@ -58,25 +38,25 @@ export class NodesCopy implements PartCopy {
     return false
   }
 
-  #trim(step: CopyStep): boolean {
-    const copied = recordsFrom(this.#target, ID_MIN, 1).at(0)
+  protected trim(step: CopyStep): boolean {
+    const copied = recordsFrom(this.target, ID_MIN, 1).at(0)
     if (copied === undefined) return true
-    const first = recordsFrom(this.#source, ID_MIN, 1).at(0)?.key ?? ID_MAX
+    const first = recordsFrom(this.source, ID_MIN, 1).at(0)?.key ?? ID_MAX
     if (compareIds(copied.key, first) >= 0) return this.#refresh(copied, step)
-    const gone = recordsFrom(this.#target, ID_MIN, step.rowsLeft).filter(({ key }) => compareIds(key, first) < 0)
-    step.write({ rows: gone.length }, () => this.#target.nodes.closed!.dropFirst(gone.length))
+    const gone = recordsFrom(this.target, ID_MIN, step.rowsLeft).filter(({ key }) => compareIds(key, first) < 0)
+    step.write({ rows: gone.length }, () => this.target.nodes.closed!.dropFirst(gone.length))
     return false
   }
 
-  #append(step: CopyStep): boolean {
-    const target = this.#target
+  protected append(step: CopyStep): boolean {
+    const target = this.target
     const [last] = recordsFrom(target, ID_MAX, 1)
     // A node is reopened only after all later ones have gone, so the last one that is up to date vouches for the rest.
     if (last !== undefined && !this.#refresh(last, step)) return false
     const max = Math.min(step.rowsLeft, NODES_AT_ONCE)
-    const records = recordsFrom(this.#source, last?.key ?? ID_MIN, max + 1)
+    const records = recordsFrom(this.source, last?.key ?? ID_MIN, max + 1)
       .slice(last === undefined ? 0 : 1)
-      .filter(({ key }) => compareIds(key, this.#end) <= 0)
+      .filter(({ key }) => compareIds(key, this.end) <= 0)
     if (records.length === 0) return true
     step.write({ rows: records.length }, () => {
       const closed = (target.nodes.closed ??= new ClosedNodes(target))
