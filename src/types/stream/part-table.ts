@@ -20,6 +20,7 @@ import { prefetchParts } from './part-prefetch.js'
 /** Rows read before others get their turn: about half a millisecond. */
 const READ_AT_ONCE = 128
 const UNLOAD_AT_ONCE = 64
+const SURPLUS_BATCHES = 6
 /** So few parts are unloaded only with their owner. */
 const FEW_PARTS = 8
 /** A scan only indexes the parts beyond these. */
@@ -297,6 +298,11 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   protected close(): void {
     if (this.#loaded.size > FEW_PARTS) this.parent.rows.cache.partHolders.delete(this)
     this.#dropIndex()
+  }
+
+  /** For work that goes through very many parts and holds none of them now: unloads some, if too many are loaded. */
+  unloadSurplus(): void {
+    for (let left = SURPLUS_BATCHES; left > 0 && this.#loaded.size > SCAN_LOADS_MAX; left--) this.unloadSome()
   }
 
   unloadSome(): boolean {

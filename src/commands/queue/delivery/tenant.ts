@@ -23,14 +23,14 @@ import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag, keysAt } from '../../table/spec.js'
 import { defineQueueCommand } from '../define.js'
-import { advanceIndex, INDEXED_AT_ONCE } from './indexing.js'
+import { advanceIndex, INDEXED_AT_ONCE, STEP_ENTRIES } from './indexing.js'
 import { PolicyOutcome } from './policy-outcome.js'
 import { PURGE_RUNS } from './purging.js'
 import { parseTenantOptions, takeName } from '../policy/group-options.js'
 import { reindexPending } from './group-timer.js'
 import { absentPolicyOf, createForPause } from '../prefix/absent-streams.js'
 import { nextPolicyOf } from '../prefix/adoption.js'
-import { policyGroup } from '../policy/policies.js'
+import { ifPossible, policyGroup } from '../policy/policies.js'
 
 const NEEDS_FAIRBY = 'ERR XTENANT needs a group with FAIRBY'
 /** Twice as many entries are listed as are purged, since readers may take some between the survey's steps. */
@@ -220,8 +220,19 @@ function purgeTenant(
   })
   ctx.signalModified(target.key)
   ctx.notify('t', 'xtenant-purge', target.key)
-  advanceIndex(ctx, target, INDEXED_AT_ONCE)
   return undelivered + retries.length
+}
+
+/** Takes some purged entries out of the index. False if none are left, or if the timer has to go on. */
+function removePurged(ctx: CommandContext, key: string, name: string): boolean {
+  let isLeft = false
+  ifPossible(() => {
+    const target = { key, ...withTenants(policyGroup(ctx, key, name)) }
+    ctx.keyspace.rows.misses.disarm()
+    advanceIndex(ctx, target, STEP_ENTRIES)
+    isLeft = deliveryOf(target.group)!.scheduler.purges.from !== undefined
+  })
+  return isLeft
 }
 
 const purge = defineQueueCommand({
@@ -244,6 +255,9 @@ const purge = defineQueueCommand({
       { value, listedMax: withRetries ? RETRIES_LISTED : 0 },
       (target, figures) => (purged = purgeTenant(ctx, target, figures, withRetries)) !== undefined,
     )
+    for (let left = purged ? INDEXED_AT_ONCE : 0; left > 0; left -= STEP_ENTRIES) {
+      if (!(yield* step(() => removePurged(ctx, key, group)))) break
+    }
     ctx.reply.integer(purged ?? 0)
   },
 })

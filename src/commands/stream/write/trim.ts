@@ -66,7 +66,11 @@ function firstStep(ctx: CommandContext, clause: TrimClause, stream: StreamValue,
   if (clause.policy === 'drop' && stream.groupCount > 0) {
     // Behind a hole each ID is noted by itself, and has several of the many groups catch up.
     const isNoted = hasManyGroups(stream) && compareIds(stream.firstId, stream.maxDeletedId) <= 0
-    const step = isNoted ? Math.ceil(stepRows(ctx) / PASSED_PER_REMOVED) : stepEntries(ctx)
+    const step = isNoted
+      ? Math.ceil(stepRows(ctx) / PASSED_PER_REMOVED)
+      : stream.isExtended
+        ? stepRows(ctx)
+        : stepEntries(ctx)
     const count = clause.countOver(stream, limits, added, step)
     if (count <= step + added) return 0
     ctx.reserveMemory(referencesTo(stream, count) * PAGED_ROW_BYTES)

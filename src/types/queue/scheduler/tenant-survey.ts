@@ -13,7 +13,7 @@ import type { RoutedEntry } from './route.js'
 import { Section } from './scheduler.js'
 
 /** The entries that one step looks at. One that has to be read counts once more for each BYTES_PER_ENTRY. */
-const STEP_ENTRIES = 4096
+const STEP_ENTRIES = 1024
 const BYTES_PER_ENTRY = 256
 
 /** No iterator of a tree is open at a `yield`, so the group may change there. */

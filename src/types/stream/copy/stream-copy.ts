@@ -110,6 +110,8 @@ export class StreamCopy<S extends CopiedStream> implements RemovalWatcher, Dispo
     assert(!this.isVoid, 'a void copy is given up')
     const { attempt, misses } = this.source.rows
     const { hasUnjournaled } = attempt.changes
+    // Left to the budget, so many would stay that a collection of them takes long.
+    if (this.#groups.walk.hasBegun) for (const { groupTable } of [this.source, this.target]) groupTable.unloadSurplus()
     try {
       // A first pass may take hours, so deletions get every other step.
       if (this.#wasDeleting || this.#deletions.length < step.rowsLeft) this.#advance(step)
