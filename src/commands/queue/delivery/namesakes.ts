@@ -7,7 +7,7 @@ import { ID_MAX, ID_MIN, isZeroId } from '../../../base/stream-id.js'
 import { deliveryOf, jobsOf, jobsOfGroup, letterOriginsOf, policyOf } from '../../../types/queue/accessors.js'
 import { wordsOf } from '../../../types/queue/delivery/entry-fields.js'
 import { usesDefaultTarget } from '../../../types/queue/delivery/group-policy.js'
-import { LETTERS_FROM } from '../../../types/queue/prefix/letter-origins.js'
+import { LETTERS_FROM, namedSourceOf, originOf } from '../../../types/queue/prefix/letter-origins.js'
 import { someExtendedGroup } from '../../../types/stream/stream-api.js'
 import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { KeyedGroup } from '../../stream/target.js'
@@ -30,8 +30,7 @@ function writesByDefault(stream: StreamValue, group: StreamGroup, key: string): 
 
 /** The key whose default dead-letter stream has this name. */
 function sourceOf({ db }: CommandContext, key: string): string | undefined {
-  const at = key.lastIndexOf(':dead')
-  const source = at < 0 ? undefined : key.slice(0, at)
+  const source = namedSourceOf(key)
   return source !== undefined && key === source + deadLetterSuffix(source, queuesOf(db).isCluster) ? source : undefined
 }
 
@@ -63,6 +62,7 @@ export function requireOrdinaryStream(ctx: CommandContext, key: string, stream?:
     const writer = entry?.type === 'stream' ? (entry.value as StreamValue) : undefined
     return writer?.isExtended === true && someExtendedGroup(writer, group => writesByDefault(writer, group, key))
   }
-  if (letterOriginsOf(stream)[LETTERS_FROM] !== source && !unlessCorrupt(hasLetters, false)) return
+  const origin = letterOriginsOf(stream)[LETTERS_FROM]
+  if (origin !== source && origin !== originOf(key, source) && !unlessCorrupt(hasLetters, false)) return
   throw new ReplyError(quoting`ERR the key is the dead-letter stream of '${source}', and takes only dead letters`)
 }

@@ -31,7 +31,7 @@ import { PackedStream } from '../../../types/stream/stream-api.js'
 import type { Stream, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { queuesOf } from '../queues-of.js'
-import { newOrigins, ORIGINS_EFFECT_BYTES, sourcesOfNewest, storeOrigins } from './letter-targets.js'
+import { newOrigins, ORIGINS_EFFECT_BYTES, overlookedSources, sourcesOfNewest, storeOrigins } from './letter-targets.js'
 
 export const APPLY_COMMAND = 'XPREFIXAPPLY'
 
@@ -100,7 +100,8 @@ export function planAdoption(
     const missing = [...(profile?.groups.keys() ?? [])].filter(name => stream.group(name) === undefined)
     return { entry, profile, missing, origins }
   }
-  const plan = planFor(newOrigins(space, key, stream, sources))
+  const known = [...sources, ...overlookedSources(space, key, stream)]
+  const plan = planFor(newOrigins(space, key, stream, known))
   // A replica has the same strays, and needs the effect even if it changes nothing.
   const isUnadopted = space.adoption.unadopted.has(key)
   if (plan.origins === undefined && plan.missing.length === 0 && isBound(ctx, stream, plan.profile) && !isUnadopted) {
@@ -109,7 +110,7 @@ export function planAdoption(
   // What a producer adds is a job, whatever its fields.
   const isProduced = isUnadopted && ctx.request.argc > 0 && ctx.request.is(0, 'XADD')
   const found = isProduced ? [] : sourcesOfNewest(key, stream)
-  return found.length === 0 ? plan : planFor(newOrigins(space, key, stream, [...sources, ...found]))
+  return found.length === 0 ? plan : planFor(newOrigins(space, key, stream, [...known, ...found]))
 }
 
 export function carryOut(ctx: CommandContext, db: Database, { entry, missing, origins }: Adoption): boolean {

@@ -12,6 +12,8 @@ import {
   HOLDS_LETTERS,
   LETTERS_EXPECTED_FROM,
   LETTERS_FROM,
+  namedSourceOf,
+  originOf,
 } from '../../../types/queue/prefix/letter-origins.js'
 import type { LetterOrigins } from '../../../types/queue/prefix/letter-origins.js'
 import { NO_PROFILE } from '../../../types/queue/prefix/membership.js'
@@ -47,6 +49,22 @@ export function sourcesOfNewest(key: string, stream: StreamValue): string[] {
 }
 
 /**
+ * The source of a default dead-letter stream that inherits from a prefix although it has that source's letters. A
+ * client or an earlier release has written those. @throws PageMiss
+ */
+export function overlookedSources(space: PrefixSpace, key: string, stream: StreamValue): string[] {
+  const source = namedSourceOf(key)
+  if (source === undefined) return []
+  const stored = letterOriginsOf(stream)
+  const { profiles } = space
+  if (profiles.of(key, stored) === profiles.of(key, { ...stored, [LETTERS_FROM]: originOf(key, source) })) return []
+  return unlessCorrupt(() => {
+    const [newest] = stream.rangeReverse(ID_MIN, ID_MAX, 1)
+    return newest !== undefined && headersOf(newest).at(0)?.stream.latin1Slice() === source ? [source] : []
+  }, [])
+}
+
+/**
  * The origins that the stream should store; undefined if it does.
  * @param sources of the letters that it has, or gets now
  */
@@ -58,7 +76,9 @@ export function newOrigins(
 ): LetterOrigins | undefined {
   const stored = letterOriginsOf(stream)
   const expected = space.expectedOrigin(key)
-  const shared = sources.map(source => source.slice(0, PREFIX_BYTES_MAX)).filter(one => space.sharesPrefix(key, one))
+  const shared = sources
+    .map(source => originOf(key, source.slice(0, PREFIX_BYTES_MAX)))
+    .filter(origin => space.sharesPrefix(key, origin))
   const from = closestTo(key, [stored[LETTERS_FROM], ...shared, sources.length > 0 ? expected : undefined])
   if (from === stored[LETTERS_FROM] && expected === stored[LETTERS_EXPECTED_FROM]) return undefined
   return { [LETTERS_FROM]: from, [LETTERS_EXPECTED_FROM]: expected }

@@ -1,6 +1,8 @@
 // What a dead-letter stream stores to stay out of the work queues that feed it. An *origin* is a key or a prefix that
 // its letters come from, and the stream inherits nothing from the prefixes that an origin has.
 
+import { PREFIX_BYTES_MAX } from './catalog.js'
+
 /** In the state of a stream's policy: the origin of letters that it has got, and that which the definitions imply. */
 export const LETTERS_FROM = 'letters-from'
 export const LETTERS_EXPECTED_FROM = 'letters-expected-from'
@@ -15,6 +17,24 @@ export interface LetterOrigins {
 }
 
 export const NO_ORIGINS: LetterOrigins = {}
+
+const DEFAULT_SUFFIX = ':dead'
+
+/**
+ * The origin of letters from `source` in the stream `key`. A key that is named after its source lies among that
+ * source's relatives, as `orders:dead` does under `orders:`. Only a longer prefix can be meant for the letters.
+ */
+export function originOf(key: string, source: string): string {
+  if (!key.startsWith(source)) return source
+  const shared = key.startsWith(DEFAULT_SUFFIX, source.length) ? DEFAULT_SUFFIX.length - 1 : 1
+  return key.slice(0, Math.min(source.length + shared, PREFIX_BYTES_MAX))
+}
+
+/** The key whose default dead-letter stream this one looks like. In a cluster, digits follow the suffix. */
+export function namedSourceOf(key: string): string | undefined {
+  const at = key.lastIndexOf(DEFAULT_SUFFIX)
+  return at >= 0 && /^(:\d+)?$/.test(key.slice(at + DEFAULT_SUFFIX.length)) ? key.slice(0, at) : undefined
+}
 
 export function hasOriginUnder(origins: LetterOrigins, prefix: string): boolean {
   return (

@@ -8,7 +8,7 @@ import { AdoptionState } from './adoption-state.js'
 import type { AdoptionOwner, StoredAdoption } from './adoption-state.js'
 import { decodeCatalog, EMPTY_CATALOG, encodeCatalog, encodeDefinition, haveSameShape } from './catalog.js'
 import type { Catalog, Definition, GroupDefinition } from './catalog.js'
-import { closestTo, commonPrefix, LETTERS_EXPECTED_FROM, NO_ORIGINS, overlap } from './letter-origins.js'
+import { closestTo, commonPrefix, LETTERS_EXPECTED_FROM, namedSourceOf, NO_ORIGINS, overlap } from './letter-origins.js'
 import { Profiles } from './profiles.js'
 import type { CountedProfile, ProfileOwner, StoredProfile } from './profiles.js'
 import { queueKey, ReadyQueue } from './ready-queue.js'
@@ -58,8 +58,9 @@ export class PrefixSpace {
 
   /** Whether the stream may need adoption before a write or its timer. */
   mayBeOutdated(key: string): boolean {
-    // Earlier releases stored no origins.
-    return this.adoption.isAdopting || this.expectedOrigin(key) !== undefined
+    if (this.adoption.isAdopting) return true
+    // Earlier releases stored no origins, or too short ones.
+    return this.expectedOrigin(key) !== undefined || (namedSourceOf(key) !== undefined && this.covers(key))
   }
 
   get isUnused(): boolean {
