@@ -42,6 +42,17 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'Group {{ $labels.group }} of {{ $labels.stream }} is {{ $value | humanizeDuration }} behind.'
+      # Retries, claims and order keys keep the other ages low. Raise the ten minutes if one entry can take longer.
+      - alert: MillraceEntryUnfinished
+        expr: >-
+          millrace_group_oldest_unfinished_age_seconds > 600
+          unless millrace_group_oldest_unread_age_seconds > 600
+          unless millrace_queue_oldest_job_age_seconds
+          unless on (job, instance, shard) millrace_info{role="replica"}
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Group {{ $labels.group }} of {{ $labels.stream }} has not finished an entry after {{ $value | humanizeDuration }}.'
       - alert: MillraceDeadLetters
         expr: (millrace_group_dead_letters_waiting > 0 or millrace_prefix_dead_letters_waiting > 0) unless on (job, instance, shard) millrace_info{role="replica"}
         for: 5m

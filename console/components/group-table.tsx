@@ -31,9 +31,6 @@ export function Reasons({ reasons: [first, ...others] }: { reasons: readonly str
   )
 }
 
-const oldestMs = ({ oldestPendingMs, oldestUnreadMs }: GroupHealth): number | null =>
-  oldestPendingMs === null ? oldestUnreadMs : Math.max(oldestPendingMs, oldestUnreadMs ?? 0)
-
 const COLUMNS: readonly Column<GroupHealth>[] = [
   { label: 'Status', kind: 'compact', cell: row => <SeverityBadge severity={row.severity} /> },
   {
@@ -51,7 +48,7 @@ const COLUMNS: readonly Column<GroupHealth>[] = [
   { label: 'Reason', kind: 'wide', cell: row => <Reasons reasons={row.reasons} /> },
   { label: 'Unread', kind: 'number', cell: row => count(row.lag) },
   { label: 'Pending', kind: 'number', cell: row => count(row.pending) },
-  { label: 'Oldest', kind: 'number', cell: row => duration(oldestMs(row)) },
+  { label: 'Oldest', kind: 'number', cell: row => duration(row.oldestUnfinishedMs) },
   { label: 'Dead', kind: 'number', cell: row => count(row.deadLetters) },
   { label: 'Consumers', kind: 'number', cell: row => count(row.consumers) },
 ]

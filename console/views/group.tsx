@@ -105,6 +105,7 @@ function Details({ group }: { group: GroupDetail }): ReactNode {
           note={group.lag > 0 ? <a href={unread}>{oldest(group.oldestUnreadMs)}</a> : 'up to date'}
         />
         <Stat label="Pending" value={count(group.pending)} note={oldest(group.oldestPendingMs)} />
+        <Stat label="Longest wait" value={duration(group.oldestUnfinishedMs)} note="of an unfinished entry" />
         <CompletionRate group={group} />
         <Stat
           label="Dead letters"

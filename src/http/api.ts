@@ -140,6 +140,8 @@ export interface GroupFigures {
   readonly consumers: number
   readonly oldestPendingMs: number | null
   readonly oldestUnreadMs: number | null
+  /** Since the oldest entry arrived that is unread or pending. No delivery, claim or retry restarts it. */
+  readonly oldestUnfinishedMs: number | null
   /** Since any consumer last read or claimed. */
   readonly idleMs: number | null
   /** Totals under a delivery policy. */

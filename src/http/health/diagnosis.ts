@@ -46,6 +46,12 @@ const isFailing: Rule['applies'] = ({ failuresInRow, pending, unowned, sinceSucc
 /** The oldest delivery has lasted too long, and nothing has happened for as long. */
 const isOverdue = (group: Observation, stuckMs: number, quietMs: number | null): boolean =>
   Math.min(group.oldestPendingMs ?? 0, quietMs ?? Infinity) >= stuckMs + group.ackWaitMs
+/** Retries, claims or an order key hide the wait from the other ages. A job queue is judged by its failures. */
+const isHeldUp: Rule['applies'] = (group, stuckMs) =>
+  group.jobs === undefined &&
+  (group.oldestUnfinishedMs ?? 0) >= stuckMs + group.ackWaitMs &&
+  !isBehind(group, stuckMs) &&
+  !isOverdue(group, stuckMs, null)
 const LONG_JOB: Pick<Rule, 'reason' | 'queueReason'> = {
   reason: group => `an entry has been pending for ${duration(group.oldestPendingMs!)}`,
   queueReason: group => `a job has been running for ${duration(group.oldestPendingMs!)}`,
@@ -115,6 +121,11 @@ const RULES: readonly Rule[] = [
     applies: isBehind,
     reason: group => `the oldest unread entry has waited ${duration(group.oldestUnreadMs!)}`,
     queueReason: group => `a job has waited ${duration(group.oldestUnreadMs!)}`,
+  },
+  {
+    severity: 'warning',
+    applies: isHeldUp,
+    reason: group => `the oldest unfinished entry has waited ${duration(group.oldestUnfinishedMs!)}`,
   },
   {
     severity: 'warning',
@@ -190,6 +201,7 @@ export function steadyForMs({ level, observation: group }: Diagnosis, stuckMs: n
   return Math.min(
     until(group.oldestUnreadMs, stuckMs),
     until(group.oldestPendingMs, stuckMs + group.ackWaitMs),
+    group.jobs === undefined ? until(group.oldestUnfinishedMs, stuckMs + group.ackWaitMs) : Infinity,
     ...(isOverdue(group, stuckMs, null) ? [group.sinceSuccessMs, group.sinceProgressMs] : []).map(ms =>
       until(ms, stuckMs + group.ackWaitMs),
     ),
@@ -204,11 +216,8 @@ export function worstFirst(a: Rank, b: Rank): number {
 }
 
 /** The lag, or the longest wait as of the observation. */
-export function distanceOf(
-  group: Pick<GroupHealth, 'lag' | 'oldestUnreadMs' | 'oldestPendingMs'>,
-  by: Distance,
-): number {
-  return by === 'lag' ? group.lag : Math.max(group.oldestUnreadMs ?? 0, group.oldestPendingMs ?? 0)
+export function distanceOf(group: Pick<GroupHealth, 'lag' | 'oldestUnfinishedMs'>, by: Distance): number {
+  return by === 'lag' ? group.lag : (group.oldestUnfinishedMs ?? 0)
 }
 
 export function furthestBehind(by: Distance): (a: Diagnosis, b: Diagnosis) => number {
@@ -236,6 +245,7 @@ export function describeGroup(group: Observation, stuckMs: number): GroupHealth 
     consumers: group.consumers,
     oldestPendingMs: group.oldestPendingMs,
     oldestUnreadMs: group.oldestUnreadMs,
+    oldestUnfinishedMs: group.oldestUnfinishedMs,
     idleMs: group.idleMs,
     redelivered: group.redelivered,
     deadLettered: group.deadLettered,

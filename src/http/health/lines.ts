@@ -31,11 +31,10 @@ export function isDue(tag: number, nowS: number): boolean {
 
 /** Appends a line, unless the group has nothing to do or to report. @param dueInMs Infinity for never */
 export function addLine(lines: number[], queue: number, { level, observation }: Diagnosis, dueInMs: number): void {
-  const { atMs, lag, pending, deadLetters, oldestUnreadMs, oldestPendingMs } = observation
+  const { atMs, lag, pending, deadLetters, oldestUnfinishedMs: waitedMs } = observation
   const entries = lag + pending + deadLetters
   if (entries === 0 && level === 0 && dueInMs === Infinity) return
   const due = dueInMs === Infinity ? 0 : HAS_DUE | (Math.ceil((atMs + Math.min(dueInMs, HORIZON_MS)) / 1000) & DUE_MASK)
-  const waitedMs = oldestUnreadMs === null ? oldestPendingMs : Math.max(oldestUnreadMs, oldestPendingMs ?? 0)
   lines.push(
     ((queue << QUEUE_SHIFT) | (level << LEVEL_SHIFT) | due) >>> 0,
     Math.min(entries, WORD_MAX),

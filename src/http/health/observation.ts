@@ -1,9 +1,8 @@
 // Takes the figures of one consumer group, at a cost that does not grow with its backlog.
 
-import { TIMESTAMP_MIN_MS } from 'millrace-client/shared/clock'
 import type { GroupLimit } from 'millrace-client/shared/policy-options'
 import { unlessCorrupt } from '../../base/errors.js'
-import { formatId, ID_MAX, ID_MIN, previousId } from '../../base/stream-id.js'
+import { compareIds, formatId, ID_MAX, ID_MIN, previousId } from '../../base/stream-id.js'
 import { waitingLetters } from '../../commands/queue/delivery/letter-count.js'
 import { queuesOf } from '../../commands/queue/queues-of.js'
 import { PACKED } from '../../keyspace/key-entry.js'
@@ -23,6 +22,8 @@ import { isPlain } from '../../types/queue/prefix/readiness.js'
 import { letterTargetOf } from '../../types/queue/prefix/resolve.js'
 import type { GroupFigures } from '../api.js'
 import type { QueueCounts } from '../queue-api.js'
+import { arrivalMsOf, sight } from './arrival.js'
+import type { Sighting } from './arrival.js'
 import { stepwise } from './stream-reader.js'
 import type { StreamReader, Task } from './stream-reader.js'
 
@@ -51,8 +52,15 @@ interface Activity {
   readonly failuresInRowMax: number
 }
 
+interface Ages extends Pick<GroupFigures, 'oldestUnreadMs' | 'oldestPendingMs' | 'oldestUnfinishedMs'> {
+  /** Changes whenever the first unread entry may have, unless its ID gives its age. */
+  readonly position: string
+  /** Of the oldest unfinished entry, unless its ID gives its age. */
+  readonly sighting: Sighting | undefined
+}
+
 /** Names are latin1, and ages are as of `atMs`. */
-export interface Observation extends GroupFigures, Activity {
+export interface Observation extends GroupFigures, Activity, Ages {
   readonly db: number
   readonly key: string
   readonly group: string
@@ -62,11 +70,9 @@ export interface Observation extends GroupFigures, Activity {
   /** Unowned entries that `>` will not deliver. */
   readonly unclaimed: number
   readonly trimmedPending: number
-  /** Changes whenever the first unread entry may have, unless its ID gives its age. */
-  readonly position: string
   /**
-   * If the ID does not give that age, and the consumers last read before the server's start: the time from that start
-   * to when the entry was first seen.
+   * If the first unread ID gives no age, and the consumers last read before the server's start: the time from that
+   * start to when the entry was first seen.
    */
   readonly unreadAfterStartMs: number | null
   readonly firstPendingDeliveries: number
@@ -97,26 +103,15 @@ export interface Background {
 }
 
 export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup, background: Background): Observation {
-  const { previous, waitingSinceMs, poolReadMs } = background
+  const { previous, poolReadMs } = background
   const { db, key, stream } = at
   const atMs = reader.nowMs()
-  const age = (sinceMs: number | undefined): number | null =>
-    sinceMs === undefined ? null : Math.max(atMs - sinceMs, 0)
   const plain = plainPolicyOf(stream, group)
   const delivery = plain === undefined ? deliveryOf(group) : undefined
   const { policy = plain ?? {}, record, scheduler } = delivery ?? {}
   const lag = group.lag()
-  const { msHi, msLo } = (lag === 0 ? undefined : group.firstUndeliveredId()) ?? ID_MIN
-  const idMs = msHi * 2 ** 32 + msLo
-  const isTime = idMs >= TIMESTAMP_MIN_MS && idMs <= atMs
-  const position =
-    lag === 0 || isTime
-      ? ''
-      : [formatId(group.lastDeliveredId), Number(stream.entriesAdded) - lag, identityOf(group)].join()
   const first = group.pendingCount === 0 ? undefined : group.pending(group.firstPendingId()!)
-  const deliveredMs = oldestStartMs(group, scheduler?.starts)
-  const firstSeenMs = idMs <= atMs && waitingSinceMs < (deliveredMs ?? atMs) ? waitingSinceMs : atMs
-  const unreadSinceMs = isTime ? idMs : observedSinceMs(previous, position, firstSeenMs)
+  const ages = agesOf(stream, group, { atMs, lag, deliveredMs: oldestStartMs(group, scheduler?.starts) }, background)
   const { startedAtMs } = reader.executor.server
   const readMs = lastReadMs(reader, at, group, atMs)
   const deadLettered = record?.counter('dead-lettered') ?? 0
@@ -133,11 +128,10 @@ export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup
     unclaimed: group.releasedCount === 0 ? 0 : countUnclaimed(group),
     trimmedPending: countTrimmed(stream, group, delivery),
     consumers: group.consumerCount,
-    position,
-    oldestUnreadMs: lag === 0 ? null : age(unreadSinceMs),
-    unreadAfterStartMs: position !== '' && (readMs ?? Infinity) < startedAtMs ? unreadSinceMs - startedAtMs : null,
-    oldestPendingMs: age(deliveredMs),
-    idleMs: age(poolReadMs > 0 ? Math.max(poolReadMs, readMs ?? 0) : readMs),
+    ...ages,
+    unreadAfterStartMs:
+      ages.position !== '' && (readMs ?? Infinity) < startedAtMs ? atMs - ages.oldestUnreadMs! - startedAtMs : null,
+    idleMs: ageAt(atMs, poolReadMs > 0 ? Math.max(poolReadMs, readMs ?? 0) : readMs),
     firstPendingDeliveries: Number(first?.deliveries ?? 0),
     ackWaitMs: policy.ackWait ?? 0,
     limitedBy:
@@ -151,6 +145,41 @@ export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup
     retrying: scheduler?.retryCount ?? 0,
     refusedLetters: scheduler?.length(Queue.Dead) ?? 0,
     ...activityOf(stream, group, { atMs, lag, givenUp: givenUpBy(delivery) }, previous),
+  }
+}
+
+function ageAt(nowMs: number, sinceMs: number | undefined): number | null {
+  return sinceMs === undefined ? null : Math.max(nowMs - sinceMs, 0)
+}
+
+/** `deliveredMs` is when the oldest delivery in flight began. */
+function agesOf(
+  stream: StreamValue,
+  group: StreamGroup,
+  { atMs, lag, deliveredMs }: { atMs: number; lag: number; deliveredMs: number | undefined },
+  { previous, waitingSinceMs }: Background,
+): Ages {
+  const [unreadId, pendingId] = [lag === 0 ? undefined : (group.firstUndeliveredId() ?? ID_MIN), group.firstPendingId()]
+  const [unreadMs, pendingMs] = [unreadId && arrivalMsOf(unreadId, atMs), pendingId && arrivalMsOf(pendingId, atMs)]
+  const position =
+    unreadId === undefined || unreadMs !== undefined
+      ? ''
+      : [formatId(group.lastDeliveredId), Number(stream.entriesAdded) - lag, identityOf(group)].join()
+  // An earlier wait than the pending entries can explain is that of the unread ones.
+  const explainedMs = Math.min(deliveredMs ?? atMs, pendingMs ?? atMs)
+  const firstSeenMs = timeOf(unreadId ?? ID_MIN) <= atMs && waitingSinceMs < explainedMs ? waitingSinceMs : atMs
+  const unreadSinceMs = unreadId && (unreadMs ?? observedSinceMs(previous, position, firstSeenMs))
+  const isPendingFirst = pendingId !== undefined && (unreadId === undefined || compareIds(pendingId, unreadId) <= 0)
+  const [firstId, firstMs] = isPendingFirst ? [pendingId, pendingMs] : [unreadId, unreadMs]
+  const sighting =
+    firstId && firstMs === undefined ? sight(stream, firstId, atMs, waitingSinceMs, previous?.sighting) : undefined
+  const sinceMs = firstMs ?? sighting?.sinceMs
+  return {
+    position,
+    sighting,
+    oldestUnreadMs: ageAt(atMs, unreadSinceMs),
+    oldestPendingMs: ageAt(atMs, deliveredMs),
+    oldestUnfinishedMs: ageAt(atMs, sinceMs && Math.min(sinceMs, unreadSinceMs ?? atMs, deliveredMs ?? atMs)),
   }
 }
 

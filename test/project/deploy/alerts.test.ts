@@ -57,6 +57,7 @@ t.test('a large share of failures is an alert, and so is a job that hangs beside
     queue_successes_total: succeeded,
     queue_jobs: `${waiting}x12`,
   })
+  const unfinished = (ageSeconds: number) => ({ group_oldest_unfinished_age_seconds: `${ageSeconds}+60x12` })
   const scrapes = (series: Record<string, string>, alerts: string[], role = 'primary') => ({
     interval: '1m',
     input_series: [
@@ -84,6 +85,11 @@ t.test('a large share of failures is an alert, and so is a job that hangs beside
     scrapes(totals('0 5x11', '0x12'), []),
     scrapes(totals('900x12', '0x12'), []),
     scrapes({ group_oldest_pending_age_seconds: '3600+60x12', group_stuck: '0x12' }, ['MillraceJobRunsLong']),
+    scrapes({ ...unfinished(600), group_oldest_unread_age_seconds: '0x12' }, ['MillraceEntryUnfinished']),
+    scrapes({ ...unfinished(600), group_oldest_unread_age_seconds: '600+60x12' }, ['MillraceGroupBehind']),
+    scrapes({ ...unfinished(600), ...open(600, '0+1x12', 1) }, []),
+    scrapes(unfinished(600), [], 'replica'),
+    scrapes(unfinished(0), []),
     scrapes(open(300, '7x12', 102), ['MillraceJobsUnfinished']),
     scrapes(open(300, '7x12', 102), [], 'replica'),
     scrapes(open(300, '7+1x12', 102), []),

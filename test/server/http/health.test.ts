@@ -24,6 +24,8 @@ const QUIET: Observation = {
   position: '',
   oldestUnreadMs: null,
   oldestPendingMs: null,
+  oldestUnfinishedMs: null,
+  sighting: undefined,
   idleMs: 0,
   firstPendingDeliveries: 0,
   ackWaitMs: 0,

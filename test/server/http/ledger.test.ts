@@ -53,7 +53,7 @@ t.test('marks and lines stay with their keys as records move, and their memory g
 t.test('a line is due from its time on, or after an hour', async t => {
   const times = [fc.integer({ min: 0, max: 4e12 }), fc.integer({ min: 1, max: 1e7 }), fc.nat(2)] as const
   const property = fc.property(...times, (atMs, inMs, level) => {
-    const observation = { atMs, lag: 1, pending: 0, deadLetters: 0, oldestUnreadMs: 0, oldestPendingMs: null }
+    const observation = { atMs, lag: 1, pending: 0, deadLetters: 0, oldestUnfinishedMs: 0 }
     const lines: number[] = []
     addLine(lines, QUEUE_MAX, { level, observation } as Diagnosis, inMs)
     const [tag] = lines
