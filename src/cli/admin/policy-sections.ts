@@ -33,7 +33,7 @@ import { ScheduleReceipts } from '../../types/queue/policy/schedule-receipts.js'
 import type { StreamPolicy } from '../../types/queue/policy/stream-policy.js'
 import { LETTERS_EXPECTED_FROM, LETTERS_FROM, RENAMED_QUEUES } from '../../types/queue/prefix/letter-origins.js'
 import { INHERITED } from '../../types/queue/prefix/resolve.js'
-import { CANCELLED } from '../../types/queue/scheduler/marks.js'
+import { CANCELLED, REWOUND } from '../../types/queue/scheduler/marks.js'
 import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import { SECTION } from './stream-file.js'
 import type { SectionKind, StreamFileWriter } from './stream-file.js'
@@ -165,7 +165,9 @@ function* groupState(group: StreamGroup, delivery: GroupDelivery, lists: Pending
     const payload = delivery.payloadOf(id)
     if (payload !== undefined) yield [...about('REDRIVEN'), ...wordsOf(payload)]
     const mark = delivery.scheduler.marks.of(id)
-    if (mark !== undefined) yield mark === CANCELLED ? about('CANCELLED') : about('UNANSWERED', mark)
+    if (mark === CANCELLED) yield about('CANCELLED')
+    else if (mark === REWOUND) yield about('REWOUND')
+    else if (mark !== undefined) yield about('UNANSWERED', mark)
     const hold = delivery.scheduler.holdOf(id)
     if (hold === undefined) continue
     const { queue, dueMs, consumer, reason, waitMs, error } = hold

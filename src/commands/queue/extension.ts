@@ -13,8 +13,10 @@ import { startReindexing } from './delivery/group-timer.js'
 import { takeBack } from './delivery/idle-consumers.js'
 import { requireOrdinaryStream } from './delivery/namesakes.js'
 import { FailureOptions, runNack } from './delivery/nack.js'
+import { PolicyOutcome } from './delivery/policy-outcome.js'
 import { canProgress, choose, nextPollMs } from './delivery/policy-read.js'
 import { PURGE_RUNS } from './delivery/purging.js'
+import { beginRewind, prepareRepeats, reserveRewind } from './delivery/rewind.js'
 import { prepareGroupDestroy } from './jobs/group-destroy.js'
 import { arrivalOf, countDuplicates } from './jobs/job-arrival.js'
 import { applyJobEvent, DONE } from './jobs/job-events.js'
@@ -39,6 +41,7 @@ export const queueExtension: CommandExtension = {
     return new PolicyAddition(ctx, key, stream, fieldsAt, ctx.request.argc, arrival)
   },
   beforeRemoval: HeldEntries.of,
+  beforeAcknowledgement: prepareRepeats,
   acknowledge(ctx, target, ids) {
     if (jobsOf(target.stream) === undefined) return target.group.ackAll(ids)
     const listed = Array.from({ length: ids.count }, (_, i) => ids.at(i))
@@ -60,8 +63,14 @@ export const queueExtension: CommandExtension = {
   moveGroup(ctx, { key, stream, group }, id, setId) {
     const purgedTo = ctx.replaying ? undefined : deliveryOf(group)?.scheduler.purges.to
     if (purgedTo !== undefined && compareIds(id, purgedTo) < 0) throw new ReplyError(PURGE_RUNS)
+    const mayRewind = !ctx.replaying && compareIds(group.lastPendingId() ?? id, id) > 0
+    if (mayRewind) reserveRewind(ctx, { key, stream, group })
     endRemoved(ctx, key, stream, group.name)
     setId()
+    if (mayRewind && deliveryOf(group) !== undefined) {
+      ctx.journalRequest()
+      PolicyOutcome.record(ctx, { key, ...policyGroup(ctx, key, group.name) }, beginRewind)
+    }
     if (deliveryOf(group)?.reindexFrom !== undefined)
       startReindexing(ctx, { key, ...policyGroup(ctx, key, group.name) })
   },

@@ -19,6 +19,8 @@ export interface CommandExtension {
   beforeAdd(ctx: CommandContext, key: string, stream: StreamValue, fieldsAt: number): Addition | undefined
   /** Before a command that deletes or trims makes its first change. @throws PageMiss */
   beforeRemoval(ctx: CommandContext, key: string, stream: StreamValue): RemovalObserver | undefined
+  /** Returns what follows the acknowledgement of `ids` and their deletion, if anything does. @throws PageMiss */
+  beforeAcknowledgement(ctx: CommandContext, target: KeyedGroup, ids: StreamIdList): (() => void) | undefined
   /** As StreamGroup.ackAll(). */
   acknowledge(ctx: CommandContext, target: KeyedGroup, ids: StreamIdList): number
   /** As a command's last change. @param count the finished entries that are still in the stream, or 0 if unknown */
@@ -66,6 +68,11 @@ export interface Addition {
 
 /** Is told as the command's last change, once the removal is journaled. */
 export interface RemovalObserver {
+  /**
+   * Before the first change. Returns those of `ids` of which the extension has a copy that onDeleted() will delete, as
+   * text. The stream itself may lack them. @throws PageMiss
+   */
+  findCopies(ids: readonly StreamId[]): ReadonlySet<string>
   /** Some of these entries are gone. */
   onDeleted(ids: readonly StreamId[]): void
   onTrimmed(): void

@@ -47,9 +47,14 @@ export interface Item {
   /** How long before that a retry began to wait. */
   waitMs?: number
   isRedriven?: boolean
+  /** It was in flight at a rewind, and starts over when this delivery ends. */
+  isRewound?: boolean
   /** It was deleted in flight, and then options changed: its fields may be unknown. */
   isAnonymous?: boolean
 }
+
+/** Only XDEL takes the copy of a redriven entry too. */
+export type Removal = 'XDEL' | 'XTRIM' | 'retention'
 
 export type PendingRow = [id: string, owner: string, idleMs: number, deliveries: number]
 
@@ -67,6 +72,10 @@ export class FairGroup {
   readonly pending = new Map<Job, Item>()
   readonly unread = new Map<Job, Item>()
   letters: Job[] = []
+  /** Unread entries that have just started over. The server may keep them pending instead. */
+  readonly restarted = new Set<Job>()
+  /** The entries that were pending at a rewind. A late acknowledgement must not keep them from their replay. */
+  readonly rewound = new Set<Job>()
   #rate = new Buckets(undefined, 0)
   #ratePer = new Buckets(undefined, 0)
   readonly #shares = new Shares()
@@ -155,8 +164,46 @@ export class FairGroup {
 
   setId(rank: number): void {
     this.unread.clear()
+    for (const [job, item] of this.pending) {
+      if (job.rank <= rank || !this.#mayRepeat(job)) continue
+      this.rewound.add(job)
+      if (item.state === 'flight') item.isRewound = true
+      else this.pending.delete(job)
+      this.host.note(item.state === 'flight' ? 'rewound in flight' : 'rewound while it waited')
+    }
     for (const job of this.jobs) if (job.rank > rank) this.add(job)
     this.#shares.reset()
+  }
+
+  acknowledge(item: Item): void {
+    this.pending.delete(item.job)
+    const isLate = item.state === 'held' && item.isRedriven !== true && this.rewound.has(item.job)
+    if (item.isRewound === true || isLate) this.#startOver(item.job)
+  }
+
+  #startOver(job: Job): boolean {
+    if (!this.#mayRepeat(job)) return false
+    this.pending.delete(job)
+    this.add(job)
+    this.restarted.add(job)
+    this.#shares.reset()
+    this.host.note('started over')
+    return true
+  }
+
+  #mayRepeat(job: Job): boolean {
+    return this.jobs.has(job) && this.#accepts(job)
+  }
+
+  /** Learns which of `restarted` are pending. */
+  placeRestarted(rows: readonly PendingRow[]): void {
+    for (const job of this.restarted) {
+      const item = this.unread.get(job)
+      if (item === undefined || !rows.some(([id]) => parseInt(id) === job.rank)) continue
+      this.unread.delete(job)
+      this.pending.set(job, { ...item, state: 'held' })
+    }
+    this.restarted.clear()
   }
 
   /** The timers have run, so what FILTER excludes is done for good. */
@@ -185,16 +232,20 @@ export class FairGroup {
     return this.pending.has(job) || state === 'unread' || (state === 'maybe' && certainty === 'possibly')
   }
 
-  forget(job: Job, by: 'command' | 'retention'): void {
+  forget(job: Job, by: Removal): void {
     // Its tenant may have no other entry in the index yet.
     if (this.needs(job, 'possibly')) this.#shares.reset()
     this.unread.delete(job)
     const item = this.pending.get(job)
-    if (item === undefined || item.isRedriven === true) return
+    if (item === undefined || (item.isRedriven === true && by !== 'XDEL')) return
+    if (item.isRedriven === true) this.host.note('redriven and deleted')
+    item.isRedriven = false
     if (item.state !== 'flight' || (by === 'retention' && this.#laneOf(job) === undefined)) this.pending.delete(job)
   }
 
   fail(item: Item, isFatal: boolean, delayMs = this.options.BACKOFF?.[0] ?? 0, lateMs = 0): void {
+    if (item.isRewound === true && this.#startOver(item.job)) return
+    item.isRewound = false
     if (this.#exists(item) && !isFatal && !this.#isExhausted(item.deliveries)) {
       Object.assign(item, { state: 'retry', owner: '', atMs: this.host.nowMs() + delayMs - lateMs, waitMs: delayMs })
       if (!this.#accepts(item.job)) this.pending.delete(item.job)
@@ -215,11 +266,12 @@ export class FairGroup {
     }
   }
 
-  /** A letter stays while its entry is pending, and may while it is unread. Returns how many went. */
+  /** A letter stays while its entry is pending or unread. Returns how many went. */
   redrive(rows: readonly PendingRow[]): number {
     const before = this.letters.length
     this.letters = this.letters.filter(job => {
       if (!this.#accepts(job)) return true
+      if (this.unread.get(job)?.state === 'unread') return true
       if (this.pending.has(job) || (this.unread.has(job) && !rows.some(([id]) => parseInt(id) === job.rank)))
         return true
       this.pending.set(job, { job, state: 'held', owner: '', deliveries: 0, atMs: 0, isRedriven: true })
@@ -381,16 +433,10 @@ export class FairGroup {
     const busy = new Set(this.#occupants(certainty).map(({ job }) => this.#laneOf(job)))
     const unread = [...this.unread.values()].filter(({ job }) => !this.pending.has(job) && this.#accepts(job))
     const held = [...this.pending.values()].filter(({ state }) => state !== 'flight')
-    // After XGROUP SETID, an unread entry may precede a held one, and either may have the lane.
-    const heldLanes = new Set(held.map(({ job }) => this.#laneOf(job)))
-    const unreadLanes = new Set<string | undefined>()
     return [...unread, ...held].sort(byRank).filter(({ job, state }) => {
       const lane = this.#laneOf(job)
-      const isHeld = this.pending.has(job)
-      const isOpen = isHeld ? unreadLanes.has(lane) : heldLanes.has(lane) && !this.isIndexed
-      const isHead = lane === undefined || (!busy.has(lane) && !(isSure && isOpen))
-      if (!isHeld) unreadLanes.add(lane)
-      if (isHeld || isSure || (state === 'unread' && !heldLanes.has(lane))) busy.add(lane)
+      const isHead = lane === undefined || !busy.has(lane)
+      if (isSure || state !== 'maybe') busy.add(lane)
       return isHead && !(isSure && state === 'maybe')
     })
   }

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import type { Seeded } from '../../support/seeded.js'
 import type { ClockStep } from './clock-rule.js'
 import { FairGroup } from './fair-group.js'
-import type { Item, Job, Options, OwnLimits, PendingRow } from './fair-group.js'
+import type { Item, Job, Options, OwnLimits, PendingRow, Removal } from './fair-group.js'
 import { Buckets } from './fair-limits.js'
 import { fieldIn, ModelClient, pickWeighted } from './model-host.js'
 import type { Model, ModelHost } from './model-host.js'
@@ -81,12 +81,17 @@ export class FairModel implements Model {
       [7, () => this.#controlTenant(group, rng.pick(NAMED_TENANTS))],
       [2, () => this.#redrive(group)],
       [1, () => this.#retain(rng.pick([0, 6, 25, Infinity]), rng.chance(0.3))],
-      [1, () => this.#setId(group)],
+      [3, () => this.#setId(group)],
       [1, () => this.#client.move()],
       [3, () => this.#delete()],
       [5, () => this.#checkLag()],
     ])()
+    await this.#placeRestarted()
     for (const each of this.#groups) each.watchShares()
+  }
+
+  async #placeRestarted(): Promise<void> {
+    for (const group of this.#groups) if (group.restarted.size > 0) group.placeRestarted(await this.#pendingRows(group))
   }
 
   async clockStepped(step: ClockStep): Promise<void> {
@@ -255,6 +260,7 @@ export class FairModel implements Model {
   }
 
   async #read(group: FairGroup, count: number): Promise<void> {
+    await this.#placeRestarted()
     const owner = this.#rng.pick(['ann', 'bob'])
     const reply = await this.#client.call(`XREADGROUP GROUP ${group.name} ${owner} COUNT ${count} STREAMS jobs >`)
     const entries = (reply as [string, Entries][] | null)?.[0][1] ?? []
@@ -284,7 +290,7 @@ export class FairModel implements Model {
   async #acknowledgeAll(group: FairGroup): Promise<void> {
     const jobs = group.inFlight.map(({ job }) => job)
     if (jobs.length === 0) return
-    for (const job of jobs) group.pending.delete(job)
+    for (const item of group.inFlight) group.acknowledge(item)
     await this.#client.expect(`XACK jobs ${group.name} ${jobs.map(({ rank }) => rank).join(' ')}`, jobs.length)
     await this.#checkRetention('acknowledgement')
     group.watchShares()
@@ -308,7 +314,7 @@ export class FairModel implements Model {
       const next = group.inFlight.sort((a, b) => ends.get(a)! - ends.get(b)!).at(0)
       if (next === undefined) return
       time = ends.get(next)!
-      group.pending.delete(next.job)
+      group.acknowledge(next)
       await this.#client.expect(`XACK jobs ${group.name} ${next.job.rank}`, 1)
       await this.#checkRetention('acknowledgement')
       group.watchShares()
@@ -324,7 +330,9 @@ export class FairModel implements Model {
     const [{ rank }, worker] = [item.job, rng.chance(0.8) && item.owner !== '' ? item.owner : 'ann']
     const isOwner = worker === item.owner
     if (rng.chance(0.2)) {
-      group.pending.delete(item.job)
+      // After a rewind, the server may take the acknowledgement of any such entry for a late one.
+      if (item.state === 'held' && group.rewound.size > 0 && !group.rewound.has(item.job)) return
+      group.acknowledge(item)
       await this.#client.expect(`XACK jobs ${group.name} ${rank}`, 1)
       return this.#checkRetention('acknowledgement')
     }
@@ -346,23 +354,24 @@ export class FairModel implements Model {
     const jobs = [...this.#jobs]
     const job = rng.pick(jobs.filter(one => this.#groups.some(group => group.needs(one, 'possibly'))))
     if (job === undefined) return
-    const how = rng.pick(['XDEL', 'XDEL', 'XTRIM', 'ACKED'])
+    const how = rng.pick(['XDEL', 'XDEL', 'XTRIM', 'ACKED'] as const)
     if (how === 'ACKED') {
       const isNeeded = this.#groups.some(group => group.needs(job, 'surely'))
       return isNeeded ? this.#client.expect(`XDELEX jobs ACKED IDS 1 ${job.rank}`, [2]) : undefined
     }
     const deleted = how === 'XDEL' ? [job] : jobs.filter(({ rank }) => rank <= job.rank)
-    for (const one of deleted) this.#remove(one, 'command')
+    for (const one of deleted) this.#remove(one, how)
     const line = how === 'XDEL' ? `XDEL jobs ${job.rank}` : `XTRIM jobs MAXLEN ${this.#jobs.size}`
     await this.#client.expect(line, deleted.length)
   }
 
-  #remove(job: Job, by: 'command' | 'retention'): void {
+  #remove(job: Job, by: Removal): void {
     this.#jobs.delete(job)
     for (const group of this.#groups) group.forget(job, by)
   }
 
   async #checkLag(): Promise<void> {
+    await this.#placeRestarted()
     const infos = (await this.#client.call('XINFO GROUPS jobs')) as unknown[][]
     const backlogs = this.#groups.map((group, i) => {
       const lag = fieldIn(infos[i], 'lag') as number

@@ -42,5 +42,6 @@ t.test('a prefix group follows its model through crashes', SLOW, async t => {
 t.test('fair delivery keeps its shares, order and caps through crashes, and makes progress', SLOW, async t => {
   // Only some seeds lead to a dead letter.
   const crashes = Math.max(Math.ceil(CRASHES / 2), sized(40, 120))
-  checkModel(t, '--fair', crashes, ['contested turn', 'timed job under a cap', 'redelivered', 'dead-lettered'])
+  const events = ['contested turn', 'timed job under a cap', 'redelivered', 'dead-lettered', 'started over']
+  checkModel(t, '--fair', crashes, events)
 })

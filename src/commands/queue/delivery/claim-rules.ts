@@ -40,7 +40,8 @@ export class PolicyClaim implements ClaimRules {
     }
     if (!this.delivery.mayClaim(row, this.ctx.nowMs)) return false
     const renews = this.justId && row.owner?.name === this.consumer
-    const ends = marks.isCancelled(id) ? !renews : !this.justId && !setsCount && this.delivery.isExhausted(row)
+    const isLast = marks.isCancelled(id) || this.delivery.isRewound(id)
+    const ends = isLast ? !renews : !this.justId && !setsCount && this.delivery.isExhausted(row)
     if (!ends) return this.#isAllowed(row)
     this.#exhausted.push(row)
     return false

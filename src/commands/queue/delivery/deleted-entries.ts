@@ -1,5 +1,6 @@
 // A held entry that is deleted will never be delivered, so it leaves its groups at once. That frees its ORDERBY value
-// and its place under MAXPENDING and MAXBACKLOG.
+// and its place under MAXPENDING and MAXBACKLOG. A deletion by ID also takes a group's copy of a redriven entry, which
+// a trim leaves alone, as it does the dead letter that the copy stands for.
 
 import { unlessCorrupt } from '../../../base/errors.js'
 import { compareIds, formatId } from '../../../base/stream-id.js'
@@ -12,14 +13,20 @@ import type { RemovalObserver } from '../../stream/extension.js'
 import type { CommandContext } from '../../table/context.js'
 import { jobsToChange } from '../jobs/job-store.js'
 import { endRemovedAmong } from '../jobs/removed-jobs.js'
-import { ifPossible } from '../policy/policies.js'
+import { EFFECT_FRAMING_BYTES, ifPossible } from '../policy/policies.js'
 import { raiseLowWaterMark } from './low-water-mark.js'
 import { PolicyOutcome } from './policy-outcome.js'
 import { BATCH_ENTRIES } from './timer-batch.js'
 
+/** An upper bound for what the deletion of one copy journals. */
+const ERASURE_BYTES = 768
+const NO_COPIES: ReadonlySet<string> = new Set()
+
 export class HeldEntries implements RemovalObserver {
   /** Of the stream before the deletion. */
   readonly #firstId: StreamId
+  /** The redriven entries whose copies go, by the name of their group. */
+  #copies: Map<string, StreamId[]> | undefined = undefined
 
   private constructor(
     private readonly ctx: CommandContext,
@@ -40,10 +47,30 @@ export class HeldEntries implements RemovalObserver {
     }, undefined)
   }
 
+  /** A recreated stream may have another entry with the ID of a copy. Then only that entry is deleted. */
+  findCopies(ids: readonly StreamId[]): ReadonlySet<string> {
+    const { ctx, key, stream } = this
+    for (const group of this.groups) {
+      const delivery = deliveryOf(group)!
+      if (!delivery.hasPayloads) continue
+      const isCopy = (id: StreamId): boolean => {
+        if (delivery.payloadOf(id) === undefined) return false
+        const entry = stream.get(id)
+        return entry === undefined || !delivery.isShadowed(id, entry)
+      }
+      const copies = unlessCorrupt(() => ids.filter(isCopy), [])
+      if (copies.length === 0) continue
+      ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length + group.name.length + (copies.length + 2) * ERASURE_BYTES)
+      ;(this.#copies ??= new Map()).set(group.name, copies)
+    }
+    return this.#copies === undefined ? NO_COPIES : new Set([...this.#copies.values()].flat().map(formatId))
+  }
+
   /** As the command's last change, after it deleted some of `ids`. */
   onDeleted(ids: readonly StreamId[]): void {
     this.#eachGroup(outcome => {
       const { delivery, target } = outcome
+      for (const id of this.#copies?.get(target.group.name) ?? []) outcome.erasePayload(id)
       for (const id of ids) {
         if (delivery.scheduler.holdOf(id) !== undefined && !target.group.hasEntry(id)) outcome.ack(id, 'deleted')
         if (delivery.scheduler.skips.count > 0 && !target.stream.has(id)) outcome.unskip(id)
@@ -76,7 +103,7 @@ export class HeldEntries implements RemovalObserver {
   }
 }
 
-/** The groups that hold, index or skip entries. The stream must have a policy. @throws PageMiss */
+/** The groups that hold, copy, index or skip entries. The stream must have a policy. @throws PageMiss */
 export function schedulingGroups(stream: StreamValue): StreamGroup[] {
   const policy = policyOf(stream)!
   policy.holdingGroups ??= new Set(
@@ -86,7 +113,8 @@ export function schedulingGroups(stream: StreamValue): StreamGroup[] {
   for (const name of policy.holdingGroups) {
     const group = stream.group(name)
     const delivery = deliveryOf(group)
-    if (delivery !== undefined && (delivery.scheduler.heldCount > 0 || delivery.hasOwnLag)) groups.push(group!)
+    const keepsEntries = delivery !== undefined && (delivery.scheduler.heldCount > 0 || delivery.hasPayloads)
+    if (keepsEntries || delivery?.hasOwnLag === true) groups.push(group!)
     else policy.holdingGroups.delete(name)
   }
   return groups

@@ -23,6 +23,7 @@ import { limitsConsumers } from '../../stream/groups/disk-limits.js'
 import { requireNackRoom } from './disk-limits.js'
 import { errorText } from './letter-header.js'
 import { PolicyOutcome } from './policy-outcome.js'
+import { startOver } from './rewind.js'
 
 /** The values of `dead.reason`. */
 export type Reason = 'timeout' | 'nack' | 'fatal' | 'consumer-expired' | 'max-deliveries'
@@ -49,6 +50,7 @@ export function fail(outcome: PolicyOutcome, failure: Failure, failedMs: number,
   const delivery = deliveryOf(group)
   if (delivery?.scheduler.marks.isCancelled(id) === true) return outcome.ack(id)
   if (!group.hasEntry(id)) return outcome.ack(id, 'deleted')
+  if (delivery?.isRewound(id) === true && startOver(outcome, id)) return
   const entry = delivery?.router.readsFields === true ? group.entry(id) : undefined
   const retry = (sinceMs: number, waitMs: number): void => {
     const route = entry === undefined ? '' : delivery!.routeOfRetry(entry)
@@ -138,7 +140,7 @@ export function failOwned(
   })
 }
 
-/** Ends entries that a claim or a read must not deliver, because they are cancelled or have reached MAXDELIVER. */
+/** Ends entries that a claim or a read must not deliver, because they are cancelled, rewound or at MAXDELIVER. */
 export function failExhausted(ctx: CommandContext, target: KeyedGroup, rows: readonly Pending[]): void {
   if (rows.length === 0) return
   PolicyOutcome.record(ctx, target, outcome => {

@@ -5,7 +5,7 @@ import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { getId, putId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { deliveryOf, policyOf, policyRecordOf } from '../../../types/queue/accessors.js'
-import { PAUSED_FOR, PAUSED_UNTIL, TRIMMED_FROM } from '../../../types/queue/delivery/group-delivery.js'
+import { PAUSED_FOR, PAUSED_UNTIL, REINDEX_FROM, TRIMMED_FROM } from '../../../types/queue/delivery/group-delivery.js'
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
 import { HAS_INDEXED_GROUPS } from '../../../types/queue/policy/stream-policy.js'
@@ -26,7 +26,7 @@ export type Change =
   | readonly [kind: 'lane', id: Buffer, route: Buffer | null]
   | readonly [kind: 'payload', id: Buffer, entry: Buffer]
   | readonly [kind: 'mark', id: Buffer, mark: Mark | null]
-  | readonly [kind: 'skip' | 'unskip', id: Buffer]
+  | readonly [kind: 'skip' | 'unskip' | 'erase', id: Buffer]
   | readonly [kind: 'skipped']
   | readonly [kind: 'ack', id: Buffer]
   | readonly [kind: 'count', name: string, delta: number]
@@ -48,6 +48,9 @@ export type Change =
 
 /** What a prefix cannot do to a group. */
 const OWN_KINDS: ReadonlySet<string> = new Set(['policy', 'pause', 'weight', 'limits'])
+
+/** The values that leave work to the group's timer. */
+const TIMER_VALUES: ReadonlySet<string> = new Set([TRIMMED_FROM, GAP_TO, UNROUTED_FROM, REINDEX_FROM])
 
 /** Whether a packed stream can take it. */
 export function fitsPacked([kind]: Change): boolean {
@@ -108,7 +111,7 @@ function applyTo(delivery: GroupDelivery, group: StreamGroup, change: Change, no
     case 'count':
       return record.count(change[1], change[2])
     case 'value':
-      if (change[1] === TRIMMED_FROM || change[1] === GAP_TO || change[1] === UNROUTED_FROM) record.wakeAt(nowMs)
+      if (TIMER_VALUES.has(change[1])) record.wakeAt(nowMs)
       return record.setValue(change[1], change[2] ?? undefined)
     case 'pause':
       record.count(PAUSED_FOR, (change[2] ?? 0) - record.counter(PAUSED_FOR))
@@ -160,6 +163,8 @@ function applyToEntryNotes({ scheduler }: GroupDelivery, group: StreamGroup, cha
       return skips.add(getId(change[1], 0))
     case 'unskip':
       return skips.delete(getId(change[1], 0))
+    case 'erase':
+      return scheduler.deletePayload(getId(change[1], 0))
     case 'skipped':
       return skips.dropStale()
     default:

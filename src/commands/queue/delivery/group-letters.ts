@@ -66,6 +66,7 @@ export function lettersOfGroup(ctx: CommandContext, command: string, key: string
 /** Preloads what deleting `ids` (ascending) needs, and returns a function that deletes them. @throws PageMiss */
 export function prepareDeletion(ctx: CommandContext, key: string, source: Stream, ids: StreamId[]): () => void {
   const held = HeldEntries.of(ctx, key, source)
+  held?.findCopies(ids)
   return () => {
     source.deleteAll(ids)
     ctx.effect('XDEL', key, ids.map(formatId))

@@ -1,5 +1,5 @@
 // The background work of a group's delivery policy, in bounded batches: timeouts, idle consumers, dead letters that
-// were refused, held entries that were trimmed, the routes of pending entries after a change, and the index.
+// were refused, held entries that were trimmed, the pending entries after a change or a rewind, and the index.
 
 import { formatId, ID_MAX, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
@@ -21,6 +21,7 @@ import { adopt, fail, failureOf } from './failures.js'
 import { expireConsumers } from './idle-consumers.js'
 import { advanceIndex, nextAdvanceMs, STEP_ENTRIES } from './indexing.js'
 import { PolicyOutcome } from './policy-outcome.js'
+import { rewindPending } from './rewind.js'
 import { BATCH_BYTES, BATCH_ENTRIES, batchOf } from './timer-batch.js'
 
 /** Returns when to run again, in Unix ms. */
@@ -62,7 +63,7 @@ export function reindexPending(outcome: PolicyOutcome): void {
   const from = delivery.reindexFrom
   if (from === undefined) return
   const rows = batchOf(target, target.group.pendingRange(from, ID_MAX))
-  for (const { id } of rows) reindex(outcome, id)
+  for (const { id } of rows) if (rewindPending(outcome, id)) reindex(outcome, id)
   const after = rows.length === 0 ? undefined : nextId(rows[rows.length - 1].id)
   const [next] = after === undefined ? [] : target.group.pendingRange(after, ID_MAX)
   outcome.setValue(REINDEX_FROM, next && formatId(next.id))

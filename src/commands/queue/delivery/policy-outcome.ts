@@ -140,6 +140,11 @@ export class PolicyOutcome {
     this.#add(['payload', encodeIds([id]), entry], entry.length)
   }
 
+  /** Deletes the copy of a redriven entry that stays pending. */
+  erasePayload(id: StreamId): void {
+    this.#add(['erase', encodeIds([id])], 0)
+  }
+
   /** Sets or clears the mark of a pending entry. */
   mark(id: StreamId, mark: Mark | undefined): void {
     this.#add(['mark', encodeIds([id]), mark ?? null], 0)
@@ -167,8 +172,13 @@ export class PolicyOutcome {
   }
 
   ack(id: StreamId, counter?: Counter, event = CANCEL): void {
-    this.withJob(id, event, () => this.#add(['ack', encodeIds([id])], 0))
+    this.withJob(id, event, () => this.unpend(id))
     if (counter !== undefined) this.count(counter)
+  }
+
+  /** Takes the entry out of the PEL, and leaves its job as it is. */
+  unpend(id: StreamId): void {
+    this.#add(['ack', encodeIds([id])], 0)
   }
 
   setValue(name: string, text: string | undefined): void {

@@ -11,6 +11,7 @@ import { HOLD_NEW } from '../../../types/queue/scheduler/hold.js'
 import { sliceOfEntry, wordsOf } from '../../../types/queue/delivery/entry-fields.js'
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
 import { Router } from '../../../types/queue/scheduler/route.js'
+import { isAheadOf } from '../../../types/queue/scheduler/unread-runs.js'
 import type { Stream, StreamGroup, WireSlice } from '../../../types/stream/stream-api.js'
 import { requireKeyAccess } from '../../acl/implied-access.js'
 import { inPages, pagedStream } from '../../stream/forms.js'
@@ -45,7 +46,14 @@ export function takesBack(group: StreamGroup | undefined, policy: GroupPolicy, {
   const delivery = deliveryOf(group)
   const backlog = delivery?.scheduler.backlog
   if (group.pending(id) !== undefined || (backlog?.has(id) && compareIds(id, backlog.floor) >= 0)) return false
-  return delivery?.router.accepts(sliceOfEntry(entry)) !== false
+  return !isAwaited(group, { id, entry }) && delivery?.router.accepts(sliceOfEntry(entry)) !== false
+}
+
+/** After a rewind the group has yet to reach the entry itself, which its copy would overtake. */
+function isAwaited(group: StreamGroup, { id, entry }: Original): boolean {
+  const own = isAheadOf(group, id) ? group.entry(id) : undefined
+  if (own === undefined || deliveryOf(group)?.scheduler.skips.has(id) === true) return false
+  return entry.equals(own.bytes.subarray(own.from, own.to))
 }
 
 /** A search of the dead-letter stream, in steps. */

@@ -12,6 +12,7 @@ import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.
 import { streamToWrite } from '../../stream/lookup.js'
 import type { CommandContext } from '../../table/context.js'
 import { wakeLimitedReaders } from '../delivery/failures.js'
+import { prepareRepeats } from '../delivery/rewind.js'
 import { applyJobEvent } from '../jobs/job-events.js'
 import type { JobReport } from '../jobs/job-events.js'
 import { awaitsCheck } from '../prefix/unchecked.js'
@@ -38,9 +39,11 @@ export function acknowledgeJobs(
   const list = StreamIdList.of(ids)
   if (mayBeCold(stream)) preloadAcks(group, list)
   ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length + name.length + ids.length * ID_ARGUMENT_BYTES)
+  const repeat = prepareRepeats(ctx, { key, stream, group }, list)
   const count = applyJobEvent(ctx, { key, stream, group }, ids, { kind: 'done', reports }, () => group.ackAll(list))
   if (count === 0) return 0
   ctx.effect('XACK', key, name, ids.map(formatId))
+  repeat?.()
   wakeLimitedReaders(ctx, key, group)
   afterAcknowledgement(ctx, key, stream, group, count)
   return count

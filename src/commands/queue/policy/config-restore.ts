@@ -39,6 +39,7 @@ import { streamToSchedule, takeScheduledFields, takeToken } from '../schedule/sc
 import { takeLastRun } from '../schedule/overlap.js'
 import { FORGET_BATCH, takeDigest } from '../schedule/receipts.js'
 import { firstDueMs, takeName, takeStoredRule } from '../schedule/rules.js'
+import { markRewound } from '../delivery/rewind.js'
 
 export const QUEUE_NAMES: Readonly<Record<Queue, string>> = {
   [Queue.Retry]: 'RETRY',
@@ -167,6 +168,7 @@ function parseGroupChunk(a: Args): GroupRestore {
   if (a.take('REDRIVEN')) return parseRedriven(a)
   if (a.take('UNANSWERED')) return restoreMark(takeId(a), unansweredMark(a.int64()))
   if (a.take('CANCELLED')) return restoreMark(takeId(a), CANCELLED)
+  if (a.take('REWOUND')) return restoreRewound(takeId(a))
   if (a.take('STARTED')) {
     const [id, startedMs] = [takeId(a), takeMs(a, 'the time')]
     return outcome => outcome.keepStart(pendingToRestore(outcome, id).id, startedMs)
@@ -205,6 +207,10 @@ function parseHeld(a: Args): GroupRestore {
 
 function restoreMark(id: StreamId, mark: Mark): GroupRestore {
   return outcome => outcome.mark(pendingToRestore(outcome, id).id, mark)
+}
+
+function restoreRewound(id: StreamId): GroupRestore {
+  return outcome => markRewound(outcome, pendingToRestore(outcome, id).id)
 }
 
 function restoreSkip(id: StreamId): GroupRestore {
@@ -306,7 +312,7 @@ export const xcfgrestore = defineQueueCommand({
     'INDEXJOBS ended-jobs:integer | FORGETREPLIES replies:integer | RENAMED queue | ' +
     'LETTERSTREAMS letter-stream [letter-stream ...] | ' +
     'UNANSWERED unanswered-id delivery:integer | CANCELLED cancelled-id | SKIPPED skipped-id | ' +
-    'REDRIVEN id field value [field value ...]>',
+    'REWOUND rewound-id | REDRIVEN id field value [field value ...]>',
   parse(a) {
     const options = {
       key: a.key(),

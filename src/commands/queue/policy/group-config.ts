@@ -24,6 +24,7 @@ import type { CommandContext } from '../../table/context.js'
 import { LAST_REFUSAL } from '../delivery/dead-letters.js'
 import { advanceIndex, GATHERED_ENTRIES, INDEXED_AT_ONCE, STEP_ENTRIES } from '../delivery/indexing.js'
 import { COUNTERS, PolicyOutcome } from '../delivery/policy-outcome.js'
+import { beginRewind } from '../delivery/rewind.js'
 import { queuesOf } from '../queues-of.js'
 import { ownAfter } from './group-options.js'
 import type { GroupConfig } from './group-options.js'
@@ -84,6 +85,8 @@ export function setGroupConfig(ctx: CommandContext, key: string, config: GroupCo
       for (const [value, weight] of config.weights) outcome.setWeight(value, weight)
       if (hadWeights && policy.fairBy === undefined) outcome.setWeight(null, null)
       if (hadLimits && policy.fairBy === undefined) outcome.setLimits(null)
+      // The group may have been rewound before it had a policy.
+      beginRewind(outcome)
       // With few pending entries, deliveries do not pause at all.
       reindexPending(outcome)
     })

@@ -24,10 +24,12 @@ export function acknowledge(
   const extension = extensionOf(target.stream)
   // What a deletion reads must be read before the first change.
   if (andThen !== undefined) void extension?.beforeRemoval(ctx, target.key, target.stream)
+  const finish = extension?.beforeAcknowledgement(ctx, target, ids)
   const count = extension === undefined ? target.group.ackAll(ids) : extension.acknowledge(ctx, target, ids)
   if (count === 0) return 0
   ctx.changed(count)
   const deleted = andThen?.() ?? 0
+  finish?.()
   extension?.afterAcknowledgement(ctx, target, count - deleted)
   return count
 }

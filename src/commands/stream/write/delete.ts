@@ -86,24 +86,26 @@ function deleteEntries(
   referenced = NONE,
 ): number[] {
   const observer = extensionOf(stream)?.beforeRemoval(ctx, key, stream)
-  const references = policy === 'drop' ? dropReferences(stream, ids) : 0
   const isReferenced = (id: StreamId): boolean => referenced.size > 0 && referenced.has(formatId(id))
   const free = referenced.size > 0 ? ids.filter(id => !isReferenced(id)) : ids
+  const copies = observer?.findCopies(free) ?? NONE
+  const references = policy === 'drop' ? dropReferences(stream, ids) : 0
   const wasThere = eachOnce(free, some => stream.deleteAll(some))
-  let at = 0
-  const answers = ids.map(id =>
-    isReferenced(id) ? ANSWER.referenced : wasThere[at++] ? ANSWER.deleted : ANSWER.absent,
-  )
-  const deleted = countDeleted(answers)
+  const deleted = wasThere.reduce((count, was) => count + Number(was), 0)
   if (deleted + references > 0) ctx.changed(deleted + references)
   // An extension may have readers wait for pending entries to go.
   if (references > 0 && stream.isExtended) ctx.wake(key)
-  if (deleted === 0) return answers
-  noteRemoval(ctx, key, stream)
-  ctx.signalModified(key)
-  ctx.notify('t', 'xdel', key)
-  observer?.onDeleted(ids)
-  return answers
+  if (deleted > 0) {
+    noteRemoval(ctx, key, stream)
+    ctx.signalModified(key)
+    ctx.notify('t', 'xdel', key)
+  }
+  if (deleted + copies.size > 0) observer?.onDeleted(ids)
+  const hadCopy = copies.size === 0 ? [] : eachOnce(free, some => some.map(id => copies.has(formatId(id))))
+  let at = -1
+  return ids.map(id =>
+    isReferenced(id) ? ANSWER.referenced : wasThere[++at] || hadCopy[at] ? ANSWER.deleted : ANSWER.absent,
+  )
 }
 
 function countDeleted(answers: readonly number[]): number {

@@ -37,6 +37,7 @@ import type { GroupPolicy } from './group-policy.js'
 
 // Names in the policy's state.
 export const REINDEX_FROM = 'reindex-from'
+export const REWOUND_TO = 'rewound-to'
 export const TRIMMED_FROM = 'trimmed-from'
 export const REFRESH_FROM = 'refresh-from'
 export const PAUSED_UNTIL = 'paused-until'
@@ -109,7 +110,7 @@ export class GroupDelivery implements GroupExtension {
   }
 
   get isScheduling(): boolean {
-    return this.hasOwnLag || this.scheduler.heldCount > 0 || this.limitsTenants
+    return this.hasOwnLag || this.scheduler.heldCount > 0 || this.hasPayloads || this.limitsTenants
   }
 
   /** Whether entries in flight keep their sub-queue, so that their tenant is known. */
@@ -243,6 +244,17 @@ export class GroupDelivery implements GroupExtension {
   /** The first pending entry whose route may be outdated. Deliveries pause while there is one. */
   get reindexFrom(): StreamId | undefined {
     return this.record.id(REINDEX_FROM)
+  }
+
+  /** No entry above it was pending at a rewind. */
+  get rewoundTo(): StreamId | undefined {
+    return this.record.id(REWOUND_TO)
+  }
+
+  /** Whether a pending entry starts over when its delivery ends, or is about to be marked so. */
+  isRewound(id: StreamId): boolean {
+    const { marks, backlog } = this.scheduler
+    return marks.isRewound(id) || (this.reindexFrom !== undefined && backlog.isAhead(id))
   }
 
   /** The first held entry that a trim may have removed, while the timer is releasing them. */
@@ -411,9 +423,9 @@ export class GroupDelivery implements GroupExtension {
     return deliveries >= this.attemptsOf(id)
   }
 
-  /** Whether the pending entry may not be delivered again. */
+  /** Whether the pending entry may not be delivered again as it stands. */
   isSpent(row: Pending): boolean {
-    return this.isExhausted(row) || this.scheduler.marks.isCancelled(row.id)
+    return this.isExhausted(row) || this.scheduler.marks.isCancelled(row.id) || this.isRewound(row.id)
   }
 
   /** Whether the entry's next delivery is its last. */

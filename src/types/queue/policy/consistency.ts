@@ -6,7 +6,7 @@ import { extensionType } from '../../stream/extension-type.js'
 import type { StreamGroup, StreamValue } from '../../stream/stream-value.js'
 import { deliveryOf, policyOf, policyRecordOf } from '../accessors.js'
 import { startOfFields, sliceOfEntry } from '../delivery/entry-fields.js'
-import { RATE_USED, REINDEX_FROM, TRIMMED_FROM } from '../delivery/group-delivery.js'
+import { RATE_USED, REINDEX_FROM, REWOUND_TO, TRIMMED_FROM } from '../delivery/group-delivery.js'
 import { decodeRow, rowsOf } from '../jobs/job-rows.js'
 import { GAP_AFTER, GAP_TO, INDEXED_TO, UNROUTED_FROM } from '../scheduler/backlog.js'
 import { TREE } from '../scheduler/keys.js'
@@ -31,6 +31,7 @@ const POSITIONS = [
   PURGE_FROM,
   PURGE_TO,
   REINDEX_FROM,
+  REWOUND_TO,
   TRIMMED_FROM,
 ]
 const TREES_BY_ID = [TREE.HOLDS, TREE.ROUTES, TREE.PAYLOADS, TREE.UNREAD, TREE.MARKS, TREE.SKIPS, TREE.STARTS]

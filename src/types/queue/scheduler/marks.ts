@@ -7,11 +7,14 @@ import type { ItemTree } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
 import { keyOf, TREE } from './keys.js'
 
-/** A mark as stored: CANCELLED, or the decimal number of a delivery that the worker never answered. */
+/** A mark as stored: CANCELLED, REWOUND, or the decimal number of a delivery that the worker never answered. */
 export type Mark = string
 
 /** XCANCEL came while the entry was in flight, so this delivery is its last. */
 export const CANCELLED: Mark = 'C'
+
+/** The group was rewound while the entry was in flight, so it starts over after this delivery. */
+export const REWOUND: Mark = 'R'
 
 export function unansweredMark(deliveries: Count): Mark {
   return String(deliveries)
@@ -39,6 +42,10 @@ export class Marks {
 
   isCancelled(id: StreamId): boolean {
     return this.of(id) === CANCELLED
+  }
+
+  isRewound(id: StreamId): boolean {
+    return this.of(id) === REWOUND
   }
 
   set(id: StreamId, mark: Mark | undefined): void {

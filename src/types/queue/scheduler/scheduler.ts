@@ -209,6 +209,10 @@ export class Scheduler {
     this.#payloads.set(keyOf('', id), entry)
   }
 
+  deletePayload(id: StreamId): void {
+    if (this.hasPayloads) this.#payloads.delete(keyOf('', id))
+  }
+
   /** Reads what addUnread() will need. */
   preload(id: StreamId, route: Route): void {
     const subQueue = subQueueOf(route)
@@ -237,7 +241,7 @@ export class Scheduler {
   /** The entry is neither pending nor unread any more. */
   remove(id: StreamId): void {
     this.set(id, undefined, '')
-    if (this.hasPayloads) this.#payloads.delete(keyOf('', id))
+    this.deletePayload(id)
     this.marks.set(id, undefined)
     this.starts.delete(id)
   }
