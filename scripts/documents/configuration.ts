@@ -44,7 +44,7 @@ const AS_IN_REDIS = new Set(
   masteruser min-replicas-to-write min-replicas-max-lag repl-timeout replica-announce-ip replica-announce-port
   replica-announced replica-ignore-maxmemory replica-read-only replica-serve-stale-data shutdown-timeout
   cluster-announce-hostname cluster-announce-port cluster-announce-tls-port cluster-preferred-endpoint-type
-  databases stream-node-max-entries stream-node-max-bytes stream-idmp-duration stream-idmp-maxsize
+  databases stream-node-max-entries stream-node-max-bytes stream-idmp-duration
   hash-max-listpack-entries hash-max-listpack-value set-max-intset-entries hll-sparse-max-bytes
   zset-max-listpack-entries zset-max-listpack-value aclfile acl-pubsub-default acllog-max-len hz
   active-expire-effort busy-reply-threshold notify-keyspace-events enable-debug-command enable-protected-configs

@@ -16,6 +16,7 @@ import { mqstore } from './message-queue/store.js'
 import { monitorCommand } from './connection/monitor.js'
 import { prefixEffects } from './queue/prefix/prefix-effects.js'
 import { outcomeCommands } from './stream/groups/outcomes.js'
+import { xidmpexpire } from './stream/write/idempotence.js'
 import { slotmove } from './server/slot-move.js'
 import { ximport } from './queue/import.js'
 import { nodeLimitsCommands } from './stream/write/node-limits.js'
@@ -57,7 +58,7 @@ const FAMILIES: readonly (readonly CommandSpec<never>[])[] = [
   outcomeCommands,
   prefixEffects,
   stagedCommands,
-  [slotmove, ximport, xgroupstate],
+  [slotmove, ximport, xgroupstate, xidmpexpire],
 ]
 
 export function commandTable(): CommandTable {

@@ -233,7 +233,7 @@ const dataTypes = {
   ),
   'stream-idmp-maxsize': option(
     integer(1, 10_000),
-    100,
+    10_000,
     'Idempotent IDs remembered per producer. XCFGSET overrides it per stream.',
   ),
   'stream-exact-lag': option(

@@ -24,6 +24,7 @@ import { LookupLog } from './lookup-log.js'
 import { Generation, GenerationContext } from './generation.js'
 import { RunningCopies } from './running-copies.js'
 import type { KeyspaceExtension } from './stream-keys.js'
+import { ProducerExpiry } from './producer-expiry.js'
 
 export { PACKED_NAME_BYTES_MAX } from '../storage/packed/block-format.js'
 export { Database } from './database.js'
@@ -68,6 +69,7 @@ export interface KeyspaceOptions {
 
 export class Keyspace {
   hooks: KeyspaceHooks = { onExpired: () => undefined }
+  readonly producerExpiry = new ProducerExpiry(this)
   /** The frozen clock of the running command; the executor sets it. */
   nowMs: number
   /** True during CLIENT PAUSE: what has expired is not seen, but not removed either. */

@@ -1,5 +1,5 @@
 // Visits the values whose stored form may still hold removed data, and has each mark such parts for the next
-// checkpoint. Clients see no change, and nothing is journaled.
+// checkpoint. Clients see no change, and only the deletion of expired producers is journaled.
 //
 // Invariant: every value that exists from the first step to the last is visited, under whichever key, and so is each
 // copy that is made of one meanwhile. An unfinished copy that may hold removed data goes to the lazy-free queue.
@@ -7,6 +7,7 @@
 import { step } from '../base/steps.js'
 import type { Steps } from '../base/steps.js'
 import type { StoreObject } from '../storage/row.js'
+import type { StreamValue } from '../types/stream/stream-api.js'
 import { typeByCode } from '../types/types.js'
 import type { Generation } from './generation.js'
 import type { KeyEntry } from './key-entry.js'
@@ -85,6 +86,7 @@ export class ValuePurge {
   }
 
   *#purge(generation: Generation, name: string, purged?: WeakSet<StoreObject>): Steps {
+    while (yield* step(() => this.#expireProducers(generation, name)));
     const { steps, object } = yield* step(() => {
       const value = this.#find(generation, name)?.value
       return { steps: value?.purge?.(), object: value?.object }
@@ -97,6 +99,13 @@ export class ValuePurge {
     } finally {
       object.unpin()
     }
+  }
+
+  #expireProducers(generation: Generation, name: string): boolean {
+    const entry = this.#find(generation, name)
+    return (
+      entry?.type === 'stream' && this.#keyspace.producerExpiry.expireSome(this.#db!, name, entry.value as StreamValue)
+    )
   }
 
   #find(generation: Generation, name: string): KeyEntry | undefined {

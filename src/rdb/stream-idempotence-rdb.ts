@@ -11,7 +11,7 @@
 import { TIMESTAMP_MIN_MS } from 'millrace-client/shared/clock'
 import { digestOfId } from '../types/stream/idempotence.js'
 import type { IdempotentEntry } from '../types/stream/idempotence-window.js'
-import { DIGEST_BYTES } from '../types/stream/producer.js'
+import { DIGEST_BYTES } from '../types/stream/known-ids.js'
 import { addPart } from '../types/stream/stream-builder.js'
 import type { IdempotencePart } from '../types/stream/stream-parts.js'
 import type { Stream } from '../types/stream/stream.js'

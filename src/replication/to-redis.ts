@@ -56,6 +56,7 @@ export const TRANSLATIONS = new Map<string, Translation>([
   ['MBREPLACED', mailbox],
   ['MBTRIM', mailbox],
   ['XCFGSET', onlyWith('idempotence')],
+  ['XIDMPEXPIRE', () => []],
   ['XIDMPRECORD', onlyWith('idempotence')],
   ['SET', conditionalSet],
   ['MSETEX', setStrings],

@@ -29,7 +29,7 @@ interface Add extends Resendable {
 }
 
 const IN_FLIGHT_MAX = 1000
-/** The server's default for IDMP-MAXSIZE. */
+/** Redis' default for IDMP-MAXSIZE, which streams from Redis and from earlier releases keep. */
 const DEFAULT_WINDOW = 100
 const REDIRECTED = /^(MOVED|ASK|CLUSTERDOWN|TRYAGAIN) /
 const UNCONFIRMED_RETRIES = 3

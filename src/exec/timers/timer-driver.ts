@@ -179,6 +179,11 @@ export class TimerDriver implements PolicyTimers {
     this.#databases.clear()
     const { timers } = queuesOf(keyspace)
     timers.onSooner = () => this.#wakeAt(timers.soonestMs)
+    keyspace.producerExpiry.onExpired = (db, key, nowMs) => {
+      const { context } = this.#executor.runner
+      if (this.mayRun && context.reserveSideEffect(key.length))
+        context.sideEffect(db.index, ['XIDMPEXPIRE', key, nowMs])
+    }
     return keyspace
   }
 
@@ -255,6 +260,7 @@ export class TimerDriver implements PolicyTimers {
   /** Whether a pass over the keys has work. */
   #hasScan(keyspace: Keyspace): boolean {
     const { nowMs, lastUs } = this.#executor.runner.clock
+    if (keyspace.producerExpiry.hasWork(nowMs)) return true
     return this.#retiming!.hasWork(nowMs) || this.#rebuild!.hasWork(lastUs) || this.#adopting(keyspace) !== undefined
   }
 
@@ -301,6 +307,8 @@ export class TimerDriver implements PolicyTimers {
     for (let i = 0; i < RETIMED_PER_STEP && this.#retiming!.hasWork(runner.clock.nowMs); i++) {
       this.#retiming!.step(runner.clock.nowMs)
     }
+    const { producerExpiry } = keyspace
+    if (producerExpiry.hasWork(runner.clock.nowMs)) runner.background(() => producerExpiry.step())
     const adopting = this.#adopting(keyspace)
     if (adopting !== undefined) this.#adoptSome(keyspace, adopting)
     const { nowMs } = runner.clock

@@ -31,6 +31,8 @@ export interface ProducerWindow {
   /** latin1. */
   readonly name: string
   readonly size: number
+  /** Unlike `size`, it reads nothing. */
+  readonly sizeAtMost: number
   /** The oldest first. Their times never decrease. */
   contents(): Iterable<IdempotentEntry>
 }
@@ -48,6 +50,12 @@ export interface IdempotenceWindow {
   find(producer: string, digest: string, nowMs: number): StreamId | undefined
   /** Notes an entry that was added at `addedMs`. @param defaults taken over at the first use */
   add(producer: string, digest: string, id: StreamId, addedMs: number, defaults: IdempotenceLimits): void
+  /** No producer expires before this time, in Unix ms; Infinity without producers. @throws PageMiss */
+  readonly nextExpiryMs: number
+  /** Whether a producer has no known ID left. Reads what expire() needs. @throws PageMiss */
+  hasExpired(nowMs: number): boolean
+  /** Deletes such producers, in pages only the first few. Which ones does not depend on what is loaded. */
+  expire(nowMs: number): void
   /** Counts an entry that was sent again. */
   countDuplicate(): void
   /** Sets limits; those that differ from what was in force end the windows of all producers. True when they do. */
@@ -64,6 +72,11 @@ export interface IdempotenceWindow {
 
 /** In force while a window is copied, so that adding one producer's entries cuts no other's. */
 export const UNLIMITED_WINDOW: IdempotenceLimits = { durationS: 0xffffffff, sizeMax: 0xffffffff }
+
+/** When an entry from `addedMs` is no longer known. */
+export function expiryMsOf(limits: IdempotenceLimits | undefined, addedMs: number): number {
+  return limits === undefined ? Infinity : addedMs + limits.durationS * 1000
+}
 
 /** The earliest time of an entry that is still known. */
 export function addedMsMin({ durationS }: IdempotenceLimits, nowMs: number): number {

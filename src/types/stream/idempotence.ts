@@ -13,14 +13,14 @@ import type { StreamId } from '../../base/stream-id.js'
 import type { StoreObject } from '../../storage/row.js'
 import type { Rows } from '../../storage/rows.js'
 import { getCount, putCount } from './count.js'
-import { addedMsMin } from './idempotence-window.js'
+import { addedMsMin, expiryMsOf } from './idempotence-window.js'
 import type {
   IdempotenceFigures,
   IdempotenceLimits,
   IdempotenceTotals,
   IdempotenceWindow,
 } from './idempotence-window.js'
-import { DIGEST_BYTES } from './producer.js'
+import { DIGEST_BYTES } from './known-ids.js'
 import type { Producer } from './producer.js'
 import { Producers } from './producers.js'
 
@@ -111,6 +111,20 @@ export class Idempotence implements IdempotenceWindow {
     // add() follows a change, when other clients can no longer run.
     if (known === undefined) this.#producers.expired(oldestMs)
     return known
+  }
+
+  get nextExpiryMs(): number {
+    return expiryMsOf(this.limits, this.#producers.lastMsMin)
+  }
+
+  hasExpired(nowMs: number): boolean {
+    return this.limits !== undefined && this.#producers.expired(addedMsMin(this.limits, nowMs)).length > 0
+  }
+
+  expire(nowMs: number): void {
+    if (!this.hasExpired(nowMs)) return
+    this.#onChange()
+    this.#producers.expire(addedMsMin(this.limits!, nowMs))
   }
 
   adopt(limits: IdempotenceLimits, added: number, duplicates: number): void {

@@ -7,6 +7,9 @@ import type { StoreObject } from '../../storage/row.js'
 export const PART = { consumer: 0x63, group: 0x67, producer: 0x70 } as const
 export type PartLetter = (typeof PART)[keyof typeof PART]
 
+/** The buckets of a producer are no parts of their own: see bucketKey(). */
+const BUCKET_LETTER = 0x77
+
 /** Bytes of the object's id and the letter. */
 export const PART_PREFIX_BYTES = 7
 
@@ -21,6 +24,14 @@ export function partKey(object: StoreObject, letter: PartLetter, number: number)
   putU48(key, 0, object.id)
   key[PART_PREFIX_BYTES - 1] = letter
   key.writeUIntBE(number, PART_PREFIX_BYTES, key.length - PART_PREFIX_BYTES)
+  return key
+}
+
+export function bucketKey(stream: StoreObject, producer: number, index: number): Buffer {
+  const key = Buffer.allocUnsafe(PART_PREFIX_BYTES + 6)
+  putU48(key, 0, stream.id)
+  key[PART_PREFIX_BYTES - 1] = BUCKET_LETTER
+  key.writeUInt16BE(index, key.writeUInt32BE(producer, PART_PREFIX_BYTES))
   return key
 }
 

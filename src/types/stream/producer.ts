@@ -3,32 +3,33 @@
 // Invariants: (1) entries are in the order in which they were added, and so are their times; (2) a producer has a
 // number that no other of the stream ever has, and a row only while it has entries.
 //
-// Row in Table.Parts, key: stream's object id, 'p', number in 4 bytes. Version 1; frozen, see docs/format/stream.md.
-// offset  size  field                          Entry, of 40 bytes: digest of the idempotent ID (16), ID of the stream's
-//      0     1  version                        entry (16), when it was added, Unix ms (8). The first one is the oldest.
+// Row in Table.Parts, key: stream's object id, 'p', number in 4 bytes. Frozen, see docs/format/stream.md.
+// offset  size  field
+//      0     1  version: 1 while the row itself has the entries, 2 once they are in buckets
 //      1     .  section: producer ID
-//      .     .  section: entries
+//      .     .  section: entries (known-ids.ts), or the table of the buckets (id-buckets.ts)
 
 import { assert } from '../../base/assert.js'
 import { CorruptionError } from '../../base/errors.js'
-import { getId, putId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { markUnloaded, Row, Table } from '../../storage/row.js'
 import type { StoreObject } from '../../storage/row.js'
 import type { Rows } from '../../storage/rows.js'
-import { getCount, putCount } from './count.js'
+import { IdBuckets } from './id-buckets.js'
 import type { IdempotentEntry } from './idempotence-window.js'
-import { PART, partKey, partNumberOf } from './part-key.js'
-import { checkVersion, joinSections, splitSections } from './row-sections.js'
+import { IDEMPOTENT_ENTRY, KnownIds, NUMBERED_ENTRY } from './known-ids.js'
+import { bucketKey, PART, partKey, partNumberOf } from './part-key.js'
+import { joinSections, splitSections, versionOf } from './row-sections.js'
 
-export const PRODUCER_VERSION = 1
+const WITH_ENTRIES_VERSION = 1
+export const PRODUCER_VERSION = 2
 export const PRODUCER = { VERSION: 0, SECTIONS: 1 } as const
-/** Bytes of the digest that stands for an idempotent ID. */
-export const DIGEST_BYTES = 16
-export const IDEMPOTENT_ENTRY = { DIGEST: 0, ID: 16, ADDED_MS: 32, BYTES: 40 } as const
-/** What a producer and an entry of its take in memory, about. */
-const PRODUCER_BYTES = 400
-const ENTRY_BYTES = 220
+const SECTIONS_AT = { [WITH_ENTRIES_VERSION]: PRODUCER.SECTIONS, [PRODUCER_VERSION]: PRODUCER.SECTIONS }
+/** An add moves more entries than these to buckets, for good. */
+export const OWN_ENTRIES_MAX = 128
+/** What a producer takes in memory beside its name and its entries, and for each bucket that is not loaded, about. */
+const PRODUCER_BYTES = 600
+const SLOT_BYTES = 8
 /** A row's key and framing, about. */
 const ROW_BYTES = 16
 
@@ -51,10 +52,16 @@ abstract class ProducerRow extends Row {
   }
 }
 
-/** Deletes the row of a producer that need not be loaded. */
-export class DeletedProducer extends ProducerRow {
+/** Deletes the row of a producer or of one of its buckets, which need not be loaded. */
+export class DeletedRow extends ProducerRow {
   override removed = true
   number = 0
+  /** -1 for the producer's own row. */
+  bucket = -1
+
+  override rowKey(): Buffer {
+    return this.bucket < 0 ? super.rowKey() : bucketKey(this.owner, this.number, this.bucket)
+  }
 
   encodeRow(): never {
     assert(false, 'a removed row is not encoded')
@@ -66,10 +73,8 @@ export class DeletedProducer extends ProducerRow {
 }
 
 export class Producer extends ProducerRow {
-  /** By digest (latin1), the oldest first. */
-  readonly #entries = new Map<string, Omit<IdempotentEntry, 'digest'>>()
-  /** When its youngest entry was added, Unix ms. */
-  lastMs = 0
+  #ids: KnownIds | IdBuckets = new KnownIds(IDEMPOTENT_ENTRY.BYTES)
+  #heldBytes = 0
 
   constructor(
     readonly rows: Rows,
@@ -79,123 +84,161 @@ export class Producer extends ProducerRow {
     readonly name: string,
   ) {
     super(object)
-    rows.cache.heldBytes += PRODUCER_BYTES + name.length
+    this.#recount()
   }
 
   /** Accepts a row without entries, which a version 1 store may hold. @throws CorruptionError */
   static decode(rows: Rows, object: StoreObject, key: Buffer, value: Buffer): Producer {
     const what = `producer row ${key.toString('hex')}`
-    checkVersion(value, PRODUCER.SECTIONS, PRODUCER_VERSION, what)
-    const [name, entries] = splitSections(value, PRODUCER.SECTIONS, 2, what)
-    if (entries.length % IDEMPOTENT_ENTRY.BYTES !== 0) throw new CorruptionError(`${what} ends within an entry`)
+    const hasEntries = versionOf(value, SECTIONS_AT, what) === WITH_ENTRIES_VERSION
+    const [name, ids] = splitSections(value, PRODUCER.SECTIONS, 2, what)
+    if (hasEntries && ids.length % IDEMPOTENT_ENTRY.BYTES !== 0)
+      throw new CorruptionError(`${what} ends within an entry`)
+    if (!hasEntries) IdBuckets.check(ids, what)
     const producer = new Producer(rows, object, partNumberOf(key), name.toString('latin1'))
-    for (let at = 0; at < entries.length; at += IDEMPOTENT_ENTRY.BYTES) {
-      const digest = entries.toString('latin1', at, at + DIGEST_BYTES)
-      const id = getId(entries, at + IDEMPOTENT_ENTRY.ID)
-      producer.#put(digest, id, Number(getCount(entries, at + IDEMPOTENT_ENTRY.ADDED_MS)))
-    }
+    producer.#ids = hasEntries ? new KnownIds(IDEMPOTENT_ENTRY.BYTES, ids) : IdBuckets.decode(producer, ids)
+    producer.#recount()
     return producer
   }
 
   encodeRow(): Buffer {
-    const entries = Buffer.allocUnsafe(this.#entries.size * IDEMPOTENT_ENTRY.BYTES)
-    let at = 0
-    for (const [digest, { id, addedMs }] of this.#entries) {
-      entries.latin1Write(digest, at)
-      putId(entries, at + IDEMPOTENT_ENTRY.ID, id)
-      putCount(entries, at + IDEMPOTENT_ENTRY.ADDED_MS, addedMs)
-      at += IDEMPOTENT_ENTRY.BYTES
-    }
-    return joinSections(Buffer.from([PRODUCER_VERSION]), [Buffer.from(this.name, 'latin1'), entries])
+    const ids = this.#ids
+    const [version, section] =
+      ids instanceof KnownIds ? [WITH_ENTRIES_VERSION, ids.stored] : [PRODUCER_VERSION, ids.encode()]
+    return joinSections(Buffer.of(version), [Buffer.from(this.name, 'latin1'), section])
   }
 
   rowBytes(): number {
-    return ROW_BYTES + this.name.length + this.#entries.size * IDEMPOTENT_ENTRY.BYTES
+    const ids = this.#ids
+    return ROW_BYTES + this.name.length + (ids instanceof KnownIds ? ids.count : 1) * IDEMPOTENT_ENTRY.BYTES
   }
 
+  /** When its youngest entry was added, Unix ms. */
+  get lastMs(): number {
+    const ids = this.#ids
+    if (ids instanceof IdBuckets) return ids.lastMs
+    return ids.count === 0 ? 0 : ids.addedMsAt(ids.count - 1)
+  }
+
+  get bucketCount(): number {
+    return this.#ids instanceof IdBuckets ? this.#ids.bucketCount : 0
+  }
+
+  /** Reads its buckets, with blocking reads, as do knownFrom() and contents(). */
   get size(): number {
-    return this.#entries.size
+    return this.knownFrom(0).count
   }
 
-  /** The entry that `digest` stands for, unless it was added before `addedMsMin`. */
+  /** Reads nothing. Exact without buckets. */
+  get sizeAtMost(): number {
+    return this.#ids instanceof IdBuckets ? this.#ids.sizeAtMost : this.#ids.count
+  }
+
+  /** Fetches its buckets. @throws PageMiss */
+  preload(): void {
+    if (this.#ids instanceof IdBuckets) this.#ids.preload()
+  }
+
+  /** The entry that `digest` stands for, unless it was added before `addedMsMin`. @throws PageMiss */
   find(digest: string, addedMsMin: number): StreamId | undefined {
-    const entry = this.#entries.get(digest)
-    return entry !== undefined && entry.addedMs >= addedMsMin ? entry.id : undefined
+    const ids = this.#ids
+    if (ids instanceof IdBuckets) return ids.find(digest, addedMsMin)
+    const index = ids.indexOf(digest)
+    return index >= 0 && ids.addedMsAt(index) >= addedMsMin ? ids.idAt(index) : undefined
   }
 
-  /** Entries that were added at `addedMsMin` or later. Costs those that were not. */
-  countFrom(addedMsMin: number): number {
-    let old = 0
-    for (const { addedMs } of this.#entries.values()) {
-      if (addedMs >= addedMsMin) break
-      old++
+  /** The entries that were added at `addedMsMin` or later, and when the oldest of them was; Infinity without any. */
+  knownFrom(addedMsMin: number): { count: number; firstMs: number } {
+    const known = { count: 0, firstMs: Infinity }
+    const add = (ids: KnownIds, first: number): void => {
+      known.count += ids.count - first
+      if (first < ids.count) known.firstMs = Math.min(known.firstMs, ids.addedMsAt(first))
     }
-    return this.#entries.size - old
-  }
-
-  /** When the oldest of those entries was added; Infinity if there is none. */
-  firstMsFrom(addedMsMin: number): number {
-    for (const { addedMs } of this.#entries.values()) if (addedMs >= addedMsMin) return addedMs
-    return Infinity
+    if (this.lastMs < addedMsMin) return known
+    if (this.#ids instanceof IdBuckets) this.#ids.visit(addedMsMin, add)
+    else add(this.#ids, this.#ids.firstFrom(addedMsMin))
+    return known
   }
 
   /** Adds an entry, and lets go of those added before `addedMsMin` and of the oldest beyond `sizeMax`. */
   add(digest: string, id: StreamId, nowMs: number, addedMsMin: number, sizeMax: number): void {
     this.rows.markDirty(this)
-    this.#delete(digest)
-    for (const [old, { addedMs }] of this.#entries) {
-      if (addedMs >= addedMsMin && this.#entries.size < sizeMax) break
-      this.#delete(old)
+    const ids = this.#ids
+    // A clock that stepped back must not put what is young behind what is old.
+    const entry = { digest, id, addedMs: Math.max(this.lastMs, nowMs) }
+    if (ids instanceof IdBuckets) ids.add(entry, addedMsMin, sizeMax)
+    else {
+      const earlier = ids.indexOf(digest)
+      if (earlier >= 0) ids.remove(earlier, 1)
+      ids.remove(0, Math.max(ids.firstFrom(addedMsMin), ids.count + 1 - sizeMax))
+      ids.push(entry)
+      if (ids.count > OWN_ENTRIES_MAX) this.#ids = IdBuckets.of(this, ids)
     }
-    this.#put(digest, id, nowMs)
+    this.#recount()
   }
 
-  /** Replaces its entries. */
+  /** Replaces its entries. It is new, or an earlier copy of `source`. */
   copyFrom(source: Producer): void {
     this.rows.markDirty(this)
-    for (const digest of this.#entries.keys()) this.#delete(digest)
-    this.lastMs = 0
-    for (const [digest, { id, addedMs }] of source.#entries) this.#put(digest, id, addedMs)
+    const [ids, own] = [source.#ids, this.#ids instanceof IdBuckets ? this.#ids : undefined]
+    assert(source.bucketCount >= this.bucketCount, 'a producer keeps its buckets')
+    this.#ids = ids instanceof IdBuckets ? ids.copyTo(this, own) : new KnownIds(IDEMPOTENT_ENTRY.BYTES, ids.stored)
+    this.#recount()
   }
 
-  /** Its row is to be deleted. */
+  /** Its rows are to be deleted. */
   remove(): void {
     this.rows.markDirty(this)
     this.removed = true
+    this.deleteBuckets(bucket =>
+      this.rows.markDirty(Object.assign(new DeletedRow(this.owner), { number: this.number, bucket })),
+    )
     this.release()
-    this.#entries.clear()
+  }
+
+  /** See IdBuckets.deleteAll(). */
+  deleteBuckets(deleteRow: (index: number) => void): void {
+    if (this.#ids instanceof IdBuckets) this.#ids.deleteAll(deleteRow)
   }
 
   /** Ends its memory accounting. The entries stay: a running checkpoint may still have to encode them. */
   release(): void {
-    this.rows.cache.heldBytes -= this.memoryUsage()
+    this.rows.cache.heldBytes -= this.#heldBytes
+    this.#heldBytes = 0
+    if (this.#ids instanceof IdBuckets) this.#ids.release()
   }
 
-  /** False while it is dirty. */
+  /** False while any of it is dirty. */
   unload(): boolean {
-    if (this.dirtyEpoch !== 0) return false
+    if (this.dirtyEpoch !== 0 || (this.#ids instanceof IdBuckets && !this.#ids.isClean)) return false
     markUnloaded(this)
     this.release()
     return true
   }
 
+  /** With all of its buckets loaded. */
   memoryUsage(): number {
-    return PRODUCER_BYTES + this.name.length + this.#entries.size * ENTRY_BYTES
+    const entryBytes = this.#ids instanceof IdBuckets ? NUMBERED_ENTRY.BYTES : IDEMPOTENT_ENTRY.BYTES
+    return PRODUCER_BYTES + this.name.length + this.sizeAtMost * entryBytes
   }
 
   /** What clients can tell of it, oldest first. */
-  *contents(): Generator<IdempotentEntry> {
-    for (const [digest, { id, addedMs }] of this.#entries) yield { digest, id, addedMs }
+  contents(): IdempotentEntry[] {
+    const own = this.#ids
+    if (own instanceof KnownIds) return Array.from({ length: own.count }, (_, index) => own.entryAt(index))
+    const numbered: [number: number, entry: IdempotentEntry][] = []
+    own.visit(0, (ids, first) => {
+      for (let index = first; index < ids.count; index++) numbered.push([ids.numberAt(index), ids.entryAt(index)])
+    })
+    return numbered.sort((a, b) => a[0] - b[0]).map(([, entry]) => entry)
   }
 
-  #put(digest: string, id: StreamId, addedMs: number): void {
-    // A clock that stepped back must not put what is young behind what is old.
-    this.lastMs = Math.max(this.lastMs, addedMs)
-    this.#entries.set(digest, { id, addedMs: this.lastMs })
-    this.rows.cache.heldBytes += ENTRY_BYTES
-  }
-
-  #delete(digest: string): void {
-    if (this.#entries.delete(digest)) this.rows.cache.heldBytes -= ENTRY_BYTES
+  /** The page cache counts the buckets. */
+  #recount(): void {
+    const ids = this.#ids
+    const idBytes = ids instanceof KnownIds ? ids.memoryBytes : ids.bucketCount * SLOT_BYTES
+    const bytes = PRODUCER_BYTES + this.name.length + idBytes
+    this.rows.cache.heldBytes += bytes - this.#heldBytes
+    this.#heldBytes = bytes
   }
 }

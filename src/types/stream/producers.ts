@@ -3,7 +3,7 @@
 import { assert } from '../../base/assert.js'
 import { unlessCorrupt } from '../../base/errors.js'
 import { PartTable } from './part-table.js'
-import { DeletedProducer, Producer } from './producer.js'
+import { DeletedRow, Producer } from './producer.js'
 
 /** Two array elements, with the spare room of a growing array. */
 const QUEUED_BYTES = 20
@@ -13,7 +13,7 @@ export const EXPIRED_AT_ONCE = 64
 export const READ_AT_ONCE = 2048
 
 /** The figures of an unloaded producer: KNOWN of its IDs were added at SECOND or later, and no others still count. */
-const FIGURE = { BYTES: 0, KNOWN: 1, SECOND: 2 } as const
+const FIGURE = { BYTES: 0, KNOWN: 1, SECOND: 2, BUCKETS: 3 } as const
 
 /** Rounds down, so that the figure stays a lower bound. */
 const secondOf = (ms: number): number => Math.min(Math.max(Math.floor(ms / 1000), 0), 2 ** 32 - 1)
@@ -25,7 +25,7 @@ export class Producers extends PartTable<Producer> {
   /** No ID from this time on is missing from the figures. */
   #countedFromMs = -Infinity
   /** For deleteAll(). Allocating them takes most of its time. */
-  #blanks: DeletedProducer[] | undefined
+  #blanks: DeletedRow[] | undefined
 
   protected get kind(): 'producer' {
     return 'producer'
@@ -36,7 +36,14 @@ export class Producers extends PartTable<Producer> {
   }
 
   protected figuresOf(producer: Producer): number[] {
-    return [producer.memoryUsage(), producer.size, secondOf(producer.firstMsFrom(-Infinity))]
+    const { bucketCount, sizeAtMost } = producer
+    // Buckets are not read for this. The second 0 leaves that to the next count.
+    return [
+      producer.memoryUsage(),
+      sizeAtMost,
+      bucketCount > 0 ? 0 : secondOf(producer.knownFrom(0).firstMs),
+      bucketCount,
+    ]
   }
 
   memoryUsage(): number {
@@ -57,10 +64,12 @@ export class Producers extends PartTable<Producer> {
     this.#countedFromMs = Math.max(this.#countedFromMs, addedMsMin)
     let emptied = 0
     this.eachUnloaded((id, figures, at) => {
-      if (hasSteppedBack || figures[at + FIGURE.SECOND] * 1000 < addedMsMin) {
+      const second = figures[at + FIGURE.SECOND]
+      if (hasSteppedBack || second === 0 || second * 1000 < addedMsMin) {
         this.inspectStored(id, producer => {
-          figures[at + FIGURE.KNOWN] = producer.countFrom(addedMsMin)
-          figures[at + FIGURE.SECOND] = secondOf(producer.firstMsFrom(addedMsMin))
+          const { count, firstMs } = producer.knownFrom(addedMsMin)
+          figures[at + FIGURE.KNOWN] = count
+          figures[at + FIGURE.SECOND] = secondOf(firstMs)
         })
         // Only these are sure to need no read in the next run.
         if (!hasSteppedBack && figures[at + FIGURE.KNOWN] === 0 && ++emptied === READ_AT_ONCE)
@@ -69,7 +78,10 @@ export class Producers extends PartTable<Producer> {
       add(figures[at + FIGURE.KNOWN])
     })
     this.#countedFromMs = addedMsMin
-    for (const producer of this.loaded()) add(producer.countFrom(addedMsMin))
+    for (const producer of this.loaded()) {
+      if (producer.lastMs >= addedMsMin) producer.preload()
+      add(producer.knownFrom(addedMsMin).count)
+    }
     return counts
   }
 
@@ -93,7 +105,7 @@ export class Producers extends PartTable<Producer> {
    */
   copy(number: number, source: Producer | undefined): void {
     const known = this.withId(number)
-    const exists = source !== undefined && source.size > 0
+    const exists = source !== undefined && source.sizeAtMost > 0
     const outdated = exists ? this.get(source.name) : known
     if (outdated !== undefined && (outdated !== known || !exists)) {
       outdated.remove()
@@ -128,6 +140,12 @@ export class Producers extends PartTable<Producer> {
     return found
   }
 
+  /** No producer has its last entry before this time; Infinity without producers. @throws PageMiss */
+  get lastMsMin(): number {
+    this.open()
+    return this.size === 0 ? Infinity : this.#times[0]
+  }
+
   /** Deletes what expired() gives. The caller has marked the stream dirty. */
   expire(addedMsMin: number): void {
     for (const producer of this.expired(addedMsMin)) {
@@ -142,24 +160,34 @@ export class Producers extends PartTable<Producer> {
     const { rows, object } = this.parent
     this.open()
     const blanks = (this.#blanks ??= [])
-    while (blanks.length < this.size)
-      if (blanks.push(new DeletedProducer(object)) % READ_AT_ONCE === 0) rows.misses.yield()
+    const fill = (count: number): void => {
+      while (blanks.length < count) if (blanks.push(new DeletedRow(object)) % READ_AT_ONCE === 0) rows.misses.yield()
+    }
+    fill(this.size)
+    let buckets = 0
+    this.eachUnloaded((_id, figures, at) => (buckets += figures[at + FIGURE.BUCKETS]))
+    for (const producer of this.loaded()) buckets += producer.bucketCount
+    fill(this.size + buckets)
   }
 
   /** Right after prepareDeleteAll(): deletes all rows without reading any. The table is not used afterwards. */
   deleteAll(): void {
     const { rows } = this.parent
-    const deleteRow = (number: number): void => {
+    const deleteRow = (number: number, bucket = -1): void => {
       const row = this.#blanks!.pop()!
       // As an integer: a double would change the shape of every blank.
       row.number = number >>> 0
+      row.bucket = bucket
       rows.markDirty(row)
     }
-    this.eachUnloaded(deleteRow)
+    this.eachUnloaded((number, figures, at) => {
+      for (let bucket = -1; bucket < figures[at + FIGURE.BUCKETS]; bucket++) deleteRow(number, bucket)
+    })
     // Marking a producer of the running checkpoint would encode it.
     for (const producer of this.loaded()) {
       if (producer.dirtyEpoch === rows.epoch) producer.removed = true
       else deleteRow(producer.number)
+      if (producer.bucketCount > 0) producer.deleteBuckets(bucket => deleteRow(producer.number, bucket))
     }
     this.release()
   }

@@ -34,6 +34,7 @@ import { PREFIX_DELAY_MS, PREFIX_READY_STREAMS, PREFIXES } from './prefix-worklo
 import { NAMED_DELAY_MS, NAMED_KEYS, namedSchedulesOf } from './named-workload.js'
 import { OWN_DELAY_MS, OWN_KEYS, ownPoliciesOf } from './own-workload.js'
 import { ATTEMPT_WAIT_MS } from './attempt-workload.js'
+import { addsOfWindow, WINDOW_IDS } from './replay-workload.js'
 import { TENANT_PAUSE_MS } from './tenant-workload.js'
 import { run, stateOf, streamOf } from './workload.js'
 
@@ -315,6 +316,22 @@ for (let version = FIRST; version <= LAST; version++) {
       f.pass(NAMED_DELAY_MS)
       for (const key of [...NAMED_KEYS, 'loaded']) {
         t.same((await f.contents(key)).split(' ').sort(), ['cron', 'every', 'every', 'once'], key)
+      }
+    })
+  }
+
+  if (version >= 18) {
+    t.test(`version ${version}: buckets of IDs, rewinds and erased copies open`, async t => {
+      const f = new TimerFixture(t, {}, {})
+      f.dir = copyOf(t, 'replays')
+      f.clock.step(expected.nowMs - f.clock.nowMs())
+      await f.open()
+      for (const key of ['stored', 'journaled']) {
+        const info = await f.run(`${addsOfWindow(key).join(';')}; XINFO STREAM ${key}:window`)
+        t.match(String(info), `iids-added,${WINDOW_IDS},iids-duplicates,${WINDOW_IDS},`, key)
+        t.notMatch(String(await f.client.dumpBuffer(`${key}:brief`)), 'sha256/128:', 'no ID of the expired producer')
+        t.same(await f.run(`XREADGROUP GROUP g c STREAMS ${key} 1`), [[key, [['2-0', null]]]])
+        t.same(await f.run(`XACK ${key} g 1 2; XREADGROUP GROUP g c STREAMS ${key} >`), [[key, [['1-0', ['k', 'a']]]]])
       }
     })
   }

@@ -23,6 +23,7 @@ import { namedSchedulesOf, writeNamedSchedules } from './named-workload.js'
 import { ownPoliciesOf, writeOwnPolicies } from './own-workload.js'
 import { policiesOf, POLICY_KEYS, writePolicies } from './policy-workload.js'
 import { PREFIXES, writePrefix } from './prefix-workload.js'
+import { writeReplays } from './replay-workload.js'
 import { writeTenants } from './tenant-workload.js'
 import { run, stateOf, streamOf, writeRound } from './workload.js'
 
@@ -178,6 +179,12 @@ await session('prefixes', async client => {
   await writePrefix(client, PREFIXES[0])
   await client.save()
   await writePrefix(client, PREFIXES[1])
+})
+
+await session('replays', async client => {
+  await writeReplays(client, 'stored')
+  await client.save()
+  await writeReplays(client, 'journaled')
 })
 
 if (Date.now() >= deadlineMs) throw new Error('The idempotency IDs have expired. Repeat on a less busy machine.')

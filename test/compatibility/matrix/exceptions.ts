@@ -21,6 +21,7 @@ export const UNSENT: ReadonlyMap<string, string> = new Map([
   ['xclaimed', 'internal: unknown to clients'],
   ['xdelivered', 'internal: unknown to clients'],
   ['xgroupstate', 'internal: unknown to clients'],
+  ['xidmpexpire', 'internal: unknown to clients'],
   ['xredrive', 'no row of the reference has both its flags and its errors; test/server/delivery proves it'],
   ...['xdelletters', 'xtenant', 'xtenant|set', 'xtenant|get', 'xtenant|purge', 'xtenant|help'].map(
     name => [name, 'the reference has no such command; test/server/delivery proves it'] as const,

@@ -5,7 +5,8 @@ import { Redis } from 'ioredis'
 import t from 'tap'
 import { startServer } from '../../support/start-server.js'
 
-const server = await startServer()
+// Redis' default.
+const server = await startServer({ args: ['--stream-idmp-maxsize', '100'] })
 const redis = connect()
 t.teardown(async () => {
   redis.disconnect()

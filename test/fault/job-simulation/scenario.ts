@@ -136,12 +136,10 @@ export class Scenario {
     const work = script ? 'quick' : random.pick(['quick', 'quick', 'quick', 'slow', 'slow', 'computing'])
     // Computations in a row are the fault of a mild round, since no connection can be replaced while they last.
     const faults = isHarsh || work !== 'computing' ? this.#faults.arm(isHarsh, script) : new Set()
-    // Only a long burst can overrun the idempotence window. A late request is added again once 100 newer IDs have
-    // passed, as in Redis, so a round with late requests adds fewer jobs.
-    const isLong = faults.has('lost replies') && !faults.has('late requests') && work === 'quick'
+    // Only a long burst makes a producer resend more IDs than a small idempotence window has.
+    const isLong = faults.has('lost replies') && work === 'quick'
     const sizes = isLong ? [10, 120] : BURST_SIZES[work]
-    const burstsMax = faults.has('late requests') && work === 'quick' ? 1 : 3
-    for (let bursts = script || work === 'computing' ? 1 : random.between(1, burstsMax); bursts > 0; bursts--) {
+    for (let bursts = script || work === 'computing' ? 1 : random.between(1, 3); bursts > 0; bursts--) {
       this.#addBurst(work, script?.call ?? random.pick(['add', 'addMany']), script?.jobs ?? random.pick(sizes))
       await time.sleep(random.pick([0, 5, 700]))
     }

@@ -9,7 +9,7 @@ t.test('a new folder is made, formatted, and opened again', async t => {
   const path = join(temporaryFolder(t), 'deep', 'data')
   const folder = new DataDirectory(path)
   t.same(readdirSync(path).sort(), ['FORMAT', 'LOCK', 'journal', 'store'])
-  t.equal(readFileSync(join(path, 'FORMAT'), 'latin1'), 'millrace data folder, version 17\n')
+  t.equal(readFileSync(join(path, 'FORMAT'), 'latin1'), 'millrace data folder, version 18\n')
   t.equal(folder.fileBytes, 0)
   folder.release()
   new DataDirectory(path).release()
@@ -62,6 +62,6 @@ t.test('a FORMAT that a crash left between one digit and two still opens, and is
     writeFileSync(join(path, 'FORMAT'), `millrace data folder, version ${torn}`)
     new DataDirectory(path).release()
     upgradeFormat(path)
-    t.equal(readFileSync(join(path, 'FORMAT'), 'latin1'), 'millrace data folder, version 17\n')
+    t.equal(readFileSync(join(path, 'FORMAT'), 'latin1'), 'millrace data folder, version 18\n')
   }
 })

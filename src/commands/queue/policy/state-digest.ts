@@ -91,7 +91,7 @@ function addTrees(walk: Walk, record: PolicyRecord, sources: readonly Source[]):
 function addProducers(walk: Walk, stream: StreamValue, nowMs: number): boolean {
   const knownFromMs = addedMsMin(stream.idempotence.limits!, nowMs)
   const addIds = (producer: ProducerWindow | undefined): void => {
-    walk.work -= PRODUCER_ITEMS + (producer?.size ?? 0)
+    walk.work -= PRODUCER_ITEMS + (producer?.sizeAtMost ?? 0)
     for (const { digest, id, addedMs } of producer?.contents() ?? []) {
       if (addedMs >= knownFromMs) add(walk, IDEMPOTENT_IDS, producer!.name, digest + formatId(id))
     }

@@ -165,8 +165,10 @@ function runAdd(ctx: CommandContext, options: AddOptions, search?: ReferenceSear
   stream ??= putStream(ctx, key, roomFor(request, options))
   stream.append(id, fields.count / 2, fields.bytes, fields.from, fields.to, nodeLimits(ctx))
   record?.()
-  if (digest !== undefined)
+  if (digest !== undefined) {
     stream.idempotence.add(idempotence!.producer, digest, id, ctx.nowMs, idempotenceDefaults(ctx))
+    ctx.keyspace.producerExpiry.watch(ctx.db, key, stream)
+  }
   trim?.apply(stream)
 
   ctx.reply.streamId(id)

@@ -1,4 +1,4 @@
-// Entries that a producer may send twice: the options IDMP and IDMPAUTO of XADD, XCFGSET and XIDMPRECORD.
+// Entries that a producer may send twice: the options IDMP and IDMPAUTO of XADD, XCFGSET, XIDMPRECORD and XIDMPEXPIRE.
 // XADD is journaled with its options and the ID that it answered, also when it found a duplicate: replay finds the
 // same.
 
@@ -125,10 +125,13 @@ function runRecord(ctx: CommandContext, { key, producer, idempotentId, id }: Rec
   const limits = stream.idempotence.limits ?? idempotenceDefaults(ctx)
   if (addedMs >= TIMESTAMP_MIN_MS || ctx.replaying) {
     stream.idempotence.add(producer, digest, id, addedMs, limits)
+    ctx.keyspace.producerExpiry.watch(ctx.db, key, stream)
     return ctx.changed()
   }
   // A counter tells no time, so the window begins now. Replay of the request itself would take it for one.
-  inPages(ctx, key, stream).idempotence.add(producer, digest, id, ctx.nowMs, limits)
+  const paged = inPages(ctx, key, stream)
+  paged.idempotence.add(producer, digest, id, ctx.nowMs, limits)
+  ctx.keyspace.producerExpiry.watch(ctx.db, key, paged)
   ctx.effect('XCFGSET', key, 'IDMP-DURATION', limits.durationS, 'IDMP-MAXSIZE', limits.sizeMax)
   ctx.effect('XIMPORT', key, 'PRODUCER', producer, digest, formatId(id), ctx.nowMs)
 }
@@ -143,4 +146,18 @@ export const xidmprecord = defineStreamCommand<RecordOptions>({
   complexity: 'O(1)',
   parse: parseRecord,
   run: runRecord,
+})
+
+export const xidmpexpire = defineStreamCommand({
+  name: 'xidmpexpire',
+  arity: 3,
+  flags: Flag.Write | Flag.Internal,
+  keys: keysAt(['RW', 'update'], 1),
+  since: '7.0.0',
+  summary: 'Deletes the first few idempotent producers that had expired at a time.',
+  parse: a => ({ key: a.key(), atMs: a.integer() }),
+  run(ctx, { key, atMs }) {
+    const stream = streamToWrite(ctx, key)
+    if (stream?.usesIdempotence === true) stream.idempotence.expire(atMs)
+  },
 })

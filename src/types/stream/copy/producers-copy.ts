@@ -41,7 +41,8 @@ export class ProducersCopy implements PartCopy {
     const number = numbers.at(-1)
     if (number === undefined) return true
     const producer = window.table.withId(number)
-    step.write({ rows: 2 + (producer?.size ?? 0), bytes: producer?.name.length }, () => {
+    producer?.preload()
+    step.write({ rows: 2 + (producer?.sizeAtMost ?? 0), bytes: producer?.name.length }, () => {
       copy.copyTotals(window)
       copy.table.copy(number, producer)
     })

@@ -11,7 +11,7 @@ import { extensionType } from '../extension-type.js'
 import type { DroppedReferences } from '../groups/dropped-references.js'
 import type { IdempotenceWindow } from '../idempotence-window.js'
 import { PEL_RECORD_BYTES } from '../pel/pel-record.js'
-import { IDEMPOTENT_ENTRY } from '../producer.js'
+import { IDEMPOTENT_ENTRY } from '../known-ids.js'
 import { addPart } from '../stream-builder.js'
 import type { OpenNode } from '../stream-metadata.js'
 import type { StoredEntries, StreamGroup, StreamValue } from '../stream-value.js'
@@ -97,8 +97,8 @@ export function isSmall(stream: PagedStream): boolean {
 function windowBytes(window: IdempotenceWindow): number {
   if (window.producerCount > REPACKED_PRODUCERS_MAX) return Infinity
   let bytes: number = WINDOW.PRODUCERS
-  for (const { name, size } of window.producersToCopy()) {
-    bytes += PACKED_PRODUCER.NAME + name.length + size * IDEMPOTENT_ENTRY.BYTES
+  for (const { name, sizeAtMost } of window.producersToCopy()) {
+    bytes += PACKED_PRODUCER.NAME + name.length + sizeAtMost * IDEMPOTENT_ENTRY.BYTES
   }
   return bytes
 }

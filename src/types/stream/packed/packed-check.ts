@@ -9,7 +9,7 @@ import { EntryCursor } from '../../../storage/pages/wire-entry.js'
 import type { EncodedEntries } from '../entries/entry-run.js'
 import { extensionType } from '../extension-type.js'
 import { PEL_RECORD_BYTES, RELEASED } from '../pel/pel-record.js'
-import { IDEMPOTENT_ENTRY } from '../producer.js'
+import { IDEMPOTENT_ENTRY } from '../known-ids.js'
 import { PENDING } from './group-cursor.js'
 import {
   compareWith,

@@ -7,7 +7,7 @@ import { assert } from '../../../base/assert.js'
 import { latin1Of, putLatin1 } from '../../../base/copy-bytes.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
-import { addedMsMin } from '../idempotence-window.js'
+import { addedMsMin, expiryMsOf } from '../idempotence-window.js'
 import type {
   IdempotenceFigures,
   IdempotenceLimits,
@@ -16,7 +16,7 @@ import type {
   IdempotentEntry,
   ProducerWindow,
 } from '../idempotence-window.js'
-import { DIGEST_BYTES, IDEMPOTENT_ENTRY as ENTRY } from '../producer.js'
+import { DIGEST_BYTES, IDEMPOTENT_ENTRY as ENTRY } from '../known-ids.js'
 import {
   addToField,
   compareName,
@@ -98,6 +98,18 @@ export class PackedIdempotence implements IdempotenceWindow {
     this.lastWasDuplicate = false
   }
 
+  get nextExpiryMs(): number {
+    return expiryMsOf(this.limits, Math.min(...this.#offsets().map(offset => this.#lastMs(offset))))
+  }
+
+  hasExpired(nowMs: number): boolean {
+    return this.nextExpiryMs <= nowMs
+  }
+
+  expire(nowMs: number): void {
+    if (this.hasExpired(nowMs)) this.#expire(addedMsMin(this.limits!, nowMs))
+  }
+
   countDuplicate(): void {
     this.lastWasDuplicate = true
     // An old journal can name a duplicate in a stream that has no window.
@@ -137,7 +149,7 @@ export class PackedIdempotence implements IdempotenceWindow {
     return this.#offsets().map(offset => {
       const entries = this.#entries(offset)
       const name = latin1Of(bytes, at + offset + PRODUCER.NAME, at + this.#entryOffset(offset, 0))
-      return { name, size: entries.length, contents: () => entries }
+      return { name, size: entries.length, sizeAtMost: entries.length, contents: () => entries }
     })
   }
 

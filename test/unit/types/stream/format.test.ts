@@ -12,7 +12,9 @@ import type { GroupStream } from '../../../../src/types/stream/groups/group-stre
 import { IDEMPOTENCE } from '../../../../src/types/stream/idempotence.js'
 import { CLOSED_NODE } from '../../../../src/types/stream/trim/closed-nodes.js'
 import { PEL_RECORD } from '../../../../src/types/stream/pel/pel-record.js'
-import { IDEMPOTENT_ENTRY, PRODUCER, PRODUCER_VERSION } from '../../../../src/types/stream/producer.js'
+import { BUCKET, BUCKET_TABLE, BUCKET_VERSION } from '../../../../src/types/stream/id-buckets.js'
+import { IDEMPOTENT_ENTRY } from '../../../../src/types/stream/known-ids.js'
+import { PRODUCER, PRODUCER_VERSION } from '../../../../src/types/stream/producer.js'
 import { METADATA, METADATA_VERSION, OPEN_NODE } from '../../../../src/types/stream/stream-metadata.js'
 
 const text = readFileSync(new URL('../../../../docs/format/stream.md', import.meta.url), 'utf8')
@@ -37,6 +39,8 @@ const LAYOUTS: Record<string, { offsets: Record<string, number>; version?: numbe
   Group: { offsets: GROUP, version: GROUP_VERSION },
   Idempotence: { offsets: IDEMPOTENCE, bytes: IDEMPOTENCE.BYTES },
   Producer: { offsets: PRODUCER, version: PRODUCER_VERSION },
+  'Table of buckets': { offsets: BUCKET_TABLE, bytes: BUCKET_TABLE.BYTES },
+  Bucket: { offsets: BUCKET, version: BUCKET_VERSION },
   'Known ID': { offsets: IDEMPOTENT_ENTRY, bytes: IDEMPOTENT_ENTRY.BYTES },
   Consumer: { offsets: CONSUMER, version: CONSUMER_VERSION },
   'PEL record': { offsets: PEL_RECORD, bytes: PEL_RECORD.BYTES },

@@ -24,8 +24,8 @@ t.test('a producer comes back from its row, and a damaged one is refused by name
     t.throws(() => Producer.decode(rows, object, producer.rowKey(), row.subarray(0, length)), CorruptionError)
   }
   const other = Buffer.from(row)
-  other[0] = 2
-  t.throws(() => Producer.decode(rows, object, producer.rowKey(), other), /producer row .* version 2/)
+  other[0] = 3
+  t.throws(() => Producer.decode(rows, object, producer.rowKey(), other), /producer row .* version 3/)
 })
 
 t.test('the oldest go, by age or by number; a digest added anew is the youngest', async t => {
@@ -36,7 +36,7 @@ t.test('the oldest go, by age or by number; a digest added anew is the youngest'
     [false, true, true, true],
   )
   t.equal(producer.find(digest(2), 21), undefined, 'too old')
-  t.equal(producer.countFrom(30), 2)
+  t.equal(producer.knownFrom(30).count, 2)
   producer.add(digest(2), idOf(9), 50, 35, 3)
   t.same(
     [...producer.contents()].map(({ id, addedMs }) => [id.seqLo + id.msLo, addedMs]),

@@ -24,7 +24,7 @@ t.test('a repeat gets the first ID and adds nothing; each producer has IDs of it
   t.same(streams.ask('XRANGE s - + COUNT 1'), [[id, ['f', 'v']]], 'the first fields are kept')
   t.same(figures(streams), {
     'idmp-duration': 100,
-    'idmp-maxsize': 100,
+    'idmp-maxsize': 10000,
     'pids-tracked': 2,
     'iids-tracked': 2,
     'iids-added': 2,
@@ -110,17 +110,17 @@ t.test('the defaults are those of the configuration at the first use', async t =
   t.match(figures(streams), { 'idmp-duration': 7, 'idmp-maxsize': 9, 'pids-tracked': 0 })
   streams.ask('XADD s IDMP p 1 * f v')
   t.match(figures(streams), { 'idmp-duration': 7, 'idmp-maxsize': 9, 'pids-tracked': 1 })
-  t.match(figures(streams, 'u'), { 'idmp-duration': 100, 'idmp-maxsize': 100 })
+  t.match(figures(streams, 'u'), { 'idmp-duration': 100, 'idmp-maxsize': 10000 })
 })
 
 t.test('XCFGSET: a new value forgets what was known, the same one does not; lifetime counts stay', async t => {
   const streams = new Streams()
   const id = streams.ask('XADD s IDMP p 1 * f v')
-  t.equal(streams.ask('XCFGSET s IDMP-DURATION 100 IDMP-MAXSIZE 100'), 'OK')
-  t.same(streams.ctx.effects, ['XCFGSET s IDMP-DURATION 100 IDMP-MAXSIZE 100'])
+  t.equal(streams.ask('XCFGSET s IDMP-DURATION 100 IDMP-MAXSIZE 10000'), 'OK')
+  t.same(streams.ctx.effects, ['XCFGSET s IDMP-DURATION 100 IDMP-MAXSIZE 10000'])
   t.equal(streams.ask('XADD s IDMP p 1 * f v'), id)
-  t.equal(streams.ask('XCFGSET s idmp-maxsize 10000'), 'OK')
-  t.match(figures(streams), { 'idmp-maxsize': 10000, 'iids-tracked': 0, 'iids-added': 1, 'iids-duplicates': 1 })
+  t.equal(streams.ask('XCFGSET s idmp-maxsize 100'), 'OK')
+  t.match(figures(streams), { 'idmp-maxsize': 100, 'iids-tracked': 0, 'iids-added': 1, 'iids-duplicates': 1 })
   t.not(streams.ask('XADD s IDMP p 1 * f v'), id)
 })
 
@@ -164,7 +164,7 @@ t.test('errors of XCFGSET', async t => {
   for (const tail of ['INVALID', 'IDMP-DURATION', 'IDMP-MAXSIZE', 'IDMP-DURATION 5 IDMP-MAXSIZE']) {
     t.equal(streams.ask(`XCFGSET s ${tail}`), '-ERR syntax error')
   }
-  t.match(figures(streams), { 'idmp-duration': 100, 'idmp-maxsize': 100 }, 'nothing was set')
+  t.match(figures(streams), { 'idmp-duration': 100, 'idmp-maxsize': 10000 }, 'nothing was set')
 })
 
 t.test('XIDMPRECORD notes the ID of an entry that is there', async t => {
