@@ -1,4 +1,4 @@
-// The seeded model of erasure: copies hold no removed value, and after VACUUM no file holds anything that was removed.
+// The seeded model of erasure: nothing that was removed is in a new copy, or after VACUUM in any file.
 
 import { join } from 'node:path'
 import t from 'tap'
@@ -17,7 +17,8 @@ import { until } from '../../support/until.js'
 import { runTool } from '../cli/admin/tool-run.js'
 import { startNode } from '../replication/harness.js'
 import type { Node } from '../replication/harness.js'
-import { Model } from './model.js'
+import { DELIVERY_STORIES } from './delivery-stories.js'
+import { Model, VALUE_STORIES } from './model.js'
 import { lastCommitOf, search, storeOf, strayPages } from './search.js'
 
 const QUIET = { out: () => undefined, err: () => undefined }
@@ -31,9 +32,9 @@ function leaks(found: Map<string, string>, removed: Iterable<[string, string]>):
 
 async function afterModel(t: Test, copies: number): Promise<{ node: Node; model: Model; digest: string }> {
   const [node, model] = [await startNode(t), new Model(seeded())]
-  await model.run(node.client, copies)
+  await model.run(node.client, { ...VALUE_STORIES, ...DELIVERY_STORIES }, copies)
   const [{ expirer }] = node.server.keyspace.databases
-  await until('all has expired', () => expirer.soonestExpiryMs === Infinity)
+  await until('all has expired', () => expirer.soonestExpiryMs > Date.now() + 60_000)
   await node.say('SAVE')
   return { node, model, digest: await node.say('DEBUG DIGEST') }
 }
@@ -57,12 +58,12 @@ async function opensWhole(t: Test, dir: string, digest: string): Promise<void> {
 
 t.test('after VACUUM, no file holds a removed marker', async t => {
   const { node, model, digest } = await afterModel(t, sized(1, 4))
-  const removed = [...model.removedValues, ...model.removedNames]
+  const removed = model.removed
   const places = new Set(Object.values(leaks(search(node.dir), removed)))
   t.ok(places.has('store/data.mdb') && places.size > 1, `before it, the search finds some in: ${[...places]}`)
   const separators = pagesOf(storeOf(node.dir)).flatMap(page => (page.kind === 'branch' ? page.nodes : []))
   t.ok(
-    separators.some(({ key }) => model.removedNames.has(key.toString('latin1', 5, 21))),
+    separators.some(({ key }) => model.removed.has(key.toString('latin1', 5, 21))),
     'and in a branch of LMDB',
   )
   const commit = lastCommitOf(storeOf(node.dir))
@@ -73,7 +74,7 @@ t.test('after VACUUM, no file holds a removed marker', async t => {
   await opensWhole(t, node.dir, digest)
 })
 
-t.test('copies hold no removed value', SLOW, async t => {
+t.test('copies hold no removed marker', SLOW, async t => {
   const { node, model, digest } = await afterModel(t, sized(1, 4))
   await node.server.close({ save: false })
   const [backup, compacted, archived, base] = Array.from({ length: 4 }, () => tempDir(t))
@@ -94,7 +95,7 @@ t.test('copies hold no removed value', SLOW, async t => {
   extractStore(join(base, 'store'), readCatalog(archiveDir)[0].bases[0], () => undefined)
 
   for (const [what, dir] of Object.entries({ backup, compacted, replica: replica.dir, base })) {
-    holdsOnlyLive(t, what, dir, model, [...model.removedValues, ...model.removedNames])
+    holdsOnlyLive(t, what, dir, model, model.removed)
     t.same(strayPages(dir), [], `${what} has zeros where it has no row`)
     if (dir !== base) await opensWhole(t, dir, digest)
   }

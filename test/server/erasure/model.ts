@@ -3,19 +3,21 @@
 
 import type { RespClient } from '../../support/resp-client.js'
 import type { Seeded } from '../../support/seeded.js'
+import { until } from '../../support/until.js'
 import { newMarker } from './search.js'
 
+/** A command that is repeated in each round, until its reply matches. */
+export type Wait = { readonly command: string; readonly reply: RegExp }
 /** Yields the commands of each step. */
-type Story = (model: Model, key: string) => Generator<string[], void, undefined>
+export type Story = (model: Model, key: string) => Generator<string[] | Wait, void, undefined>
 
-const times = <T>(count: number, make: (i: number) => T): T[] => Array.from({ length: count }, (_, i) => make(i))
+export const times = <T>(count: number, make: (i: number) => T): T[] => Array.from({ length: count }, (_, i) => make(i))
 const WORDS = 'the quick brown fox jumps over a lazy dog and then it sleeps'.split(' ')
 
 export class Model {
   readonly live = new Set<string>()
-  /** Each with its story. No copy may have the values, and VACUUM also erases the names. */
-  readonly removedValues = new Map<string, string>()
-  readonly removedNames = new Map<string, string>()
+  /** Each with its story. */
+  readonly removed = new Map<string, string>()
   #story = ''
 
   constructor(readonly random: Seeded) {}
@@ -26,14 +28,10 @@ export class Model {
     return marker
   }
 
-  doomed(among = this.removedValues): string {
+  doomed(): string {
     const marker = newMarker(this.random)
-    among.set(marker, this.#story)
+    this.removed.set(marker, this.#story)
     return marker
-  }
-
-  doomedName(): string {
-    return this.doomed(this.removedNames)
   }
 
   /** A marker in text that compresses. */
@@ -42,19 +40,30 @@ export class Model {
   }
 
   /** Every reply must be a success. */
-  async run(client: RespClient, copies: number): Promise<void> {
-    const stories = Object.entries(STORIES).flatMap(([name, story]) =>
-      times(copies, i => ({ name, round: i, steps: story(this, `${name.replaceAll(' ', '-')}:${i}`) })),
+  async run(client: RespClient, all: Record<string, Story>, copies: number): Promise<void> {
+    let stories = Object.entries(all).flatMap(([name, story]) =>
+      times(copies, i => ({
+        name,
+        round: i,
+        steps: story(this, `${name.replaceAll(' ', '-')}:${i}`),
+        wait: undefined as Wait | undefined,
+      })),
     )
-    for (let round = 0, isOver = false; !isOver; round++) {
-      isOver = true
-      for (const story of stories) {
+    const hasCome = async ({ command, reply }: Wait): Promise<boolean> => reply.test((await client.lines([command]))[0])
+    for (let round = 0; stories.length > 0; round++) {
+      if (stories.every(({ wait }) => wait !== undefined)) {
+        const [{ name, wait }] = stories
+        await until(`${name}: ${wait!.command}`, () => hasCome(wait!))
+        stories[0].wait = undefined
+      }
+      for (const story of stories.filter(one => one.round <= round)) {
+        if (story.wait !== undefined && !(await hasCome(story.wait))) continue
         this.#story = story.name
-        const commands = story.round > round ? [] : story.steps.next().value
-        if (commands === undefined) continue
-        isOver = false
-        const error = (await client.lines(commands)).find(reply => reply.startsWith('-'))
-        if (error !== undefined) throw new Error(`${story.name}: ${error}`)
+        const step = story.steps.next().value
+        story.wait = Array.isArray(step) ? undefined : (step ?? undefined)
+        if (step === undefined) stories = stories.filter(one => one !== story)
+        const error = Array.isArray(step) && (await client.lines(step)).find(reply => reply.startsWith('-'))
+        if (error) throw new Error(`${story.name}: ${error}`)
       }
       if (round === 0 || this.random.chance(0.8)) await client.text('SAVE')
     }
@@ -62,7 +71,7 @@ export class Model {
 }
 
 /** Adds the entries from `first` to `last`. */
-function entries(
+export function entries(
   model: Model,
   key: string,
   first: number,
@@ -124,7 +133,7 @@ const string = (words: number): Story =>
 /** Keys of all forms that are removed whole. */
 const wholeKeys = (remove: (key: string) => string): Story =>
   function* (model) {
-    const [small, chunked, paged, hash, row] = times(5, () => model.doomedName())
+    const [small, chunked, paged, hash, row] = times(5, () => model.doomed())
     yield [
       ...entries(model, small, 1, 3, () => true),
       ...entries(model, chunked, 1, 40, () => true, 300),
@@ -136,7 +145,7 @@ const wholeKeys = (remove: (key: string) => string): Story =>
     yield [small, chunked, paged, hash, row].map(remove)
   }
 
-const STORIES: Record<string, Story> = {
+export const VALUE_STORIES: Record<string, Story> = {
   'packed stream': stream(12, 20, trim),
   'chunks trimmed': stream(80, 200, trim),
   'chunks deleted': stream(80, 200, deleteFirst),
@@ -175,7 +184,7 @@ const STORIES: Record<string, Story> = {
   *'field names'(model, key) {
     for (const count of [3, 1050]) {
       const first = count - (count % 100) + 1
-      yield times(count, i => `XADD ${key}:${count} ${i + 1}-0 ${i + 1 === first ? model.doomedName() : 'f'} v`)
+      yield times(count, i => `XADD ${key}:${count} ${i + 1}-0 ${i + 1 === first ? model.doomed() : 'f'} v`)
       yield [`XDEL ${key}:${count} ${first}-0`]
     }
   },
@@ -206,12 +215,12 @@ const STORIES: Record<string, Story> = {
   },
   *'keys in branches'(model) {
     // A queue is never packed, and few such names fit a leaf of the directory. The longest are stored as digests.
-    const names = times(200, i => `${i % 2 === 0 ? model.doomedName() : model.kept()}${'x'.repeat(i < 4 ? 1100 : 400)}`)
+    const names = times(200, i => `${i % 2 === 0 ? model.doomed() : model.kept()}${'x'.repeat(i < 4 ? 1100 : 400)}`)
     yield names.map(name => `XCFGSET ${name} QUEUE`)
     yield names.flatMap((name, i) => (i % 2 === 0 ? `DEL ${name}` : []))
   },
   *'under a prefix'(model, key) {
-    const names = times(200, i => `${key}:${i % 10 === 0 ? model.doomedName() : model.kept()}`)
+    const names = times(200, i => `${key}:${i % 10 === 0 ? model.doomed() : model.kept()}`)
     yield [
       `XPREFIXSET ${key}: MAXAGE 9000000`,
       `XPREFIXSET ${key}: GROUP g`,
@@ -221,7 +230,7 @@ const STORIES: Record<string, Story> = {
   },
   *flushed(model, key) {
     const select = `SELECT ${1 + Number(key.split(':')[1])}`
-    const names = times(5, () => model.doomedName())
+    const names = times(5, () => model.doomed())
     const fill = (name: string) => [...entries(model, name, 1, 3, () => true), `XSCHEDULE ${name} IN 9000000 f v`]
     yield [select, ...names.flatMap(fill), ...entries(model, names[0], 4, 1100, () => true, 1), 'SELECT 0']
     yield [select, 'FLUSHDB ASYNC', 'SELECT 0']
