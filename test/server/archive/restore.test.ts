@@ -169,6 +169,7 @@ t.test('files that are corrupt or missing', SLOW, async t => {
   await before.say('SET n 0', 'XPREFIXSET q: MAXLEN 77')
   await before.server.close()
   const node = await startNode(t, { archiveDir: original, archiveInterval: 1 }, dir)
+  await shows(node.client, 'archive_status', 'ok')
   const times = [await moment()]
   for (let n = 1; n <= 3; n++) {
     await node.say('INCR n', 'SAVE')
