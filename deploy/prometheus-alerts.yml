@@ -177,6 +177,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'The archive of {{ $labels.instance }} has a period that cannot be restored.'
+      - alert: MillraceRetentionPaused
+        expr: millrace_retention_paused == 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: 'Retention on {{ $labels.instance }} has been paused since a restore. Send RETENTION RESUME.'
       - alert: MillraceScrubOverdue
         expr: millrace_scrub_age_seconds > 7 * 86400 and millrace_scrub_enabled == 1
         labels: { severity: warning }

@@ -50,6 +50,7 @@ export const INFO_METRICS: readonly (readonly [name: string, field: string, help
   ['scrub_read_bytes_total', 'scrub_read_bytes', 'Bytes of records that scrubs have read.'],
   ['scrub_passes_total', 'scrub_passes', 'Scrubs that have finished.'],
   ['scrub_age_seconds', 'scrub_age_seconds', 'Time since a scrub finished, or else since startup.'],
+  ['retention_paused', 'retention_paused', '1 from a restore until RETENTION RESUME.'],
   ['archive_enabled', 'archive_enabled', '1 if archive-dir is set.'],
   ['archive_alert', 'archive_alert', '1 while the archive is behind or failing.'],
   ['archive_lag_seconds', 'archive_lag_seconds', 'Age of the last complete copy to the archive.'],

@@ -51,6 +51,7 @@ t.test('after a restore, retention waits across a restart and a failover until i
   t.match(primary.lines.join('\n'), /Retention is paused.* RETENTION RESUME/)
   const overview = await (await fetch(`http://127.0.0.1:${httpPort}/api/overview`)).text()
   t.match(overview, '"alerts":["Retention is paused', 'the console says so')
+  t.match(await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text(), /^millrace_retention_paused 1$/m)
   const [id] = /\d+-\d+/.exec(await primary.say('XREADGROUP GROUP g c STREAMS acked >'))!
   t.equal(await primary.say(`XACK acked g ${id}`), '1')
   await runTimers(primary)
