@@ -34,7 +34,7 @@ const WHOLE = {
 const WHOLE_OF_ANY_TYPE = ['dump', 'migrate']
 
 const IS_FULL = process.env.LONG === '1'
-const ONLY_IN_FULL = ['pending entries', 'consumers', 'producers', 'jobs of tenants']
+const ONLY_IN_FULL = ['pending entries', 'groups with a policy', 'consumers', 'producers', 'jobs of tenants']
 
 /** Returns a function that gives the most pages and parts that one run has read or changed since its last call. */
 function countWork(t) {

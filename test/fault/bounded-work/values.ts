@@ -36,7 +36,7 @@ function stream(name: string, sizes: LargeValue['sizes'], shapeName = name): Lar
 const FEW = 100
 
 /** A stream whose first entries are pending in `g`, and then a line of Lua for each of its many parts. */
-function withParts(name: string, line: string): LargeValue {
+function withParts(name: string, line: string, batch = 1000): LargeValue {
   const few = stream(name, [0, 0], 'pending entries')
   return {
     ...few,
@@ -44,7 +44,7 @@ function withParts(name: string, line: string): LargeValue {
     length: () => FEW,
     async fill(client, size) {
       await few.fill(client, FEW)
-      await repeat(client, size, line, 1000)
+      await repeat(client, size, line, batch)
     },
   }
 }
@@ -66,6 +66,15 @@ export const VALUES: readonly LargeValue[] = [
     'groups',
     `call('XGROUP', 'CREATE', 's', 'g' .. i, 0)
     call('XREADGROUP', 'GROUP', 'g' .. i, 'c', 'COUNT', 1, 'STREAMS', 's', '>')`,
+  ),
+  withParts(
+    'groups with a policy',
+    `local group = 'g' .. i
+    call('XGROUP', 'CREATE', 's', group, '${FEW - 3}-0')
+    call('XCFGSET', 's', 'GROUP', group, 'BACKOFF', 3600000, 3600000, i % 2 == 0 and 'FAIRBY' or 'ORDERBY', 'field')
+    local id = call('XREADGROUP', 'GROUP', group, 'c', 'COUNT', 1, 'STREAMS', 's', '>')[1][2][1][1]
+    call('XNACK', 's', group, 'FAIL', 'IDS', 1, id)`,
+    200,
   ),
   withParts('consumers', `call('XGROUP', 'CREATECONSUMER', 's', 'g', 'c' .. i)`),
   withParts(
