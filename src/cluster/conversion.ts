@@ -61,18 +61,20 @@ function* streamProblems(db: Database, freeMemory: () => void): Generator<string
 }
 
 function groupProblems(db: Database, key: string): string[] {
-  return (streamAt(db, key)?.groups() ?? []).flatMap(group => {
+  const problems = Iterator.from(streamAt(db, key)?.eachGroup() ?? []).flatMap(group => {
     const [{ name }, target] = [group, ownSettings(deliveryOf(group)?.policy).deadLetter]
     const former = key + deadLetterSuffix(key, false)
     const isLeftBehind = usesDefaultTarget(deliveryOf(group)?.policy ?? {}) && hashSlot(former) !== hashSlot(key)
     if (isLeftBehind && (streamAt(db, former)?.length ?? 0) > 0) {
       const renamed = quoted(key + deadLetterSuffix(key, true))
-      return `group ${quoted(name)} of ${quoted(key)} has dead letters in ${quoted(former)} (rename that to ${renamed})`
+      const where = `has dead letters in ${quoted(former)} (rename that to ${renamed})`
+      return [`group ${quoted(name)} of ${quoted(key)} ${where}`]
     }
     if (typeof target !== 'string' || hashSlot(target) === hashSlot(key)) return []
     const fitting = quoted(deadLetterKey('dead', key))
-    return `group ${quoted(name)} of ${quoted(key)} has DEADLETTER ${quoted(target)} (use a name such as ${fitting})`
+    return [`group ${quoted(name)} of ${quoted(key)} has DEADLETTER ${quoted(target)} (use a name such as ${fitting})`]
   })
+  return problems.toArray()
 }
 
 function streamAt(db: Database, key: string): StreamValue | undefined {

@@ -9,6 +9,7 @@ import type { HashValue } from '../types/hash/hash-value.js'
 import type { StreamValue } from '../types/stream/stream-api.js'
 import { argumentsOf, keywordAt } from './command-parts.js'
 import type { Command, Effect } from './command-parts.js'
+import { lowestDelivered } from '../types/stream/groups/many-groups.js'
 
 /** Deletes the oldest entries up to an ID that no group has pending, until the stream has a given length. */
 const TRIM_ACKNOWLEDGED = `local key, from, inFront = KEYS[1], '-', true
@@ -26,8 +27,8 @@ end`
 export function acknowledgedTrim(key: Buffer, stream: StreamValue, dialect: Dialect): Command {
   // ACKED is older than idempotence.
   if (dialect.idempotence) return ['XTRIM', key, 'MAXLEN', stream.length, 'ACKED']
-  let limit = stream.lastId
-  for (const { lastDeliveredId } of stream.groups()) if (compareIds(lastDeliveredId, limit) < 0) limit = lastDeliveredId
+  const delivered = lowestDelivered(stream)
+  const limit = compareIds(delivered, stream.lastId) < 0 ? delivered : stream.lastId
   return ['EVAL', TRIM_ACKNOWLEDGED, 1, key, stream.length, formatId(limit)]
 }
 

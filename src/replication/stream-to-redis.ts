@@ -12,6 +12,7 @@ import { firstIdText } from '../types/stream/entries/entry-run.js'
 import { argumentsOf, streamOf, streamOptions } from './command-parts.js'
 import type { Command, Effect } from './command-parts.js'
 import { acknowledgedTrim } from './relayed-to-redis.js'
+import { hasManyGroups } from '../types/stream/groups/many-groups.js'
 
 /** A larger delivery is repeated by the replica, on its own clock. */
 const LISTED_IDS_MAX = 100_000
@@ -82,8 +83,9 @@ export function deletion({ request, db, dialect }: Effect): Command[] | undefine
   const deleted = ids.filter(id => !stream.has(id))
   const commands: Command[] = acknowledges ? [['XACK', key, request.bytes(2), ...ids.map(formatId)]] : []
   if (deleted.length === 0) return commands
-  for (const group of dropsReferences ? stream.groups() : []) {
-    const gone = deleted.filter(id => group.pending(id) === undefined)
+  for (const group of dropsReferences ? stream.eachGroup() : []) {
+    // Asking would make each of many groups catch up, and stay loaded.
+    const gone = hasManyGroups(stream) ? deleted : deleted.filter(id => group.pending(id) === undefined)
     if (gone.length > 0) commands.push(['XACK', key, group.name, ...gone.map(formatId)])
   }
   return [...commands, ['XDEL', key, ...deleted.map(formatId)]]

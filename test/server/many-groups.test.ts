@@ -3,6 +3,7 @@
 
 import t from 'tap'
 import type { Test } from 'tap'
+import { deliveryOf } from '../../src/types/queue/accessors.js'
 import { Consumer } from '../../src/types/stream/groups/consumer.js'
 import { ConsumerGroup } from '../../src/types/stream/groups/group.js'
 import { Stream } from '../../src/types/stream/stream.js'
@@ -12,6 +13,7 @@ import { unloadEverything } from '../support/unload.js'
 import { TimerFixture } from './delivery/timer-fixture.js'
 
 const GROUPS = 2200
+const POLICY_GROUPS = 1500
 
 function repeat(f: TimerFixture, count: number, ...calls: string[]): Promise<unknown> {
   return f.client.eval(`for i = 1, ${count} do ${calls.map(args => `redis.call(${args})`).join(' ')} end`, 0)
@@ -57,7 +59,7 @@ t.test('commands visit unloaded groups a few at a time', SLOW, async t => {
   t.same(await check('XDELEX s ACKED IDS 2 3-0 9-0'), [2, 2])
   t.equal(await check('XTRIM s MAXLEN 0 ACKED'), 1)
   t.equal(await f.contents('s'), '1 3')
-  t.same([streamOf(f).watches, streamOf(f).object.held], [undefined, false])
+  t.same([streamOf(f).rows.watchers?.size, streamOf(f).object.held], [0, false])
 
   await f.run('XCFGSET s MAXBACKLOG 2')
   await t.rejects(f.run('XADD s * f v'), /BACKLOG group 'g\d+' has 2/)
@@ -109,6 +111,83 @@ t.test('retention takes bounded steps among many groups, and a pass that is cut 
   t.same([await f.contents('s'), streamOf(f).capacity().pending], ['3', 601])
   t.match(await f.config('s'), { trimmed: 2, 'dropped-unfinished': 1 })
   t.equal(streamOf(f).object.held, false)
+  await f.replay()
+})
+
+/** Each group has a policy, and has acknowledged the only entry. */
+async function withPolicies(t: Test, policy: string): Promise<TimerFixture> {
+  const f = await TimerFixture.start(t, { pageCacheBytes: 8 << 20 })
+  await f.run('XADD s 1-0 f 1')
+  const options = policy.split(' ').map(word => `'${word}'`)
+  const configure = `'XCFGSET', 's', 'GROUP', 'g' .. i, ${options.join()}`
+  await repeat(f, POLICY_GROUPS, `'XGROUP', 'CREATE', 's', 'g' .. i, '$', 'ENTRIESREAD', 1`, configure)
+  f.pass(1000)
+  return f
+}
+
+/** Runs the timers on unloaded groups, and gives the most groups that one run has read. */
+async function mostInTimers(t: Test, f: TimerFixture, ms: number): Promise<number> {
+  await unloadGroups(f)
+  let [reads, most] = [0, 0]
+  const { runner } = f.server.executor
+  const [{ decode }, { background }] = [ConsumerGroup, runner]
+  ConsumerGroup.decode = (...args) => ((most = Math.max(most, ++reads)), decode(...args))
+  runner.background = work => ((reads = 0), background.call(runner, work))
+  try {
+    f.pass(ms)
+  } finally {
+    ;[ConsumerGroup.decode, runner.background] = [decode, background]
+  }
+  t.ok(most > 0, 'the timers read groups')
+  return most
+}
+
+t.test('whole visits of many groups with a policy leave most of them unloaded', SLOW, async t => {
+  const f = await withPolicies(t, 'FAIRBY f')
+  const digest = await f.run('DEBUG DIGEST-VALUE s')
+  await unloadGroups(f)
+  t.same(await f.run('DEBUG DIGEST-VALUE s'), digest)
+  await f.client.restore('c', 0, await f.client.dumpBuffer('s'))
+  await f.run('XCFGSET s MAXBACKLOG 1; XADD s 2-0 f 2')
+  await t.rejects(f.run('XADD s 3-0 f 3'), /BACKLOG/)
+  t.ok([...streamOf(f).groupTable.loaded()].length <= 1025)
+  t.same(await f.run('DEBUG DIGEST-VALUE c'), digest)
+
+  await unloadGroups(f)
+  const lowered = await longestRun(
+    t,
+    ConsumerGroup,
+    'decode',
+  )(() => f.run('XTRIM c MAXLEN 0; XSETID c 1-0 ENTRIESADDED 0'))
+  t.ok(lowered.most <= 300 && lowered.steps > 5, `${lowered.most} groups in one run, ${lowered.steps} steps`)
+  const copy = f.server.keyspace.database(0).peek('c')!.value as Stream
+  t.same(new Set(copy.groups().map(group => group.position)), new Set([0]))
+  await f.replay()
+})
+
+t.test('IDLETTL searches many groups for a pause in steps', SLOW, async t => {
+  const f = await withPolicies(t, 'ACKWAIT 1000')
+  await f.run(`XCFGSET s GROUP g700 PAUSE 20000; XTRIM s MAXLEN 0; XCFGSET s IDLETTL 5000`)
+  f.pass(1000)
+  t.ok((await mostInTimers(t, f, 6000)) <= 300)
+  t.equal(await f.run('EXISTS s'), 1)
+  for (let i = 0; i < 4; i++) f.pass(6000)
+  t.equal(await f.run('EXISTS s'), 0)
+  await f.replay()
+})
+
+t.test('a step of the clock reaches each of many groups, a few at a time', SLOW, async t => {
+  const f = await withPolicies(t, 'PAUSE 60000')
+  f.clock.step(-3_600_000)
+  t.ok((await mostInTimers(t, f, 1000)) <= 300)
+  f.pass(60_000)
+  const nowMs = f.clock.nowMs()
+  t.same(
+    streamOf(f)
+      .groups()
+      .filter(group => deliveryOf(group)!.pausedForMs(nowMs) > 0).length,
+    0,
+  )
   await f.replay()
 })
 

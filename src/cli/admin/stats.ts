@@ -95,7 +95,7 @@ function streamStats({ load, ...measured }: Measured) {
   return unlessCorrupt(() => {
     const stream = load() as StreamValue
     let pending = 0
-    for (const group of stream.groups()) pending += group.pendingCount
+    for (const group of stream.groupsToCopy()) pending += group.pendingCount
     return { ...measured, entries: stream.length, groups: stream.groupCount, pending, bytes: stream.memoryUsage() }
   }, undefined)
 }

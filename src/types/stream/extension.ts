@@ -38,10 +38,20 @@ export interface PackedExtension<Group> {
   onGroupDestroyed(name: string): void
 }
 
+/** Neither figure needs a read. */
+export interface GroupRecord extends ExtensionRecord {
+  /** Whether its settings depend on defaults, which may change while the group is unloaded. */
+  readonly followsDefaults: boolean
+  /** How many entries it has been given that its stream did not get. */
+  readonly redriven: number
+}
+
 export interface GroupExtension extends PelObserver, UnreadEntries, Redelivery {
-  readonly record: ExtensionRecord
+  readonly record: GroupRecord
   /** Whether it indexes, skips, holds or limits entries. Reads nothing. */
   readonly isScheduling: boolean
+  /** Whether it may limit a part of its backlog. Reads nothing. */
+  readonly limitsTenants: boolean
   onConsumerCreated(nowMs: number): void
   /** The last delivered ID was set. */
   rewind(): void

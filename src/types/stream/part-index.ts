@@ -26,8 +26,8 @@ export class PartIndex {
   #ids = new Float64Array(SLOTS_MIN * LOAD_MAX)
   #figures: Uint32Array
 
-  /** @param width how many figures a part has, each an unsigned integer of 32 bits */
-  constructor(private readonly width = 0) {
+  /** @param width how many figures a part has room for at first, each an unsigned integer of 32 bits */
+  constructor(private width = 0) {
     this.#figures = new Uint32Array(this.#ids.length * width)
   }
 
@@ -37,6 +37,7 @@ export class PartIndex {
   }
 
   add(name: string, id: number, figures: ArrayLike<number> = []): void {
+    if (figures.length > this.width) this.#widen(figures.length)
     if (this.size === this.#ids.length) this.#growParts()
     if (this.size >= this.#slots.length * LOAD_MAX) this.#growSlots()
     const place = this.size++
@@ -110,6 +111,15 @@ export class PartIndex {
     this.#ids[to] = this.#ids[from]
     this.#figures.copyWithin(to * this.width, from * this.width, (from + 1) * this.width)
     this.#link(to)
+  }
+
+  #widen(width: number): void {
+    const wider = new Uint32Array(this.#ids.length * width)
+    for (let place = 0; place < this.size; place++) {
+      wider.set(this.#figures.subarray(place * this.width, (place + 1) * this.width), place * width)
+    }
+    this.#figures = wider
+    this.width = width
   }
 
   #growSlots(): void {

@@ -7,6 +7,7 @@
 
 import { assert } from '../../base/assert.js'
 import { CorruptionError, unlessCorrupt } from '../../base/errors.js'
+import { WorkingMemory } from '../../base/working-memory.js'
 import { Table } from '../../storage/row.js'
 import type { StoreObject } from '../../storage/row.js'
 import type { PartHolder, Rows } from '../../storage/rows.js'
@@ -27,6 +28,9 @@ const FEW_PARTS = 8
 const SCAN_LOADS_MAX = 1024
 /** Beyond those, one visited part stays loaded for so many bytes of the page cache. */
 const CACHE_BYTES_PER_VISITED = 32_768
+
+/** What a part takes that has changed while it was lent, with its trees, about. */
+const CHANGED_PART_BYTES = 8192
 
 export interface PartOwner {
   readonly rows: Rows
@@ -56,7 +60,7 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   protected abstract get kind(): keyof typeof PART
   /** @throws CorruptionError */
   protected abstract decode(key: Buffer, value: Buffer): T
-  /** What the index keeps of a part that is about to be unloaded: see eachUnloaded(). Always equally many. */
+  /** What the index keeps of a part that is about to be unloaded: see eachUnloaded(). */
   protected abstract figuresOf(part: T): number[]
   /** Called once for each stored part, when the scan finds it. */
   protected onScanned(_part: T): void {}
@@ -72,9 +76,14 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
 
   /** Scans the rows, or resumes that. @throws CorruptionError, PageMiss, as do all methods that return parts */
   open(): void {
-    if (this.#state !== 'scanning') return
+    if (this.#state === 'scanning') this.openSome(Infinity)
+  }
+
+  /** As open(), for background work that cannot miss: reads at most `max` rows. True if the table is open then. */
+  openSome(max: number): boolean {
+    if (this.#state !== 'scanning') return true
     // Nothing unloads read-only parts, and a group or producer can be large.
-    this.#scan(this.parent.rows.readOnly === true && this.kind !== 'consumer' ? FEW_PARTS : SCAN_LOADS_MAX)
+    return this.#scan(this.parent.rows.readOnly === true && this.kind !== 'consumer' ? FEW_PARTS : SCAN_LOADS_MAX, max)
   }
 
   get(name: string): T | undefined {
@@ -105,7 +114,7 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   visit(id: number, visit: (part: T) => void): boolean {
     if (this.dropping) return false
     this.open()
-    const { misses, cache } = this.parent.rows
+    const { misses } = this.parent.rows
     const loaded = this.#loaded.withId(id)
     const part = loaded ?? misses.blocking(() => this.#load(id))
     if (part === undefined) {
@@ -113,9 +122,12 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
       return false
     }
     misses.blocking(() => visit(part), misses.armed)
-    const isSurplus = this.#loaded.size > Math.max(SCAN_LOADS_MAX, cache.bytesMax / CACHE_BYTES_PER_VISITED)
-    if (loaded === undefined && isSurplus) this.#unloadIfClean(part)
+    if (loaded === undefined && this.#hasSurplus) this.#unloadIfClean(part)
     return true
+  }
+
+  get #hasSurplus(): boolean {
+    return this.#loaded.size > Math.max(SCAN_LOADS_MAX, this.parent.rows.cache.bytesMax / CACHE_BYTES_PER_VISITED)
   }
 
   /** Of all parts, ascending. */
@@ -132,6 +144,29 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   all(): readonly T[] {
     this.#loadAll()
     return this.#loaded.sorted()
+  }
+
+  /**
+   * As all(), but among very many each is valid only until the next is taken, and all further reads block.
+   * @throws ReplyError OOM if too many of them change, and so stay loaded
+   */
+  inOrder(): Iterable<T> {
+    return this.size <= SCAN_LOADS_MAX ? this.all() : this.#lendInOrder()
+  }
+
+  *#lendInOrder(): Generator<T> {
+    this.open()
+    this.parent.rows.misses.disarm()
+    const named: { name: string; number: number }[] = []
+    this.inspect(({ name, number }) => named.push({ name, number }))
+    const memory = new WorkingMemory()
+    for (const { number } of named.sort((a, b) => (a.name < b.name ? -1 : 1))) {
+      const loaded = this.#loaded.withId(number)
+      const part = loaded ?? this.#load(number)
+      if (part === undefined) throw this.#missing()
+      yield part
+      if (loaded === undefined && this.#hasSurplus && !this.#unloadIfClean(part)) memory.charge(CHANGED_PART_BYTES)
+    }
   }
 
   /** Loads all of them. In no order; those that come meanwhile may be among them. */
@@ -186,11 +221,11 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   }
 
   /**
-   * All parts, for a copy. Writable rows give all(). Read-only rows give them in stored order, and if there are many,
-   * each is unloaded when the next is taken.
+   * All parts, for a copy. Writable rows give inOrder(). Read-only rows give them in stored order, and if there are
+   * many, each is unloaded when the next is taken.
    */
   toCopy(): Iterable<T> {
-    if (this.parent.rows.readOnly !== true) return this.all()
+    if (this.parent.rows.readOnly !== true) return this.inOrder()
     const fitsInMemory = this.#state === 'open' ? this.#unloaded === undefined : this.size <= FEW_PARTS
     return fitsInMemory ? this.values() : this.#stored()
   }
@@ -316,12 +351,13 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
     return this.#toUnload !== undefined
   }
 
-  #unloadIfClean(part: T): void {
+  #unloadIfClean(part: T): boolean {
     const figures = this.figuresOf(part)
-    if (!part.unload()) return
+    if (!part.unload()) return false
     this.#loaded.forgetOrder()
     this.#forget(part)
     this.#index(part, figures)
+    return true
   }
 
   #keep(part: T): void {
@@ -351,7 +387,7 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
     this.#unloaded = this.#toLoad = undefined
   }
 
-  #scan(loadsMax: number): void {
+  #scan(loadsMax: number, rowsMax = Infinity): boolean {
     const { rows } = this.parent
     // Tools scan, so that they find surplus rows.
     const guesses = this.size === 1 && this.#scannedUpTo === undefined && rows.readOnly !== true
@@ -363,12 +399,14 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
       for (const { key, value } of rows.scan(Table.Parts, this.#prefix, this.#scannedUpTo)) {
         this.#scanned(this.decode(key, value), loadsMax)
         this.#scannedUpTo = key
-        if (++count % READ_AT_ONCE === 0) rows.misses.yield()
+        if (++count === rowsMax) return false
+        if (count % READ_AT_ONCE === 0) rows.misses.yield()
       }
     }
     this.#checkCount(this.#loaded.size + (this.#unloaded?.size ?? 0))
     this.#scannedUpTo = undefined
     this.#state = 'open'
+    return true
   }
 
   #scanned(part: T, loadsMax: number): void {

@@ -12,7 +12,7 @@ export function digestStream(stream: StreamValue, feed: Feed): void {
   // An entry a piece: where longer slices end depends on the pages.
   for (const { bytes, from, to } of stream.rangeReverse(ID_MIN, ID_MAX, stream.length)) feed(bytes.subarray(from, to))
   stream.extension?.digest(feed)
-  for (const group of stream.groups()) digestGroup(group, feed)
+  for (const group of stream.eachGroup()) digestGroup(group, feed)
   if (stream.usesIdempotence) digestIdempotence(stream.idempotence, feed)
 }
 

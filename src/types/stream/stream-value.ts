@@ -117,8 +117,10 @@ export interface StreamValue extends KeyValue, StreamCounters {
   groups(): readonly StreamGroup[]
   /** In no order, loading each only when its turn comes. */
   eachGroupLazily(): Iterator<StreamGroup>
+  /** As groups(), for any number: each is valid only until the next is taken. See PartTable.inOrder(). */
+  eachGroup(): Iterable<StreamGroup>
   /**
-   * As groups(), but on read-only rows in stored order, and each is valid only until the next is taken.
+   * As eachGroup(), but on read-only rows in stored order.
    * @param intactOnly the stored ones that are not corrupt
    */
   groupsToCopy(intactOnly?: boolean): Iterable<StreamGroup>

@@ -27,7 +27,6 @@ import type { EncodedEntries, EntryRun, WireSlice } from './entries/entry-run.js
 import type { RoundOfGroups } from './groups/dropped-references.js'
 import type { ConsumerGroup } from './groups/group.js'
 import type { GroupStream } from './groups/group-stream.js'
-import type { GroupWatches } from './groups/group-watches.js'
 import { Groups } from './groups/groups.js'
 import { copyToPages, copyToRecord, isSmall } from './packed/conversion.js'
 import { HEADER } from './packed/layout.js'
@@ -58,8 +57,6 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   deletions: { add(id: StreamId): void } | undefined
   /** Derived, never stored: the first entry's ID, once somebody asked. */
   cachedFirstId: StreamId | undefined = undefined
-  /** Undefined unless long work goes through its groups. */
-  watches: GroupWatches | undefined = undefined
   #usedGroups: Groups | undefined
 
   private constructor(rows: Rows, object: StoreObject, metadata: StreamMetadata | undefined) {
@@ -439,6 +436,10 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     return this.groupTable.all()
   }
 
+  eachGroup(): Iterable<ConsumerGroup> {
+    return this.groupTable.inOrder()
+  }
+
   groupsToCopy(intactOnly = false): Iterable<ConsumerGroup> {
     return intactOnly ? this.groupTable.intact() : this.groupTable.toCopy()
   }
@@ -546,7 +547,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     this.nodes.check(inspection, isComparable ? entries : undefined)
     if (this.isExtended) extensionType().check(inspection, this)
     inspection.attempt(() => {
-      for (const group of this.groups()) group.check(inspection)
+      for (const group of this.eachGroup()) group.check(inspection)
     })
     inspection.attempt(() => {
       for (const { size, number } of this.idempotence.producers()) {

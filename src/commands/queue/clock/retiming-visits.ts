@@ -5,8 +5,7 @@ import { deliveryOf, isMember, membershipOf, policyOf } from '../../../types/que
 import type { ClockSteps } from '../../../types/queue/policy/clock-steps.js'
 import type { Catalog, GroupDefinition } from '../../../types/queue/prefix/catalog.js'
 import { encodeCatalog } from '../../../types/queue/prefix/catalog.js'
-import { eachExtendedGroup } from '../../../types/stream/stream-api.js'
-import type { StreamValue } from '../../../types/stream/stream-api.js'
+import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { LOAD_COMMAND, loadCatalog } from '../prefix/prefix-effects.js'
 import { settleMember } from '../prefix/settling.js'
@@ -26,8 +25,8 @@ export function visitKey(ctx: CommandContext, key: string): boolean {
   const { isBehind } = ctx.server.timers!.steps
   const findings = isBehind && membershipOf(stream)?.timer ? { timerMs: ctx.nowMs } : undefined
   try {
-    if (!retimeAll(ctx, key, stream)) return false
-    if (isBehind) restartTimers(stream, ctx.nowMs)
+    if (!retimeAll(ctx, key, stream, group => isBehind && restartGroupTimer(group, ctx.nowMs))) return false
+    if (isBehind) restartTimer(stream, ctx.nowMs)
     ctx.wake(key)
     return true
   } finally {
@@ -37,15 +36,16 @@ export function visitKey(ctx: CommandContext, key: string): boolean {
 }
 
 /** After the clock has stepped back, the timers and the due times cached in memory are too late. */
-function restartTimers(stream: StreamValue, nowMs: number): void {
+function restartTimer(stream: StreamValue, nowMs: number): void {
   const policy = policyOf(stream)!
   policy.retentionPausedUntilMs = 0
   if (policy.hasTimer) policy.wakeAt(nowMs)
-  eachExtendedGroup(stream, group => {
-    const delivery = deliveryOf(group)
-    delivery?.forgetDueTimes()
-    if (delivery?.record.hasTimer === true) delivery.record.wakeAt(nowMs)
-  })
+}
+
+function restartGroupTimer(group: StreamGroup, nowMs: number): void {
+  const delivery = deliveryOf(group)!
+  delivery.forgetDueTimes()
+  if (delivery.record.hasTimer) delivery.record.wakeAt(nowMs)
 }
 
 /** Corrects the pauses of the selected database's prefixes. @throws ReplyError */

@@ -22,9 +22,9 @@ import {
 import { TIME_MS_MAX } from '../../../types/queue/policy/timer-index.js'
 import { Queue } from '../../../types/queue/scheduler/hold.js'
 import { tenantKey } from '../../../types/queue/scheduler/route.js'
-import { eachExtendedGroup } from '../../../types/stream/stream-api.js'
-import { Stream } from '../../../types/stream/stream-api.js'
-import type { Pending, StreamValue } from '../../../types/stream/stream-api.js'
+import { openSomeGroups } from '../../../types/stream/groups/many-groups.js'
+import { hasManyGroups, Stream } from '../../../types/stream/stream-api.js'
+import type { Pending, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { KeyedGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
 import { PolicyOutcome } from '../delivery/policy-outcome.js'
@@ -34,6 +34,7 @@ import { trueCronMs } from '../schedule/rules.js'
 import { advanceAging } from './stream-aging.js'
 
 const BATCH = 256
+const BATCH_GROUPS = 8
 const BATCH_BYTES = 1 << 20
 /** The most distinct cron rules in one batch. Each rule may take a few milliseconds to evaluate. */
 const BATCH_CRON_RULES = 4
@@ -54,13 +55,44 @@ export function retimeInUse(ctx: CommandContext, target: KeyedGroup): boolean {
   return isReady
 }
 
-/** Corrects a batch of the stream and of each group, with blocking reads. Returns whether no work remains. */
-export function retimeAll(ctx: CommandContext, key: string, stream: StreamValue): boolean {
-  let isDone = retimeStream(ctx, key, stream)
-  eachExtendedGroup(stream, group => {
-    if (deliveryOf(group) !== undefined && !retimeGroup(ctx, { key, stream, group })) isDone = false
-  })
-  return isDone
+/**
+ * Corrects a batch of the stream and of some groups, with blocking reads. Returns whether no work remains.
+ * @param onRetimed is shown each group with a policy after its last batch
+ */
+export function retimeAll(
+  ctx: CommandContext,
+  key: string,
+  stream: StreamValue,
+  onRetimed?: (group: StreamGroup) => void,
+): boolean {
+  const retime = (group: StreamGroup): boolean => {
+    if (deliveryOf(group) === undefined) return true
+    const isDone = retimeGroup(ctx, { key, stream, group })
+    if (isDone) onRetimed?.(group)
+    return isDone
+  }
+  if (!hasManyGroups(stream)) return [retimeStream(ctx, key, stream), ...stream.groups().map(retime)].every(Boolean)
+  const { steps } = ctx.server.timers!
+  ctx.keyspace.rows.misses.disarm()
+  return (
+    walk<number>(steps, stream, 'opening', (turn = 0) => (openSomeGroups(stream, turn) ? undefined : turn + 1)) &&
+    walk<number[]>(steps, stream, 'groups', numbers => retimeSomeGroups(stream, retime, numbers)) &&
+    retimeStream(ctx, key, stream)
+  )
+}
+
+/** @param numbers of the groups that are left, the next one last */
+function retimeSomeGroups(
+  { groupTable }: Stream,
+  retime: (group: StreamGroup) => boolean,
+  numbers = groupTable.numbersWhere(figures => figures.isExtended),
+): number[] | undefined {
+  let isDone = true
+  for (let left = BATCH_GROUPS; left > 0 && isDone && numbers.length > 0; left--) {
+    groupTable.visit(numbers.at(-1)!, group => void (isDone = retime(group)))
+    if (isDone) numbers.pop()
+  }
+  return numbers.length > 0 ? numbers : undefined
 }
 
 /** As retimeAll(), without the groups. The stream must have a policy. */

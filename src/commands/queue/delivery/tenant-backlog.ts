@@ -6,8 +6,9 @@ import { deliveryOf, isQuiet, policiesOf, policyOf } from '../../../types/queue/
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
 import { NO_VALUE, valueKey } from '../../../types/queue/scheduler/route.js'
 import { Section } from '../../../types/queue/scheduler/scheduler.js'
-import { maybeSchedulingGroups, PackedStream } from '../../../types/stream/stream-api.js'
-import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
+import { CHOSEN_MAX } from '../../../types/stream/groups/many-groups.js'
+import { fewGroupsWhere, PackedStream } from '../../../types/stream/stream-api.js'
+import type { Stream, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import { valueIndex } from '../jobs/job-arrival.js'
 import { QUOTED_NAME_MAX } from '../policy/policies.js'
 
@@ -28,11 +29,24 @@ export function mayLimitTenants(stream: StreamValue): boolean {
 /** The error reply for adding an entry whose fields are the arguments in [from, to), if any. @throws PageMiss */
 export function tenantRefusal(stream: StreamValue, request: Request, from: number, to: number): string | undefined {
   // A corrupt group must not keep producers from the others.
-  for (const group of unlessCorrupt(() => limitingGroups(stream), [])) {
-    const refusal = unlessCorrupt(() => refusalOf(group, request, from, to), undefined)
+  const ask = (group: StreamGroup): string | undefined =>
+    unlessCorrupt(() => (hasLimits(group) ? refusalOf(group, request, from, to) : undefined), undefined)
+  const groups = unlessCorrupt(() => limitingGroups(stream), [])
+  if (groups === undefined) return refusalAmongMany(stream as Stream, ask)
+  for (const group of groups) {
+    const refusal = ask(group)
     if (refusal !== undefined) return refusal
   }
   return undefined
+}
+
+function refusalAmongMany({ groupTable }: Stream, ask: (group: StreamGroup) => string | undefined): string | undefined {
+  let refusal: string | undefined
+  for (const number of groupTable.numbersWhere(figures => figures.limitsTenants)) {
+    unlessCorrupt(() => groupTable.visit(number, group => void (refusal = ask(group))), false)
+    if (refusal !== undefined) break
+  }
+  return refusal
 }
 
 function hasLimits(group: StreamGroup | undefined): group is StreamGroup {
@@ -40,9 +54,16 @@ function hasLimits(group: StreamGroup | undefined): group is StreamGroup {
   return delivery !== undefined && (delivery.policy.maxBacklogPer !== undefined || delivery.scheduler.limits.count > 0)
 }
 
-function limitingGroups(stream: StreamValue): StreamGroup[] {
+/** Undefined if they are too many to be loaded together. */
+function limitingGroups(stream: StreamValue): StreamGroup[] | undefined {
   if (stream instanceof PackedStream) return stream.groups().filter(hasLimits)
-  const names = (policyOf(stream)!.limitingGroups ??= new Set(maybeSchedulingGroups(stream).map(({ name }) => name)))
+  const policy = policyOf(stream)!
+  if (policy.limitingGroups === undefined || policy.limitingGroups.size > CHOSEN_MAX) {
+    const found = fewGroupsWhere(stream, figures => figures.limitsTenants)
+    policy.limitingGroups = found && new Set(found.map(({ name }) => name))
+  }
+  const names = policy.limitingGroups
+  if (names === undefined) return undefined
   const groups: StreamGroup[] = []
   for (const name of names) {
     const group = stream.group(name)

@@ -9,8 +9,9 @@ import { readCount } from '../../../types/queue/policy/retention.js'
 import type { GroupFigures } from '../../../types/stream/groups/group-figures.js'
 import { GroupRound } from '../../../types/stream/groups/group-round.js'
 import type { GroupVisitor } from '../../../types/stream/groups/group-round.js'
+import { CHOSEN_MAX } from '../../../types/stream/groups/many-groups.js'
 import { isUnread } from '../../../types/stream/groups/unread.js'
-import { eachAmong, maybeSchedulingGroups } from '../../../types/stream/stream-api.js'
+import { eachAmong } from '../../../types/stream/stream-api.js'
 import type { ConsumerGroup, Stream, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { EFFECT_FRAMING_BYTES, ID_ARGUMENT_BYTES } from './policies.js'
@@ -27,6 +28,8 @@ export class Dropping implements GroupVisitor, Disposable {
   /** Objects of `ids`: those that some group has not finished. */
   readonly #unfinished = new Set<StreamId>()
   #round: GroupRound | undefined = undefined
+  /** The numbers of the scheduling groups that the round has left to the last step. */
+  readonly #postponed = new Set<number>()
 
   /** @param ids the first entries of the stream */
   constructor(
@@ -49,13 +52,20 @@ export class Dropping implements GroupVisitor, Disposable {
     return this.#round.run()
   }
 
-  readonly matters = (figures: GroupFigures): boolean => figures.mayHavePending(this.ids[0], this.ids.at(-1)!)
+  readonly matters = (figures: GroupFigures): boolean =>
+    figures.mayHavePending(this.ids[0], this.ids.at(-1)!) ||
+    (figures.isScheduling && figures.isBefore(this.ids.at(-1)!))
 
   visit(group: ConsumerGroup): number {
-    // These must find the entries gone.
-    if (group.isScheduling || group.name === jobsOf(this.stream)?.group) return 0
+    // Its jobs must find the entries gone.
+    if (group.name === jobsOf(this.stream)?.group) return 0
+    // Between two steps, a scheduling group may deliver what an acknowledgement has released, only to lose it.
+    if (group.isScheduling && this.#postponed.size < CHOSEN_MAX) this.#postponed.add(group.number)
+    if (this.#postponed.has(group.number)) return 0
     const acknowledgement = this.#find(group)
-    const searchEffort = this.ids.length * EFFORT.PER_SEARCHED
+    const { isIndexed } = group
+    for (const id of isIndexed ? this.ids : []) if (isUnread(group, id)) this.#unfinished.add(id)
+    const searchEffort = this.ids.length * (isIndexed ? EFFORT.PER_ID : EFFORT.PER_SEARCHED)
     if (acknowledgement.ids.length === 0) return searchEffort
     this.ctx.reserveEffects(this.bytesOf(acknowledgement))
     this.acknowledge(acknowledgement)
@@ -65,7 +75,8 @@ export class Dropping implements GroupVisitor, Disposable {
   /** How many of the entries are still there, how many of those are unfinished, and who has yet to acknowledge. */
   planLastStep(): { count: number; unfinished: number; acknowledgements: Acknowledgement[] } {
     const { stream } = this
-    const groups = new Set(maybeSchedulingGroups(stream))
+    const postponed = [...this.#postponed].flatMap(number => (stream as Stream).groupTable.withId(number) ?? [])
+    const groups = new Set(this.#round === undefined ? stream.groups() : postponed)
     const jobs = jobsOf(stream)
     const jobGroup = jobs && stream.group(jobs.group)
     if (jobGroup !== undefined) groups.add(jobGroup)

@@ -17,9 +17,9 @@ import {
 import type { RetentionStep } from '../../../types/queue/policy/retention.js'
 import { RETENTION_DELAY_MS } from '../../../types/queue/policy/stream-policy.js'
 import type { StreamPolicy, StreamSettings } from '../../../types/queue/policy/stream-policy.js'
+import { hasManyGroups, someSchedulingGroups } from '../../../types/stream/groups/many-groups.js'
 import { ReferenceSearch } from '../../../types/stream/groups/reference-search.js'
 import { mayBeCold, preloadDeletion } from '../../../types/stream/preload.js'
-import { hasManyGroups, maybeSchedulingGroups } from '../../../types/stream/stream-api.js'
 import type { Stream, StreamGroup, StreamValue, Trim } from '../../../types/stream/stream-api.js'
 import { noteRemoval } from '../../stream/forms.js'
 import type { CommandContext } from '../../table/context.js'
@@ -144,7 +144,7 @@ function delaysSweep(stream: StreamValue, policy: StreamPolicy, nowMs: number): 
   if (policy.limits.drop === 'any') return false
   const isDiskShort = stream.rows.takesDeltas !== true
   if (isDiskShort || stream.length < UNREAD_MIN) return false
-  const unread = maybeSchedulingGroups(stream).reduce((max, group) => Math.max(max, scatteredBacklog(group)), 0)
+  const unread = someSchedulingGroups(stream).reduce((max, group) => Math.max(max, scatteredBacklog(group)), 0)
   if (unread < UNREAD_MIN) return false
   const delay = (policy.sweepDelay ??= { sinceMs: nowMs, unread, changedMs: -Infinity })
   if (unread !== delay.unread) [delay.unread, delay.changedMs] = [unread, nowMs]

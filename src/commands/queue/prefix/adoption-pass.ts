@@ -5,6 +5,7 @@ import { unlessCorrupt } from '../../../base/errors.js'
 import { deliveryOf, isQuiet, membershipOf } from '../../../types/queue/accessors.js'
 import type { Pass } from '../../../types/queue/prefix/adoption-state.js'
 import type { PrefixSpace } from '../../../types/queue/prefix/prefix-space.js'
+import { openSomeGroups } from '../../../types/stream/groups/many-groups.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import { diskReaches } from '../../shared/room.js'
 import type { CommandContext } from '../../table/context.js'
@@ -42,7 +43,7 @@ export function adoptSome(ctx: CommandContext, max: number): void {
   const state = space.adoption
   let left = max
   for (const key of state.unadopted) {
-    if (left === 0) return
+    if (left === 0 || !isOpen(ctx, space, key)) return
     if (!ifReadable(ctx, key, () => adoptStream(ctx, key))) continue
     state.removeUnadopted(key)
     left--
@@ -65,10 +66,11 @@ function continuePass(ctx: CommandContext, space: PrefixSpace, max: number): voi
   let names = max * NAMES_PER_STREAM
   do {
     const found = ctx.db.scanner.scanAll(pass.cursor, NAMES_PER_STREAM)
+    const streams = found.entries.filter(({ name, type }) => type === 'stream' && state.needsVisit(name))
+    if (!streams.every(({ name, isPacked }) => isPacked || isOpen(ctx, space, name))) return
     pass.cursor = found.cursor
     names -= Math.max(found.entries.length, 1)
-    for (const { name, type } of found.entries) {
-      if (type !== 'stream' || !state.needsVisit(name)) continue
+    for (const name of streams.map(entry => entry.name)) {
       names -= NAMES_PER_STREAM
       if (!ifReadable(ctx, name, () => visit(ctx, pass, name))) pass.hasSkipped = true
     }
@@ -88,6 +90,19 @@ function continuePass(ctx: CommandContext, space: PrefixSpace, max: number): voi
   space.endPass(true)
   ctx.sideEffect(ctx.db.index, hasUpdated ? [ADOPTED_COMMAND, UPDATE_ARGUMENT] : [ADOPTED_COMMAND])
   if (hasUpdated) recheckIfSmall(ctx)
+}
+
+/** False while the stream's many groups are being read, a step with each call. Its adoption reports corruption. */
+function isOpen(ctx: CommandContext, { adoption: state }: PrefixSpace, key: string): boolean {
+  const open = (): boolean => {
+    const entry = ctx.db.findEvenExpired(key)
+    if (entry?.type !== 'stream' || entry.isPacked || entry.quarantined) return true
+    return openSomeGroups(entry.value as StreamValue, state.opening?.key === key ? state.opening.turn : 0)
+  }
+  const isOver = ctx.keyspace.rows.misses.blocking(() => unlessCorrupt(open, true))
+  if (!isOver) state.opening = { key, turn: state.opening?.key === key ? state.opening.turn + 1 : 1 }
+  else if (state.opening?.key === key) state.opening = undefined
+  return isOver
 }
 
 /** Returns as adoptStream(). */

@@ -1,7 +1,7 @@
 // IDLETTL: since when a stream has had no entry, pending entry or scheduled entry. Its timer marks it as idle, and the
 // mark holds until the stream's count of activity moves. So no other write has to look after the mark.
 
-import { hasPendingEntries, someExtendedGroup } from '../../stream/groups/many-groups.js'
+import { hasManyGroups, hasPendingEntries } from '../../stream/groups/many-groups.js'
 import type { StreamValue } from '../../stream/stream-value.js'
 import { limitsOf, policyOf, policyRecordOf } from '../accessors.js'
 import { RETENTION_DELAY_MS } from './stream-policy.js'
@@ -14,10 +14,8 @@ export const IDLE_ACTIVITY = 'idle-activity'
 /** It rises with whatever ends idleness. */
 function activityOf(stream: StreamValue): number {
   let activity = Number(stream.entriesAdded) + policyOf(stream)!.counter('sequence')
-  someExtendedGroup(stream, group => {
-    activity += policyRecordOf(group)?.counter('redriven') ?? 0
-    return false
-  })
+  if (hasManyGroups(stream)) stream.groupTable.eachFigures(figures => (activity += figures.redriven))
+  else for (const group of stream.groups()) activity += policyRecordOf(group)?.redriven ?? 0
   return activity
 }
 

@@ -140,6 +140,14 @@ export class PolicyRecord {
     this.#storedSettings = undefined
   }
 
+  get followsDefaults(): boolean {
+    return INHERITED in this.settings || this.#profile !== undefined
+  }
+
+  get redriven(): number {
+    return this.counter('redriven')
+  }
+
   /** Counters and values, which share one namespace. */
   get state(): Scalars {
     return this.#state

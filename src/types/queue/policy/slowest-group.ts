@@ -2,7 +2,6 @@
 
 import { compareIds } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { maybeSchedulingGroups } from '../../stream/groups/many-groups.js'
 import type { StreamGroup, StreamValue } from '../../stream/stream-value.js'
 import type { Stream } from '../../stream/stream.js'
 import type { StreamPolicy } from './stream-policy.js'
@@ -24,11 +23,32 @@ function backlogOf(group: StreamGroup): number {
 
 /** @throws PageMiss */
 export function slowestGroup(stream: StreamValue): SlowestGroup {
-  const groups = stream.groupCount <= LOADED_MAX ? stream.groups() : maybeSchedulingGroups(stream)
-  let { name, backlog } = stream.groupCount <= LOADED_MAX ? NOBODY : slowestByFigures(stream as Stream)
-  for (const group of groups) {
+  if (stream.groupCount > LOADED_MAX) return slowestScheduling(stream as Stream, slowestByFigures(stream as Stream))
+  let { name, backlog } = NOBODY
+  for (const group of stream.groups()) {
     const own = backlogOf(group)
     if (own > backlog) [name, backlog] = [group.name, own]
+  }
+  return { name, backlog }
+}
+
+/** Visits only the scheduling groups that may be slower than those before them. None lags more than a plain one. */
+function slowestScheduling(stream: Stream, slowest: SlowestGroup): SlowestGroup {
+  let { name, backlog } = slowest
+  let [lastId, lag]: [StreamId | undefined, number] = [undefined, 0]
+  const candidates: { number: number; bound: number }[] = []
+  stream.groupTable.eachFigures(figures => {
+    if (!figures.isScheduling || stream.length + figures.pendingAtMost <= backlog) return
+    const id = figures.lastDeliveredId
+    if (lastId === undefined || compareIds(id, lastId) !== 0) [lastId, lag] = [id, stream.countAfter(id)]
+    candidates.push({ number: figures.number, bound: lag + figures.pendingAtMost })
+  })
+  for (const { number, bound } of candidates.sort((a, b) => b.bound - a.bound)) {
+    if (bound <= backlog) break
+    stream.groupTable.visit(number, group => {
+      const own = backlogOf(group)
+      if (own > backlog) [name, backlog] = [group.name, own]
+    })
   }
   return { name, backlog }
 }

@@ -46,6 +46,8 @@ export class AdoptionState {
   /** Where the pass over the keys goes on. It starts over after a restart, which changes their order. */
   pass: Pass | undefined
   recheck: Recheck | undefined
+  /** The stream whose many groups are being read before its adoption, and the steps that this has taken. */
+  opening: { readonly key: string; readonly turn: number } | undefined = undefined
   readonly passPause = new PassPause()
   readonly recheckPause = new PassPause()
   /** All that is left to adopt belongs to another shard at present. */

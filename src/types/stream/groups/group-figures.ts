@@ -26,8 +26,15 @@ export interface GroupFigures {
   mayBePast(count: number): boolean
   readonly consumerCount: number
   readonly isExtended: boolean
-  /** See GroupExtension.isScheduling. These figures do not tell what such a group needs. */
+  /** See GroupExtension.isScheduling. Such a group may have finished entries after its last delivered ID. */
   readonly isScheduling: boolean
+  /** See GroupExtension and GroupRecord. */
+  readonly limitsTenants: boolean
+  readonly followsDefaults: boolean
+  /** Modulo 2^32. */
+  readonly redriven: number
+  /** The last ID that it has looked at. */
+  readonly reach: StreamId
   memoryUsage(): number
 }
 
@@ -44,8 +51,11 @@ const AT = {
   BYTES: 16,
   /** Above the flags: the high half of the bytes. */
   FLAGS: 17,
+  // Only of a group with an extension.
+  REACH: 18,
+  REDRIVEN: 22,
 } as const
-const FLAG = { HAS_RECORDS: 1, EXTENDED: 2, SCHEDULING: 4, BITS: 3 } as const
+const FLAG = { HAS_RECORDS: 1, EXTENDED: 2, SCHEDULING: 4, LIMITS_TENANTS: 8, FOLLOWS_DEFAULTS: 16, BITS: 5 } as const
 const U32_MAX = 2 ** 32 - 1
 
 /** @param pendingTo no pending entry has a higher ID */
@@ -59,11 +69,15 @@ export function encodeFigures(group: GroupFigures, pendingTo: StreamId, position
     (hasRecords ? FLAG.HAS_RECORDS : 0) |
     (group.isExtended ? FLAG.EXTENDED : 0) |
     (group.isScheduling ? FLAG.SCHEDULING : 0) |
+    (group.limitsTenants ? FLAG.LIMITS_TENANTS : 0) |
+    (group.followsDefaults ? FLAG.FOLLOWS_DEFAULTS : 0) |
     (Math.floor(bytes / 2 ** 32) << FLAG.BITS)
   // A count that does not fit is never taken as exact.
   const epoch = group.pendingAtMost < U32_MAX ? Math.min(group.countedEpoch, U32_MAX) : 0
   figures.push(Math.min(group.pendingAtMost, U32_MAX), epoch, Math.min(position, U32_MAX), group.consumerCount)
   figures.push(bytes % 2 ** 32, flags)
+  const { reach } = group
+  if (group.isExtended) figures.push(reach.msHi, reach.msLo, reach.seqHi, reach.seqLo, group.redriven)
   return figures
 }
 
@@ -124,6 +138,22 @@ export class StoredFigures implements GroupFigures {
 
   get isScheduling(): boolean {
     return (this.#get(AT.FLAGS) & FLAG.SCHEDULING) !== 0
+  }
+
+  get limitsTenants(): boolean {
+    return (this.#get(AT.FLAGS) & FLAG.LIMITS_TENANTS) !== 0
+  }
+
+  get followsDefaults(): boolean {
+    return (this.#get(AT.FLAGS) & FLAG.FOLLOWS_DEFAULTS) !== 0
+  }
+
+  get redriven(): number {
+    return this.isExtended ? this.#get(AT.REDRIVEN) : 0
+  }
+
+  get reach(): StreamId {
+    return this.#id(this.isExtended ? AT.REACH : AT.LAST_DELIVERED)
   }
 
   memoryUsage(): number {

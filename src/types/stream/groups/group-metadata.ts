@@ -90,13 +90,11 @@ export abstract class GroupMetadata extends Row {
   markDirty(): void {
     this.stream.rows.markDirty(this)
     this.stream.extension?.noteWrite(this.ownExtension && this.name)
-    this.stream.watches?.note(this.number)
   }
 
   /** It may need entries from now on that it did not need. */
   protected referencesMayCome(): void {
     this.stream.extension?.onReferencesAdded()
-    this.stream.watches?.note(this.number)
   }
 
   /** @param extension undefined removes the one that it has */
@@ -192,6 +190,22 @@ export abstract class GroupMetadata extends Row {
 
   get isScheduling(): boolean {
     return this.ownExtension?.isScheduling === true
+  }
+
+  get limitsTenants(): boolean {
+    return this.ownExtension?.limitsTenants === true
+  }
+
+  get followsDefaults(): boolean {
+    return this.ownExtension?.record.followsDefaults === true
+  }
+
+  get redriven(): number {
+    return (this.ownExtension?.record.redriven ?? 0) % 2 ** 32
+  }
+
+  get reach(): StreamId {
+    return this.ownExtension?.isIndexed === true ? this.ownExtension.reach : this.lastDeliveredId
   }
 
   get extension(): GroupExtension | undefined {

@@ -3,9 +3,9 @@
 // Invariant: when run() returns true, each group that matters was visited as it is now. A group that changes between
 // two steps is visited again. The round ends under any traffic, because a step that falls behind doubles the next.
 
+import type { Row } from '../../../storage/row.js'
 import type { Stream } from '../stream.js'
 import type { GroupFilter } from './group-figures.js'
-import { GroupWatches } from './group-watches.js'
 import { ConsumerGroup } from './group.js'
 
 /** In about microseconds. */
@@ -40,7 +40,7 @@ export class GroupRound implements Disposable {
     const { groupTable } = this.stream
     const { matters, isSatisfied } = this.visitor
     // Asking a loaded group costs more, and the round may end before its turn.
-    const isListed: GroupFilter = one => one instanceof ConsumerGroup || one.isScheduling || matters(one)
+    const isListed: GroupFilter = one => one instanceof ConsumerGroup || matters(one)
     this.#numbers = isSatisfied === true ? [] : groupTable.numbersWhere(isListed).reverse()
   }
 
@@ -80,7 +80,7 @@ export class GroupRound implements Disposable {
   #visit(number: number): void {
     const { groupTable } = this.stream
     const loaded = groupTable.loadedWithId(number)
-    if (loaded !== undefined && !loaded.isScheduling && !this.visitor.matters(loaded)) this.#effortLeft -= EFFORT.SKIP
+    if (loaded !== undefined && !this.visitor.matters(loaded)) this.#effortLeft -= EFFORT.SKIP
     else {
       this.#effortLeft -= loaded === undefined ? EFFORT.LOAD : EFFORT.VISIT
       groupTable.visit(number, group => void (this.#effortLeft -= this.visitor.visit(group)))
@@ -93,15 +93,18 @@ export class GroupRound implements Disposable {
     if (this.#isKept) return
     this.#isKept = true
     this.stream.object.pin(false)
-    this.stream.watches = (this.stream.watches ?? new GroupWatches()).add(this.#changed)
+    this.stream.rows.watchers?.add(this.#note)
   }
+
+  readonly #note = (row: Row): void => {
+    if (row instanceof ConsumerGroup && row.owner === this.stream.object) this.#changed.add(row.number)
+  };
 
   [Symbol.dispose](): void {
     if (!this.#isKept) return
     const { stream } = this
     this.#isKept = false
     stream.object.unpin(false)
-    stream.watches!.delete(this.#changed)
-    if (stream.watches!.size === 0) stream.watches = undefined
+    stream.rows.watchers?.delete(this.#note)
   }
 }

@@ -7,7 +7,6 @@ import type { EntryRun, WireSlice } from '../entries/entry-run.js'
 import type { PagedExtension } from '../extension.js'
 import type { StreamValue } from '../stream-value.js'
 import type { DroppedReferences } from './dropped-references.js'
-import type { GroupWatches } from './group-watches.js'
 
 /** What a group needs of its stream. */
 export interface GroupStream extends StreamValue {
@@ -16,7 +15,6 @@ export interface GroupStream extends StreamValue {
   readonly extension: PagedExtension | undefined
   /** What groups have to catch up with. */
   readonly dropped: DroppedReferences
-  readonly watches: GroupWatches | undefined
   /** At most `max` entries from `start` on, for a group that will continue after them. Valid until the command ends. */
   nextRuns(start: StreamId, max: number): EntryRun[]
   isAboveLast(id: StreamId): boolean

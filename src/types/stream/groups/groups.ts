@@ -51,9 +51,8 @@ export class Groups extends PartTable<ConsumerGroup, GroupStream> {
     return numbers
   }
 
-  /** Loads them, so there should be few. In no order. */
-  where(filter: GroupFilter): ConsumerGroup[] {
-    const numbers = this.numbersWhere(filter)
+  /** Loads them, so there should be few. */
+  withNumbers(numbers: readonly number[]): ConsumerGroup[] {
     this.load(numbers.filter(number => this.loadedWithId(number) === undefined))
     return numbers.map(number => this.loadedWithId(number)!)
   }
@@ -125,7 +124,6 @@ export class Groups extends PartTable<ConsumerGroup, GroupStream> {
   remove(group: ConsumerGroup): void {
     this.parent.rows.markDirty(group)
     group.removed = true
-    this.parent.watches?.note(group.number)
     this.erase(group)
   }
 

@@ -5,7 +5,7 @@ import { compareIds, ID_MAX, ID_MIN } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { StreamGroup, StreamValue } from '../stream-value.js'
 import type { Stream } from '../stream.js'
-import type { GroupFigures } from './group-figures.js'
+import type { GroupFilter } from './group-figures.js'
 import { reachOf } from './unread.js'
 
 /** So many groups are loaded, searched and changed in one go. A packed stream has fewer. */
@@ -15,10 +15,39 @@ export function hasManyGroups(stream: StreamValue): stream is Stream {
   return stream.groupCount > GROUPS_AT_ONCE
 }
 
-/** At least those whose extension is scheduling, loaded. @throws PageMiss, as do all of these */
+/** Among many groups, one step loads and changes at most so many of those that a question has singled out. */
+export const CHOSEN_MAX = 256
+const OPENED_AT_ONCE = 512
+
+/**
+ * At least the groups that `filter` lets pass, loaded. Undefined if those are more than CHOSEN_MAX.
+ * @throws PageMiss, as do all of these
+ */
+export function fewGroupsWhere(stream: StreamValue, filter: GroupFilter): readonly StreamGroup[] | undefined {
+  if (!hasManyGroups(stream)) return stream.groups()
+  const numbers = stream.groupTable.numbersWhere(filter)
+  return numbers.length > CHOSEN_MAX ? undefined : stream.groupTable.withNumbers(numbers)
+}
+
+/** At least those whose extension is scheduling, loaded. */
 export function maybeSchedulingGroups(stream: StreamValue): readonly StreamGroup[] {
   if (!hasManyGroups(stream)) return stream.groups()
-  return stream.isExtended ? stream.groupTable.where(figures => figures.isScheduling) : []
+  return stream.groupTable.withNumbers(stream.groupTable.numbersWhere(figures => figures.isScheduling))
+}
+
+/** For an estimate or a shortcut: at least the groups that are scheduling, or a few of them if they are many. */
+export function someSchedulingGroups(stream: StreamValue): readonly StreamGroup[] {
+  if (!hasManyGroups(stream)) return stream.groups()
+  const numbers = stream.isExtended ? stream.groupTable.numbersWhere(figures => figures.isScheduling) : []
+  return stream.groupTable.withNumbers(numbers.length > CHOSEN_MAX ? numbers.slice(0, GROUPS_AT_ONCE) : numbers)
+}
+
+/**
+ * One step of the first use of a stream's groups, for background work that reads with blocking. True when it is over.
+ * @param turn counts the calls. Each does more, so that the work ends even if the stream is unloaded now and then.
+ */
+export function openSomeGroups(stream: StreamValue, turn: number): boolean {
+  return !hasManyGroups(stream) || stream.groupTable.openSome(OPENED_AT_ONCE + turn)
 }
 
 /** Whether `test` holds for one of at least those with an extension. It must not keep the group. */
@@ -34,13 +63,17 @@ export function someExtendedGroup(stream: StreamValue, test: (group: StreamGroup
 }
 
 /** As someExtendedGroup(), to the end. `visit` may change the group, so the command is not retried afterwards. */
-export function eachExtendedGroup(stream: StreamValue, visit: (group: StreamGroup) => void): void {
+export function eachExtendedGroup(
+  stream: StreamValue,
+  visit: (group: StreamGroup) => void,
+  filter: GroupFilter = figures => figures.isExtended,
+): void {
   if (!hasManyGroups(stream)) for (const group of stream.groups()) visit(group)
   else {
     const { groupTable, rows } = stream
     groupTable.open()
     rows.misses.disarm()
-    groupTable.visitWhere(figures => figures.isExtended, visit)
+    groupTable.visitWhere(filter, visit)
   }
 }
 
@@ -53,11 +86,18 @@ export function hasPendingEntries(stream: StreamValue): boolean {
 /** The last ID that all groups have looked at; ID_MAX without groups. */
 export function lowestReach(stream: StreamValue): StreamId {
   let lowest = ID_MAX
-  const lower = (figures: GroupFigures): void => {
-    if (!figures.isScheduling && figures.isBefore(lowest)) lowest = figures.lastDeliveredId
-  }
-  if (hasManyGroups(stream)) stream.groupTable.eachFigures(lower)
-  for (const group of maybeSchedulingGroups(stream)) if (compareIds(reachOf(group), lowest) < 0) lowest = reachOf(group)
+  const lower = (id: StreamId): void => void (compareIds(id, lowest) < 0 && (lowest = id))
+  if (!hasManyGroups(stream)) for (const group of stream.groups()) lower(reachOf(group))
+  else stream.groupTable.eachFigures(figures => figures.isBefore(lowest) && lower(figures.reach))
+  return lowest
+}
+
+/** The lowest last delivered ID; ID_MAX without groups. */
+export function lowestDelivered(stream: StreamValue): StreamId {
+  let lowest = ID_MAX
+  const lower = (id: StreamId): void => void (compareIds(id, lowest) < 0 && (lowest = id))
+  if (!hasManyGroups(stream)) for (const group of stream.groups()) lower(group.lastDeliveredId)
+  else stream.groupTable.eachFigures(figures => figures.isBefore(lowest) && lower(figures.lastDeliveredId))
   return lowest
 }
 

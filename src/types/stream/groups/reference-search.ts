@@ -16,7 +16,7 @@ import type { ConsumerGroup } from './group.js'
 import { hasManyGroups } from './many-groups.js'
 import { isUnread, needsAllAfter } from './unread.js'
 
-/** Looking up so many IDs takes about a microsecond. */
+/** Looking up so many IDs takes about a microsecond. An indexed group takes that long for each. */
 const IDS_PER_EFFORT = 8
 /** Rounds that are repeated at the usual pace. */
 const ROUNDS_UNHURRIED = 3
@@ -207,10 +207,10 @@ class Inquiry implements GroupVisitor {
 
   visit(group: ConsumerGroup): number {
     const { length } = this.#open
-    if (group.isScheduling) this.#scheduling.add(group.number)
+    if (group.isScheduling && group.followsDefaults) this.#scheduling.add(group.number)
     const isNeeded = length === 0 ? undefined : neededBy(group, this.#open, this.except)
     if (isNeeded !== undefined) this.#take(group.number, at => isNeeded[at])
-    return length / IDS_PER_EFFORT
+    return group.isIndexed ? length : length / IDS_PER_EFFORT
   }
 
   /** @param isNeeded by the index in `#open` */

@@ -406,6 +406,10 @@ export class PackedStream implements StreamValue, GroupsParent {
     return this.groups().values()
   }
 
+  eachGroup(): PackedGroup[] {
+    return this.groups()
+  }
+
   groupsToCopy(): PackedGroup[] {
     return this.groups()
   }

@@ -1,7 +1,9 @@
 // Searches and summaries among many groups, most of them unloaded, against a look at each group.
 
 import t from 'tap'
+import { CorruptionError } from '../../../../../src/base/errors.js'
 import { compareIds, ID_MAX, idOf } from '../../../../../src/base/stream-id.js'
+import type { Row } from '../../../../../src/storage/row.js'
 import { slowestGroup } from '../../../../../src/types/queue/policy/slowest-group.js'
 import { finishedAtLeast, lowestReach } from '../../../../../src/types/stream/groups/many-groups.js'
 import { findNeeded, ReferenceSearch } from '../../../../../src/types/stream/groups/reference-search.js'
@@ -15,14 +17,23 @@ import { append } from '../stream-fixture.js'
 const ENTRIES = 12
 const IDS = Array.from({ length: ENTRIES - 2 }, (_, i) => idOf(i + 2))
 
+class WatchedRows extends MemoryRows {
+  readonly watchers = new Set<(row: Row) => void>()
+
+  override markDirty(row: Row): void {
+    super.markDirty(row)
+    for (const watcher of this.watchers) watcher(row)
+  }
+}
+
 function pend(stream: Stream, name: string, ms: number): void {
   const group = stream.group(name)
   group?.setPending(idOf(ms), group.ensureConsumer('ann', 1).consumer, 1, 1)
 }
 
 /** Each group has the first and the last entry pending, so its figures rule out nothing between them. */
-function crowded(groups: number): { rows: MemoryRows; stream: Stream; unload: () => void } {
-  const rows = new MemoryRows(1 << 20)
+function crowded(groups: number): { rows: WatchedRows; stream: Stream; unload: () => void } {
+  const rows = new WatchedRows(1 << 20)
   const stream = Stream.create(rows)
   for (let ms = 1; ms <= ENTRIES; ms++) append(stream, idOf(ms))
   for (let g = 0; g < groups; g++) {
@@ -64,7 +75,28 @@ t.test('a search in steps gives what holds in its last step, whatever the groups
     t.same(found, neededNow(stream), `SEED=${random.seed}, round ${round}`)
   }
   t.ok(steps >= 15, `${steps} steps`)
-  t.same([stream.watches, stream.object.held], [undefined, false])
+  t.same([stream.rows.watchers?.size, stream.object.held], [0, false])
+})
+
+t.test('a corrupt group fails each search that needs it, and leaves nothing pinned', async t => {
+  const { rows, stream, unload } = crowded(300)
+  const key = Buffer.from(stream.group('g200')!.rowKey())
+  // The latest few stay loaded.
+  for (let g = 0; g < 20; g++) stream.group(`g${g}`)
+  unload()
+  const read = rows.read.bind(rows)
+  rows.read = (table, wanted) => (wanted.equals(key) ? Buffer.alloc(3, 0xff) : read(table, wanted))
+  const searchAll = (): unknown => {
+    using search = new ReferenceSearch()
+    for (;;) {
+      const found = findNeeded(stream, IDS, search)
+      if (found !== undefined) return found
+    }
+  }
+  for (let i = 0; i < 2; i++) t.throws(searchAll, CorruptionError)
+  t.same([rows.watchers.size, stream.object.held], [0, false])
+  rows.read = read
+  t.same(searchAll(), neededNow(stream))
 })
 
 t.test('a search ends although its witness changes between any two steps', SLOW, async t => {
