@@ -191,6 +191,52 @@ t.test('a step of the clock reaches each of many groups, a few at a time', SLOW,
   await f.replay()
 })
 
+t.test('the timer releases deleted entries from a crowd of groups, and indexes new ones', SLOW, async t => {
+  const CROWD = 400
+  const f = await TimerFixture.start(t)
+  await f.repeat(4, 'XADD s #-0 f #')
+  await repeat(
+    f,
+    CROWD,
+    `'XGROUP', 'CREATE', 's', 'g' .. i, 0`,
+    `'XCFGSET', 's', 'GROUP', 'g' .. i, 'BACKOFF', 3600000, 3600000, 'FAIRBY', 'f'`,
+    `'XREADGROUP', 'GROUP', 'g' .. i, 'ann', 'COUNT', 3, 'STREAMS', 's', '>'`,
+    `'XNACK', 's', 'g' .. i, 'FAIL', 'IDS', 3, '1-0', '2-0', '3-0'`,
+  )
+  f.pass(1000)
+  const reads = longestRun(t, ConsumerGroup, 'decode')
+  const states = (): string[] => [
+    ...new Set(
+      streamOf(f)
+        .groups()
+        .map(one => `${one.pendingCount} ${one.lag()}`),
+    ),
+  ]
+  for (const [line, state] of [
+    ['XDEL s 2-0 4-0', '2 0'],
+    ['XTRIM s MAXLEN 1', '1 0'],
+    ['XADD s 5-0 f 5', '1 1'],
+  ]) {
+    await unloadGroups(f)
+    t.equal((await reads(() => f.run(line))).most, 0, line)
+    t.ok((await mostInTimers(t, f, 1000)) <= 64)
+    t.same(states(), [state])
+  }
+  t.same(
+    new Set(
+      streamOf(f)
+        .groups()
+        .map(one => deliveryOf(one)!.scheduler.backlog.count),
+    ),
+    new Set([1]),
+  )
+  await f.run('XCFGSET s MAXLEN 0 DROP ANY')
+  f.pass(1000)
+  t.same([states(), streamOf(f).object.held], [['0 0'], false])
+  t.match(await f.config('s'), { trimmed: 2, 'dropped-unfinished': 2 })
+  await f.replay()
+})
+
 t.test('very many consumers are listed in steps', SLOW, async t => {
   const f = await leaked(t, 1)
   await repeat(f, GROUPS, `'XGROUP', 'CREATECONSUMER', 's', 'g1', 'c' .. i`)

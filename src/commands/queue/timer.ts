@@ -7,7 +7,7 @@ import { hasManyGroups } from '../../types/stream/stream-api.js'
 import type { Stream, StreamValue } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 import { retimeAll, retimeStream } from './clock/retiming.js'
-import { wakeIndexedGroups } from './delivery/indexing.js'
+import { wakeGroups } from './delivery/crowd-round.js'
 import { runGroupTimer } from './delivery/group-timer.js'
 import { runJobTimer } from './jobs/job-timer.js'
 import { adoptStream } from './prefix/adoption.js'
@@ -60,7 +60,8 @@ export function runTimer(ctx: CommandContext, key: string, timer: Timer): number
     const jobsMs = runJobTimer(ctx, key, stream)
     const scheduleMs = addDueEntries(ctx, key, stream, policy)
     const retentionMs = runRetention(ctx, key, stream, policy)
-    wakeIndexedGroups(ctx, stream)
-    return Math.min(jobsMs, scheduleMs, retentionMs, forgetReceipts(ctx, key, policy), noteIfIdle(ctx, key, stream))
+    const groupsMs = wakeGroups(ctx, key, stream)
+    const receiptsMs = forgetReceipts(ctx, key, policy)
+    return Math.min(jobsMs, scheduleMs, retentionMs, groupsMs, receiptsMs, noteIfIdle(ctx, key, stream))
   })
 }

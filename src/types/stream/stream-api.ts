@@ -17,13 +17,7 @@ export { dropReferences, trimUnreferenced, trimWithReferences } from './groups/r
 export { findTrimmable } from './trim/trim-search.js'
 export { findNeeded, textsOf, untilSearched } from './groups/reference-search.js'
 export type { ReferenceSearch } from './groups/reference-search.js'
-export {
-  eachExtendedGroup,
-  fewGroupsWhere,
-  hasManyGroups,
-  maybeSchedulingGroups,
-  someExtendedGroup,
-} from './groups/many-groups.js'
+export { eachExtendedGroup, fewGroupsWhere, hasManyGroups, someExtendedGroup } from './groups/many-groups.js'
 export { Consumer } from './groups/consumer.js'
 export { ConsumerGroup } from './groups/group.js'
 export { PackedStream } from './packed/packed-stream.js'

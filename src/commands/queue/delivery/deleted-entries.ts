@@ -1,14 +1,16 @@
 // A held entry that is deleted will never be delivered, so it leaves its groups at once. That frees its ORDERBY value
 // and its place under MAXPENDING and MAXBACKLOG. A deletion by ID also takes a group's copy of a redriven entry, which
-// a trim leaves alone, as it does the dead letter that the copy stands for.
+// a trim leaves alone, as it does the dead letter that the copy stands for. Among a crowd of such groups, the
+// stream's timer releases the entries soon after: see crowd-round.ts.
 
 import { unlessCorrupt } from '../../../base/errors.js'
 import { compareIds, formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { deliveryOf, isQuiet, jobsOf, policyOf, policyRecordOf } from '../../../types/queue/accessors.js'
 import { TRIMMED_FROM } from '../../../types/queue/delivery/group-delivery.js'
-import { maybeSchedulingGroups } from '../../../types/stream/stream-api.js'
-import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
+import { Crowd } from '../../../types/queue/policy/crowd.js'
+import { CHOSEN_MAX, fewGroupsWhere } from '../../../types/stream/groups/many-groups.js'
+import type { Stream, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { RemovalObserver } from '../../stream/extension.js'
 import type { CommandContext } from '../../table/context.js'
 import { jobsToChange } from '../jobs/job-store.js'
@@ -32,7 +34,7 @@ export class HeldEntries implements RemovalObserver {
     private readonly ctx: CommandContext,
     private readonly key: string,
     private readonly stream: StreamValue,
-    private readonly groups: readonly StreamGroup[],
+    private readonly groups: StreamGroup[],
   ) {
     this.#firstId = stream.firstId
   }
@@ -43,13 +45,15 @@ export class HeldEntries implements RemovalObserver {
     // A corrupt group must not keep anybody from deleting.
     return unlessCorrupt(() => {
       const groups = schedulingGroups(stream)
-      return groups.length === 0 && !jobsOf(stream)?.openCount ? undefined : new HeldEntries(ctx, key, stream, groups)
+      const matters = groups.length > 0 || policyOf(stream)!.crowd !== undefined || jobsOf(stream)?.openCount
+      return matters ? new HeldEntries(ctx, key, stream, groups) : undefined
     }, undefined)
   }
 
   /** A recreated stream may have another entry with the ID of a copy. Then only that entry is deleted. */
   findCopies(ids: readonly StreamId[]): ReadonlySet<string> {
     const { ctx, key, stream } = this
+    if (policyOf(stream)!.crowd !== undefined) this.#addGroupsWithCopies(ids)
     for (const group of this.groups) {
       const delivery = deliveryOf(group)!
       if (!delivery.hasPayloads) continue
@@ -66,49 +70,65 @@ export class HeldEntries implements RemovalObserver {
     return this.#copies === undefined ? NO_COPIES : new Set([...this.#copies.values()].flat().map(formatId))
   }
 
+  /** A copy must be gone when the command replies, also in a crowd. */
+  #addGroupsWithCopies(ids: readonly StreamId[]): void {
+    const { groupTable } = this.stream as Stream
+    for (const number of groupTable.numbersWhere(figures => figures.hasPayloads)) {
+      let hasCopy = false
+      const look = (group: StreamGroup): void => void (hasCopy = ids.some(id => deliveryOf(group)!.payloadOf(id)))
+      unlessCorrupt(() => groupTable.visit(number, look), false)
+      const group = hasCopy ? groupTable.withId(number) : undefined
+      if (group !== undefined && !this.groups.includes(group)) this.groups.push(group)
+    }
+  }
+
   /** As the command's last change, after it deleted some of `ids`. */
   onDeleted(ids: readonly StreamId[]): void {
     this.#eachGroup(outcome => {
-      const { delivery, target } = outcome
-      for (const id of this.#copies?.get(target.group.name) ?? []) outcome.erasePayload(id)
-      for (const id of ids) {
-        if (delivery.scheduler.holdOf(id) !== undefined && !target.group.hasEntry(id)) outcome.ack(id, 'deleted')
-        if (delivery.scheduler.skips.count > 0 && !target.stream.has(id)) outcome.unskip(id)
-      }
-      outcome.drop(ids.filter(id => delivery.scheduler.backlog.has(id) && !target.stream.has(id)))
-      raiseLowWaterMark(outcome)
+      for (const id of this.#copies?.get(outcome.target.group.name) ?? []) outcome.erasePayload(id)
+      releaseDeleted(outcome, ids)
     })
+    policyOf(this.stream)!.crowd?.noteDeleted(ids)
     const jobs = jobsToChange(this.ctx, this.key, this.stream)
     if (jobs !== undefined) ifPossible(() => endRemovedAmong(this.ctx, jobs, ids))
   }
 
   /** As the command's last change, after a trim. The timer continues if there are many. */
   onTrimmed(): void {
-    this.#eachGroup(outcome => {
-      const earlier = outcome.delivery.trimmedFrom
-      releaseTrimmedBatch(outcome, earlier && compareIds(earlier, this.#firstId) < 0 ? earlier : this.#firstId)
-      outcome.dropStaleSkips()
-    })
+    this.#eachGroup(outcome => releaseTrimmed(outcome, this.#firstId))
+    policyOf(this.stream)!.crowd?.noteTrimmed()
   }
 
   /** Forgets the cancelled entries that retention has removed. Retention releases the held entries itself. */
   releaseSkipped(): void {
     this.#eachGroup(outcome => outcome.dropStaleSkips())
+    policyOf(this.stream)!.crowd?.noteTrimmed()
   }
 
   #eachGroup(work: (outcome: PolicyOutcome) => void): void {
     const { ctx, key, stream } = this
     ctx.journalRequest()
     for (const group of this.groups) ifPossible(() => PolicyOutcome.record(ctx, { key, stream, group }, work))
+    const policy = policyOf(stream)!
+    if (policy.crowd !== undefined) policy.wakeAt(ctx.nowMs)
   }
 }
 
-/** The groups that hold, copy, index or skip entries. The stream must have a policy. @throws PageMiss */
+/**
+ * The groups that hold, copy, index or skip entries. Of a crowd it gives only the group of the jobs, and leaves the
+ * others to the timer. The stream must have a policy. @throws PageMiss
+ */
 export function schedulingGroups(stream: StreamValue): StreamGroup[] {
   const policy = policyOf(stream)!
-  policy.holdingGroups ??= new Set(
-    maybeSchedulingGroups(stream).flatMap(group => (policyRecordOf(group) === undefined ? [] : group.name)),
-  )
+  if (policy.crowd === undefined && (policy.holdingGroups?.size ?? Infinity) > CHOSEN_MAX) {
+    const found = fewGroupsWhere(stream, figures => figures.isScheduling)
+    policy.holdingGroups = found && new Set(found.flatMap(group => (policyRecordOf(group) ? group.name : [])))
+    if (found === undefined) policy.crowd = new Crowd()
+  }
+  if (policy.holdingGroups === undefined) {
+    const jobGroup = policy.jobs && stream.group(policy.jobs.group)
+    return deliveryOf(jobGroup) === undefined ? [] : [jobGroup!]
+  }
   const groups: StreamGroup[] = []
   for (const name of policy.holdingGroups) {
     const group = stream.group(name)
@@ -118,6 +138,24 @@ export function schedulingGroups(stream: StreamValue): StreamGroup[] {
     else policy.holdingGroups.delete(name)
   }
   return groups
+}
+
+/** Forgets those of `ids` that the stream no longer has. */
+export function releaseDeleted(outcome: PolicyOutcome, ids: readonly StreamId[]): void {
+  const { delivery, target } = outcome
+  for (const id of ids) {
+    if (delivery.scheduler.holdOf(id) !== undefined && !target.group.hasEntry(id)) outcome.ack(id, 'deleted')
+    if (delivery.scheduler.skips.count > 0 && !target.stream.has(id)) outcome.unskip(id)
+  }
+  outcome.drop(ids.filter(id => delivery.scheduler.backlog.has(id) && !target.stream.has(id)))
+  raiseLowWaterMark(outcome)
+}
+
+/** After a trim that began at `firstId`. The group's timer continues if there are many. */
+export function releaseTrimmed(outcome: PolicyOutcome, firstId: StreamId): void {
+  const earlier = outcome.delivery.trimmedFrom
+  releaseTrimmedBatch(outcome, earlier && compareIds(earlier, firstId) < 0 ? earlier : firstId)
+  outcome.dropStaleSkips()
 }
 
 /** Releases held entries from `from` on that precede the stream's first entry, and stores where to go on. */

@@ -3,13 +3,13 @@
 
 import { compareIds, formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { deliveryOf, policyOf, policyRecordOf } from '../../../types/queue/accessors.js'
+import { deliveryOf, policyOf } from '../../../types/queue/accessors.js'
 import { REFRESH_FROM } from '../../../types/queue/delivery/group-delivery.js'
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
 import { needsIndex } from '../../../types/queue/delivery/group-policy.js'
 import { Queue } from '../../../types/queue/scheduler/hold.js'
 import { PLAIN_TO } from '../../../types/queue/scheduler/plain-run.js'
-import type { Stream, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
+import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { KeyedGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
 import { retimeInUse } from '../clock/retiming.js'
@@ -122,12 +122,6 @@ export function indexAdded(ctx: CommandContext, key: string, stream: StreamValue
 /** Whether indexAdded() may have work at this length. Most packed streams are too short to open their policy. */
 export function gathersEntries(stream: StreamValue, length: number): boolean {
   return length >= GATHERED_ENTRIES && policyOf(stream)?.hasIndexedGroups === true
-}
-
-/** For the stream's timer, which runs after writes: hands the work that they have left to the timers of the groups. */
-export function wakeIndexedGroups(ctx: CommandContext, stream: Stream): void {
-  if (policyOf(stream)?.hasIndexedGroups !== true) return
-  for (const group of schedulingGroups(stream)) policyRecordOf(group)!.wakeAt(nextAdvanceMs(ctx, group))
 }
 
 /** On a full disk the index holds only a window of the backlog. */

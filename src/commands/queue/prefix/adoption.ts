@@ -184,11 +184,14 @@ function bindPaged(db: Database, key: string, stream: Stream, profile: Profile |
     const group = stream.group(name)
     if (group !== undefined && policyRecordOf(group) === undefined) createGroupPolicy(group)
   }
-  eachExtendedGroup(stream, group => {
+  const bind = (group: StreamGroup): void => {
     const [delivery, defaults] = [deliveryOf(group), profile?.groups.get(group.name)]
     delivery?.bind(inherit(ownSettings(delivery.policy), defaults), policy, nowMs)
     delivery?.record.share(defaults && profile)
-  })
+  }
+  // Only the groups that this or an earlier prefix names can change.
+  const named = new Set(profile?.groups.keys().map(name => stream.group(name)?.number))
+  eachExtendedGroup(stream, bind, figures => figures.followsDefaults || named.has(figures.number))
   policy.setMembership(undefined)
   policy.noteWrite()
 }

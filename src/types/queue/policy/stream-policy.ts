@@ -9,6 +9,7 @@ import { JOB_CLAIM_BYTES, JOB_STATE, JobRecords } from '../jobs/job-records.js'
 import { isStale, STALE_IDS } from '../jobs/stale-ids.js'
 import { decodeMembership, encodeMembership } from '../prefix/membership.js'
 import type { Membership } from '../prefix/membership.js'
+import type { Crowd } from './crowd.js'
 import type { Item, ItemTree, TreeOwner } from './item-tree.js'
 import { KeySum } from './key-sum.js'
 import type { Scalars } from './policy-codec.js'
@@ -56,6 +57,8 @@ export class StreamPolicy extends PolicyRecord implements PagedExtension, WriteO
   holdingGroups: Set<string> | undefined
   /** Likewise, in pages, the groups that may limit the backlog of a tenant. */
   limitingGroups: Set<string> | undefined
+  /** Defined while more groups are scheduling than one command may visit. */
+  crowd: Crowd | undefined = undefined
   /** Of a stream in pages. Only setMembership() changes it. */
   membership: Membership | undefined
   readonly #stream: TreeOwner
@@ -134,6 +137,7 @@ export class StreamPolicy extends PolicyRecord implements PagedExtension, WriteO
     if (group !== undefined) {
       this.holdingGroups?.add(group)
       this.limitingGroups?.add(group)
+      this.crowd?.written.add(group)
     }
     if (this.#written) return
     this.#written = true

@@ -30,6 +30,7 @@ export interface GroupFigures {
   readonly isScheduling: boolean
   /** See GroupExtension and GroupRecord. */
   readonly limitsTenants: boolean
+  readonly hasPayloads: boolean
   readonly followsDefaults: boolean
   /** Modulo 2^32. */
   readonly redriven: number
@@ -55,7 +56,15 @@ const AT = {
   REACH: 18,
   REDRIVEN: 22,
 } as const
-const FLAG = { HAS_RECORDS: 1, EXTENDED: 2, SCHEDULING: 4, LIMITS_TENANTS: 8, FOLLOWS_DEFAULTS: 16, BITS: 5 } as const
+const FLAG = {
+  HAS_RECORDS: 1,
+  EXTENDED: 2,
+  SCHEDULING: 4,
+  LIMITS_TENANTS: 8,
+  FOLLOWS_DEFAULTS: 16,
+  HAS_PAYLOADS: 32,
+  BITS: 6,
+} as const
 const U32_MAX = 2 ** 32 - 1
 
 /** @param pendingTo no pending entry has a higher ID */
@@ -71,6 +80,7 @@ export function encodeFigures(group: GroupFigures, pendingTo: StreamId, position
     (group.isScheduling ? FLAG.SCHEDULING : 0) |
     (group.limitsTenants ? FLAG.LIMITS_TENANTS : 0) |
     (group.followsDefaults ? FLAG.FOLLOWS_DEFAULTS : 0) |
+    (group.hasPayloads ? FLAG.HAS_PAYLOADS : 0) |
     (Math.floor(bytes / 2 ** 32) << FLAG.BITS)
   // A count that does not fit is never taken as exact.
   const epoch = group.pendingAtMost < U32_MAX ? Math.min(group.countedEpoch, U32_MAX) : 0
@@ -142,6 +152,10 @@ export class StoredFigures implements GroupFigures {
 
   get limitsTenants(): boolean {
     return (this.#get(AT.FLAGS) & FLAG.LIMITS_TENANTS) !== 0
+  }
+
+  get hasPayloads(): boolean {
+    return (this.#get(AT.FLAGS) & FLAG.HAS_PAYLOADS) !== 0
   }
 
   get followsDefaults(): boolean {

@@ -196,6 +196,10 @@ export abstract class GroupMetadata extends Row {
     return this.ownExtension?.limitsTenants === true
   }
 
+  get hasPayloads(): boolean {
+    return this.ownExtension?.hasPayloads === true
+  }
+
   get followsDefaults(): boolean {
     return this.ownExtension?.record.followsDefaults === true
   }

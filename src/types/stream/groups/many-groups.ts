@@ -29,12 +29,6 @@ export function fewGroupsWhere(stream: StreamValue, filter: GroupFilter): readon
   return numbers.length > CHOSEN_MAX ? undefined : stream.groupTable.withNumbers(numbers)
 }
 
-/** At least those whose extension is scheduling, loaded. */
-export function maybeSchedulingGroups(stream: StreamValue): readonly StreamGroup[] {
-  if (!hasManyGroups(stream)) return stream.groups()
-  return stream.groupTable.withNumbers(stream.groupTable.numbersWhere(figures => figures.isScheduling))
-}
-
 /** For an estimate or a shortcut: at least the groups that are scheduling, or a few of them if they are many. */
 export function someSchedulingGroups(stream: StreamValue): readonly StreamGroup[] {
   if (!hasManyGroups(stream)) return stream.groups()
