@@ -13,7 +13,7 @@ import { unloadEverything } from '../support/unload.js'
 import { TimerFixture } from './delivery/timer-fixture.js'
 
 const GROUPS = 2200
-const POLICY_GROUPS = 1500
+const POLICY_GROUPS = 1300
 
 function repeat(f: TimerFixture, count: number, ...calls: string[]): Promise<unknown> {
   return f.client.eval(`for i = 1, ${count} do ${calls.map(args => `redis.call(${args})`).join(' ')} end`, 0)

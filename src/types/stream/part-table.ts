@@ -62,6 +62,11 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   protected abstract decode(key: Buffer, value: Buffer): T
   /** What the index keeps of a part that is about to be unloaded: see eachUnloaded(). */
   protected abstract figuresOf(part: T): number[]
+  /** Spares the figures of a part that cannot be unloaded. */
+  protected isKnownDirty(_part: T): boolean {
+    return false
+  }
+
   /** Called once for each stored part, when the scan finds it. */
   protected onScanned(_part: T): void {}
 
@@ -352,6 +357,7 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   }
 
   #unloadIfClean(part: T): boolean {
+    if (this.isKnownDirty(part)) return false
     const figures = this.figuresOf(part)
     if (!part.unload()) return false
     this.#loaded.forgetOrder()

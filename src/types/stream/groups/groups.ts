@@ -33,6 +33,10 @@ export class Groups extends PartTable<ConsumerGroup, GroupStream> {
     return ConsumerGroup.decode(this.parent, key, value)
   }
 
+  protected override isKnownDirty(group: ConsumerGroup): boolean {
+    return group.dirtyEpoch !== 0 || !group.object.unloadable
+  }
+
   protected figuresOf(group: ConsumerGroup): number[] {
     return encodeFigures(group, group.pendingTo, Number(group.position ?? 0))
   }
