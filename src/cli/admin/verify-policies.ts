@@ -113,7 +113,7 @@ function holdsIdsLonger(pair: ServerPair, infos: Fields[], isRedis: boolean[]): 
   const [ids, added] = ['iids-tracked', 'iids-added'].map(name => infos.map(info => Number(info[name] ?? 0)))
   if (ids[0] === ids[1]) return false
   const more = Number(ids[1] > ids[0])
-  return pair.isLive ? more !== pair.primary : isRedis[1 - more] && added[1 - more] >= ids[more]
+  return pair.isLive ? more !== pair.primary : isRedis[1 - more] && !isRedis[more] && added[1 - more] >= ids[more]
 }
 
 /** @param groups undefined stands for the stream itself @param isLate see holdsIdsLonger() */
