@@ -32,7 +32,11 @@ t.test('a pipeline can be sent again if the stream remembers all of it', SLOW, a
     Promise.all(Array.from({ length: count }, (_, n) => redis.call('XADD', 's', 'IDMP', `of-${count}`, n, '*', 'n', n)))
   await send(101)
   await send(101)
-  t.equal(await redis.xlen('s'), 202, 'the default is one short')
+  t.equal(await redis.xlen('s'), 101, 'the default remembers it')
+  await delivery.setStreamPolicy(redis, 's', { idmpMaxsize: 100 })
+  await send(101)
+  await send(101)
+  t.equal(await redis.xlen('s'), 303, 'a window of 100 is one short')
 
   const window = { idmpMaxsize: 1000, idmpDuration: 600 }
   await delivery.setStreamPolicy(redis, 's', window)
