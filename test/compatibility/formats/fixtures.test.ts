@@ -57,6 +57,9 @@ for (let version = FIRST; version <= LAST; version++) {
   // Idempotent IDs expire, so the server runs at the fixture's time.
   const clock = Object.assign(Object.create(systemClock), { nowMs: () => expected.nowMs })
 
+  // A stream without limits of its own reports the server's default, as the writing release has answered it.
+  const defaults = version < 18 ? { streamIdmpMaxsize: 100 } : {}
+
   const copyOf = (t: Test, name: string): string => {
     const dir = tempDir(t)
     cpSync(join(root, name), dir, { recursive: true })
@@ -185,7 +188,7 @@ for (let version = FIRST; version <= LAST; version++) {
     })
 
     t.test(`version ${version}: delayed jobs keep their data, and a schedule its last run`, async t => {
-      const f = new TimerFixture(t, {}, {})
+      const f = new TimerFixture(t, defaults, {})
       f.dir = copyOf(t, 'delays')
       f.clock.step(expected.nowMs - f.clock.nowMs())
       t.equal(await checkTool([f.dir], QUIET), 0)
@@ -232,7 +235,7 @@ for (let version = FIRST; version <= LAST; version++) {
 
   if (version >= 6) {
     t.test(`version ${version}: indexed groups open from the store, the journal and a stream file`, async t => {
-      const f = new TimerFixture(t, {}, {})
+      const f = new TimerFixture(t, defaults, {})
       f.dir = copyOf(t, 'fair')
       f.clock.step(expected.nowMs - f.clock.nowMs())
       await f.open()
@@ -247,7 +250,7 @@ for (let version = FIRST; version <= LAST; version++) {
 
   if (version >= 9) {
     t.test(`version ${version}: packed streams keep their own policies and their timers`, async t => {
-      const f = new TimerFixture(t, {}, {})
+      const f = new TimerFixture(t, defaults, {})
       f.dir = copyOf(t, 'own')
       f.clock.step(expected.nowMs - f.clock.nowMs())
       t.equal(await checkTool([f.dir], QUIET), 0)
@@ -265,7 +268,7 @@ for (let version = FIRST; version <= LAST; version++) {
 
   if (version >= 12) {
     t.test(`version ${version}: timeouts, cancellations and the lengths of waits are kept`, async t => {
-      const f = new TimerFixture(t, {}, {})
+      const f = new TimerFixture(t, defaults, {})
       f.dir = copyOf(t, 'attempts')
       // A wait without its length would last a year with this clock.
       f.clock.step(expected.nowMs - 365 * 24 * 3_600_000 - f.clock.nowMs())
@@ -288,7 +291,7 @@ for (let version = FIRST; version <= LAST; version++) {
 
   if (version >= 11) {
     t.test(`version ${version}: tenants keep their limits, their pause and their purge`, async t => {
-      const f = new TimerFixture(t, {}, {})
+      const f = new TimerFixture(t, defaults, {})
       f.dir = copyOf(t, 'tenants')
       f.clock.step(expected.nowMs - f.clock.nowMs())
       t.equal(await checkTool([f.dir], QUIET), 0)
@@ -306,7 +309,7 @@ for (let version = FIRST; version <= LAST; version++) {
     })
 
     t.test(`version ${version}: named schedules open from the store, the journal and a stream file`, async t => {
-      const f = new TimerFixture(t, {}, {})
+      const f = new TimerFixture(t, defaults, {})
       f.dir = copyOf(t, 'named')
       f.clock.step(expected.nowMs - f.clock.nowMs())
       t.equal(await checkTool([f.dir], QUIET), 0)
@@ -322,7 +325,7 @@ for (let version = FIRST; version <= LAST; version++) {
 
   if (version >= 18) {
     t.test(`version ${version}: buckets of IDs, rewinds and erased copies open`, async t => {
-      const f = new TimerFixture(t, {}, {})
+      const f = new TimerFixture(t, defaults, {})
       f.dir = copyOf(t, 'replays')
       f.clock.step(expected.nowMs - f.clock.nowMs())
       await f.open()
@@ -338,7 +341,7 @@ for (let version = FIRST; version <= LAST; version++) {
 
   if (version >= 17) {
     t.test(`version ${version}: times of arrival and EXHAUSTED open from the store and the journal`, async t => {
-      const f = new TimerFixture(t, {}, {})
+      const f = new TimerFixture(t, defaults, {})
       f.dir = copyOf(t, 'arrivals')
       f.clock.step(expected.nowMs + ARRIVAL_AGE_MS - f.clock.nowMs())
       await f.open()
@@ -350,7 +353,7 @@ for (let version = FIRST; version <= LAST; version++) {
     })
 
     t.test(`version ${version}: a purge, a date's receipt, a restored dump and idempotent IDs open`, async t => {
-      const f = new TimerFixture(t, {}, {})
+      const f = new TimerFixture(t, defaults, {})
       f.dir = copyOf(t, 'copies')
       f.clock.step(expected.nowMs - f.clock.nowMs())
       await f.open()
@@ -391,7 +394,7 @@ for (let version = FIRST; version <= LAST; version++) {
   t.test(
     `version ${version}: policies open from the store, the journal and a stream file, with their timers`,
     async t => {
-      const f = new TimerFixture(t, {}, {})
+      const f = new TimerFixture(t, defaults, {})
       f.dir = copyOf(t, 'policies')
       f.clock.step(expected.nowMs - f.clock.nowMs())
       await f.open()
