@@ -13,6 +13,7 @@ import type { CommandEntry } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
 import { PageMiss } from '../storage/cache/page-misses.js'
 import type { Served } from './clients/blocked-clients.js'
+import { FREE_REPLY_BYTES } from './clients/reply-budget.js'
 import type { ClientSession } from './clients/session.js'
 import { Waiter } from './clients/wait-queue.js'
 import { WaitingCommand } from './clients/waiting-command.js'
@@ -116,6 +117,7 @@ export class BlockedCommands {
         host.wakeups.missed(waiter.database, key, error)
       } else {
         failed = true
+        context.takeRest()?.close()
         host.failures.answer(error, session, position, command.command.name, command.request)
         fenceIfTorn(host.keyspace, error, command.command, command.request, waiter.database)
       }
@@ -130,6 +132,9 @@ export class BlockedCommands {
       const failedCall = this.#host.stats.totalErrorReplies > errors
       host.accounting.served(session, command, us, failedCall, context.nowMs)
       this.#resume(session, position)
+      const rest = context.takeRest()
+      if (rest !== undefined) host.streams.begin(session, rest, command.request)
+      if (rest !== undefined || session.reply.position > FREE_REPLY_BYTES) host.replies.budget.note(session)
     }
     session.endReply()
     return served

@@ -26,6 +26,7 @@ import { keyspaceNotifier } from './clients/keyspace-events.js'
 import type { Monitors } from './clients/monitors.js'
 import type { Pause } from './clients/pause.js'
 import { fenceIfTorn, refuseQuarantined } from './quarantine.js'
+import { ReplyAdmission } from './reply-admission.js'
 import { Removals } from './removals.js'
 import type { ReplyStreams } from './scheduler/reply-streams.js'
 import type { ClientSession } from './clients/session.js'
@@ -51,6 +52,7 @@ export class CommandRunner {
   readonly preamble: NodeLimitsJournal
   readonly scheduler: CommandScheduler
   readonly streams: ReplyStreams
+  readonly replies: ReplyAdmission
   readonly tracking: Tracking
   readonly watched = new WatchedKeys()
   readonly blocked: BlockedClients<ClientSession>
@@ -93,6 +95,7 @@ export class CommandRunner {
     this.preamble = parts.preamble
     this.scheduler = services.scheduler
     this.streams = services.streams
+    this.replies = new ReplyAdmission(this, parts.replies)
     this.tracking = services.tracking
     this.blocked = new BlockedClients(services.deadlines, due => this.background(() => this.blocked.makeDue(due)))
     this.followers = new Followers({
@@ -157,6 +160,8 @@ export class CommandRunner {
     const { attempt } = keyspace.rows
     const { retried } = session
     session.isWritingReply = true
+    session.replyStart = session.reply.position
+    this.replies.command = command
     this.bind(session, session.databaseIndex)
     context.isTopLevel = true
     this.running = true
@@ -242,6 +247,7 @@ export class CommandRunner {
     } catch (error) {
       if (error instanceof PageMiss) miss = error
       else {
+        context.takeRest()?.close()
         this.failures.answer(error, session, position, command.name, request)
         fenceIfTorn(this.keyspace, error, command, request, context.db.index)
         context.settle(true)

@@ -7,6 +7,7 @@
 
 import { assert } from '../base/assert.js'
 import { ReplyError, replyErrors } from '../base/errors.js'
+import type { ReadCost } from '../base/read-cost.js'
 import { settlePrefixes } from '../commands/queue/prefix/settling.js'
 import { queuesOf } from '../commands/queue/queues-of.js'
 import type { KeyspaceQueues } from '../commands/queue/queues-of.js'
@@ -62,6 +63,7 @@ export class ExecContext implements CommandContext {
   #explicitEffects = 0
   /** Journal space promised to the running command, which side effects must leave to it. */
   #reservedBytes = 0
+  #rest: LongReply | undefined = undefined
   /** The keys of noteMember(). */
   readonly #members: string[] = []
 
@@ -379,12 +381,39 @@ export class ExecContext implements CommandContext {
   }
 
   get mayStream(): boolean {
-    return this.isTopLevel && this.session.replyMode === 'on'
+    const { session } = this
+    return (this.isTopLevel || this.isWoken || session.multi?.isRunning === true) && session.replyMode === 'on'
+  }
+
+  get replyRoom(): number {
+    return this.mayStream ? this.#parts.replies.room : Infinity
+  }
+
+  reserveReply(bytes: number): void {
+    this.#parts.replies.reserve(bytes)
+  }
+
+  reserveSnapshot(cost: ReadCost): void {
+    this.#parts.replies.reserveSnapshot(cost)
   }
 
   stream(rest: LongReply): void {
-    assert(this.mayStream, 'only a command that may stream does')
-    this.#parts.streams.begin(this.session, rest, this.request.detach())
+    assert(this.mayStream && this.#rest === undefined, 'only a command that may stream does, and once')
+    try {
+      this.reserveSnapshot(rest.cost)
+    } catch (error) {
+      rest.close()
+      throw error
+    }
+    if (this.isTopLevel) this.#parts.streams.begin(this.session, rest, this.request.detach())
+    else this.#rest = rest
+  }
+
+  /** What a woken command, or one in a transaction, has given to stream(). */
+  takeRest(): LongReply | undefined {
+    const rest = this.#rest
+    this.#rest = undefined
+    return rest
   }
 
   #open(): void {

@@ -30,15 +30,11 @@ export interface ExecutorParts {
   readonly memory: MemoryGuard
   readonly budget?: { enforce(): void }
   readonly clientMemory: ClientMemory
-  readonly replies?: ReplyBudget
+  readonly replies: ReplyBudget
   /** An effect that must precede the next one. Settings can change inside a transaction. */
   readonly preamble: NodeLimitsJournal
   /** An invariant of ours is broken: nothing more may be executed. Logs and stops the process. */
   panic(error: unknown, doing: string): void
-  /** A client that reads nothing of a long reply for this long is closed; 0 for never. */
-  streamTimeoutMs(): number
-  /** A client was closed for that reason. */
-  stalled(session: ClientSession): void
   /** A client was closed because its long reply could not be finished. */
   cutOff(session: ClientSession, error: Error): void
   /** Reports corrupt data, and returns the error reply. */

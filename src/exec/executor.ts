@@ -22,7 +22,6 @@ import { Pause } from './clients/pause.js'
 import { PubSub } from './clients/pubsub.js'
 import { ReplyStreams } from './scheduler/reply-streams.js'
 import type { ReplyBudget } from './clients/reply-budget.js'
-import { LARGE_REPLY_COMMANDS } from './clients/session.js'
 import type { ClientSession } from './clients/session.js'
 import { WAIT_RULES } from './clients/session-wait.js'
 import { Tick } from './tick.js'
@@ -69,7 +68,7 @@ export class Executor {
   readonly parts: ExecutorParts
   readonly admission: Admission
   readonly #clientMemory: ClientMemory
-  readonly #replies: ReplyBudget | undefined
+  readonly #replies: ReplyBudget
   readonly #exec: CommandEntry | undefined
   #untilBudgetCheck = COMMANDS_PER_BUDGET_CHECK
 
@@ -130,7 +129,7 @@ export class Executor {
     const { position } = session.reply
     if (position > OUTPUT_CHECK_BYTES || session.keeper !== undefined || session.wait?.kind === 'output') {
       this.#checkOutput(session, position - before, request)
-    } else if (session.largeRepliesLeft > 0 && position > before) session.largeRepliesLeft--
+    }
     if (!isPlain) this.noteMemory(session)
   }
 
@@ -162,13 +161,12 @@ export class Executor {
   }
 
   #checkOutput(session: ClientSession, replyBytes: number, request: Request): void {
-    if (replyBytes > OUTPUT_CHECK_BYTES || session.waitsFor('output')) {
-      session.largeRepliesLeft = LARGE_REPLY_COMMANDS
-      session.hadLargeReply = true
-    }
+    if (replyBytes > OUTPUT_CHECK_BYTES || session.waitsFor('output')) session.hadLargeReply = true
     if (session.reply.position > OUTPUT_CHECK_BYTES) this.parts.outputLimits.check(session, this.#clock.nowMs)
     if (replyBytes > Math.max(SHORT_REPLY_BYTES, request.to - request.from)) this.streams.waitForReader(session)
-    this.noteUnsent(session)
+    // A command that waits for records keeps its turn.
+    if (session.waitsFor('records')) this.noteUnsent(session)
+    else this.#replies.written(session)
   }
 
   /** Its command waits for the device, and it may have sent more. */
@@ -201,18 +199,8 @@ export class Executor {
     if (command?.isHandshake !== true) this.tick.noteActivity()
     if (command === undefined || (command.flags & Flag.Internal) !== 0) return this.#refuseUnknown(session, request)
     if (!this.admission.admitsAtOnce(session, command, request) && !this.#admits(session, command, request)) return
-    if (session.largeRepliesLeft > 0 && this.#waitsForReaders(session, command, request)) return
     if (session.readerCommandsLeft > 0 && this.runner.cold.yields(session, command, request)) return
     this.runner.run(session, command, request)
-  }
-
-  /** Suspends a read while the replies of others fill their bound. */
-  #waitsForReaders(session: ClientSession, command: CommandEntry, request: Request): boolean {
-    const { cold } = this.runner
-    if (this.#replies?.isFull !== true || (command.flags & (Flag.ReadOnly | Flag.Delivers)) === 0) return false
-    if (!command.isData || !cold.mayRetry(session)) return false
-    if ((command.flags & Flag.Fast) !== 0 && !session.hadLargeReply) return false
-    return this.#replies.delays(session, () => cold.postpone(session, command, request))
   }
 
   #refuseUnknown(session: ClientSession, request: Request): void {
@@ -327,7 +315,7 @@ export class Executor {
 
   /** The client does not take its output at once. */
   noteUnsent(session: ClientSession): void {
-    this.#replies?.note(session)
+    this.#replies.note(session)
   }
 
   /** Checks client-output-buffer-limit; true when the client must go. */

@@ -22,6 +22,7 @@ export class Failures {
   answer(error: unknown, session: ClientSession, position: number, doing: string, request: Request): void {
     const text = this.#textOf(error, doing, request)
     if (text === undefined) return this.stop(error, doing)
+    if (text === replyErrors.noMemory && session.multi?.isRunning === true) this.#host.context.output.refusal = text
     session.reply.truncate(position)
     session.reply.error(error instanceof CorruptionError ? text : (session.longCommand?.errorText(text) ?? text))
   }

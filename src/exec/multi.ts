@@ -24,6 +24,8 @@ export class TransactionQueue {
   indexBytes = 0
   /** A command was refused when it was to be queued: EXEC runs nothing. */
   aborted = false
+  /** EXEC has begun. */
+  isRunning = false
   /** Estimated size of the queued writes in the journal, where they must fit one record. */
   effectBytes = 0
 

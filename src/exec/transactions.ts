@@ -11,6 +11,8 @@ import { TransactionQueue } from './multi.js'
 import type { QueuedCommand } from './multi.js'
 import type { ClientSession } from './clients/session.js'
 import type { CommandRunner } from './command-runner.js'
+import { callsOf, heldReplyBytes } from './scheduler/declared-keys.js'
+import { TransactionReply } from './transaction-reply.js'
 
 export const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
 
@@ -76,6 +78,7 @@ export class Transactions implements Transaction {
       return
     }
     this.#requireMemory(multi, session)
+    this.#reserveReply(session)
     this.#host.watched.unwatch(session)
     this.#run(multi, session)
   }
@@ -92,19 +95,34 @@ export class Transactions implements Transaction {
     }
   }
 
+  /** A transaction cannot wait once it has begun. @throws PageMiss */
+  #reserveReply(session: ClientSession): void {
+    const { keyspace, context, replies } = this.#host
+    if (replies.budget.keepers.size === 0 || !keyspace.rows.misses.armed) return
+    const calls = callsOf(keyspace, session, replies.command!, context.request, Infinity)
+    replies.reserve(calls.reduce((sum, call) => sum + heldReplyBytes(call), 0))
+  }
+
   #run(multi: TransactionQueue, session: ClientSession): void {
-    const { context, stats } = this.#host
+    const { context, stats, replies } = this.#host
     const { request, db, isTopLevel } = context
     const uncaught = stats.totalErrorReplies - context.caughtErrors
     session.reply.array(multi.commands.length)
     context.enterGroup()
     context.isTopLevel = false
     context.output.queuedBytes = multi.bytes
+    multi.isRunning = true
+    const whole = new TransactionReply(session, replies)
     for (const queued of multi.commands) {
       context.output.queuedBytes -= queued.request.to - queued.request.from
-      if (session.reply.exhaustsMemory()) session.reply.error(replyErrors.noMemory)
+      context.reply = session.reply
+      if (session.reply.exhaustsMemory()) session.reply.error((context.output.refusal = replyErrors.noMemory))
       else if (this.#mayStillRun(queued, session)) this.#host.callInside(queued.command, session, queued.request)
+      const rest = context.takeRest()
+      if (rest !== undefined) whole.add(rest)
     }
+    const rest = whole.end()
+    context.reply = session.reply
     context.leaveGroup()
     // Commands inside may have failed; EXEC has not.
     context.caughtErrors = stats.totalErrorReplies - uncaught
@@ -115,12 +133,13 @@ export class Transactions implements Transaction {
     context.begin()
     session.multi = undefined
     session.lastCommand = 'exec'
+    if (rest !== undefined) this.#host.streams.begin(session, rest, request.detach(), (multi.flags & Flag.Write) !== 0)
   }
 
   /**
    * Answers with an error if the user's rules have changed since the command was queued. So it does for a write after
-   * one that did not fit on the disk or in memory, which might otherwise delete the source of a copy that was never
-   * made.
+   * a command that did not fit on the disk or in memory. That write might otherwise delete the source of a copy that
+   * was never made, or a value that was never sent.
    */
   #mayStillRun({ command, request }: QueuedCommand, session: ClientSession): boolean {
     const { refusal } = this.#host.context.output

@@ -69,7 +69,11 @@ export function delivery({ request, db, nowMs }: Effect): Command[] {
   const ids =
     count === 1
       ? [formatId(lastId)]
-      : Array.from(streamOf(request, db)!.rangeReverse(ID_MIN, lastId, count), firstIdText).reverse()
+      : streamOf(request, db)!
+          .range(ID_MIN, lastId, count, 'backwards')
+          .read()
+          .toReversed()
+          .flatMap(run => Array.from(run.singly(), firstIdText))
   return [['XCLAIM', key, group, consumer, 0, ...ids, 'TIME', nowMs, 'RETRYCOUNT', 1, 'FORCE', 'JUSTID'], advance]
 }
 

@@ -7,6 +7,7 @@ import type { Clock } from 'millrace-client/shared/clock'
 import { assert } from '../base/assert.js'
 import type { CommandEntry } from '../commands/table/table.js'
 import type { CommandRunner } from '../exec/command-runner.js'
+import { ReplyWait } from '../exec/clients/reply-budget.js'
 import type { ClientSession } from '../exec/clients/session.js'
 import type { Request } from '../resp/request.js'
 import { PageMiss } from '../storage/cache/page-misses.js'
@@ -27,6 +28,8 @@ export class ScriptRetry {
   readonly #calledUs: number[] = []
   #calls = 0
   #runs = 1
+  /** What its commands have replied, all of which it may return. */
+  #replyBytes = 0
   /** The client uses tracking, so a read registers the script's keys for invalidation and rules out an abort. */
   #isTracked = false
 
@@ -36,7 +39,7 @@ export class ScriptRetry {
   }
 
   begin(client: ClientSession): void {
-    this.#calls = 0
+    this.#calls = this.#replyBytes = 0
     this.#runs = (client.retried?.attempts ?? 0) + 1
     this.#isTracked = client.tracking !== undefined
   }
@@ -57,9 +60,10 @@ export class ScriptRetry {
       if (!(outcome instanceof PageMiss)) {
         // A failed command is already counted in the statistics, so the run must not be repeated.
         if (outcome || this.#isTracked) this.forbid()
-        return outcome
+        const wait = runner.replies.waitFor((this.#replyBytes += session.reply.position))
+        return wait !== undefined && this.#mayAbort ? void (this.miss = wait) : outcome
       }
-      if (outcome.rows.length > 0 && this.#mayAbort) return void (this.miss = outcome)
+      if ((outcome.rows.length > 0 || outcome instanceof ReplyWait) && this.#mayAbort) return void (this.miss = outcome)
       lookups.rollBackCall()
     }
     // The command may show the statistics, or publish a message that must follow the held events.

@@ -6,6 +6,8 @@ import { Frequencies } from '../keyspace/access.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import { ClientMemory } from '../exec/clients/client-memory.js'
 import { ReplyBudget } from '../exec/clients/reply-budget.js'
+import { SlowReaders } from '../exec/clients/slow-readers.js'
+import type { SlowReadersHost } from '../exec/clients/slow-readers.js'
 import type { DataHost } from '../memory/data-host.js'
 import { Eviction } from '../memory/eviction.js'
 import { CapacitySurvey } from '../memory/capacity-survey.js'
@@ -24,8 +26,12 @@ interface MemoryControlHost extends ServerParts {
 
 /** Without checkpoint-dirty-bytes. Unless the budget is large, its own limits start a checkpoint earlier. */
 const DIRTY_BYTES_DEFAULT = 512 * 1024 * 1024
-/** Unread replies may keep this share of memory-budget, beside the budget, or of the disk space that is left. */
+/** Unread replies may keep this share of memory-budget, beside the budget. */
 const REPLY_SHARE = 1 / 4
+/** A view may keep this share of the disk space that is left. The rest is for the checkpoints until it has ended. */
+const VIEW_SHARE = 1 / 2
+/** LMDB's list of the pages that a view keeps takes memory: about this share of their size. */
+const FREE_LIST_SHARE = 1 / 128
 const RANDOM_STEPS = 2 ** 32
 
 /** A number in [0, 1). */
@@ -40,6 +46,7 @@ export class MemoryControl {
   readonly budget: MemoryBudget
   readonly capacity: CapacitySurvey
   readonly #host: MemoryControlHost
+  readonly #slowReaders: SlowReaders
   readonly #eviction = new Eviction(randomPart)
   readonly #frequencies = new Frequencies(randomPart)
   readonly #collections: GcWatch
@@ -79,7 +86,11 @@ export class MemoryControl {
       mayUnload: () => this.#isBetweenCommands,
       trim: () => this.#idle.trimSoon(),
     })
-    this.replies = this.#newReplyBudget()
+    this.replies = new ReplyBudget({
+      bytesMax: () => Math.floor(values.memoryBudget * REPLY_SHARE),
+      pinnedBytes: () => host.dataset.store.cache.pinnedBytes,
+    })
+    this.#slowReaders = this.#newSlowReaders()
     this.#packing = new PackingCycle({
       ...data,
       pinnedBytesMax: () => this.budget.plan.pinnedBytes,
@@ -102,27 +113,18 @@ export class MemoryControl {
     })
   }
 
-  #newReplyBudget(): ReplyBudget {
-    const host = this.#host
-    const bytesMax = (): number => Math.floor(host.config.values.memoryBudget * REPLY_SHARE)
-    return new ReplyBudget({
+  #newSlowReaders(): SlowReaders {
+    const [host, { replies }] = [this.#host, this]
+    const readersHost: SlowReadersHost = {
       clock: host.clock,
-      bytesMax,
-      diskBytesMax: () => {
-        const { spareBytes, usage } = host.dataset.store.disk
-        // GETDEL can free a string that is larger than all other data, and its reply is then the only copy.
-        return Math.min(spareBytes * REPLY_SHARE, usage.usedBytes + bytesMax() + host.config.values.protoMaxBulkLen)
-      },
-      pinnedBytes: () => host.dataset.store.cache.pinnedBytes,
-      closing: ({ id, address }, memoryBytes, diskBytes) => {
+      stallTimeoutMs: () => host.config.values.replyStallTimeout * 1000,
+      diskBytesMax: () => Math.min(host.dataset.store.disk.spareBytes * VIEW_SHARE, replies.bytesMax / FREE_LIST_SHARE),
+      closing: ({ id, address }, reason) => {
         host.stats.slowReaderDisconnections++
-        const disk = Number.isFinite(diskBytes) ? `${diskBytes} bytes of disk space` : 'the oldest view of the store'
-        host.log.warning(
-          `Client id=${id} addr=${address} is closed, because it reads too slowly: its replies keep ${memoryBytes} ` +
-            `bytes of memory and ${disk}, and all replies together exceed their bound.`,
-        )
+        host.log.warning(`Client id=${id} addr=${address} is closed, because ${reason}.`)
       },
-    })
+    }
+    return new SlowReaders(readersHost, replies)
   }
 
   get #isBetweenCommands(): boolean {
@@ -238,7 +240,7 @@ export class MemoryControl {
   stop(): void {
     this.capacity.stop()
     this.guard.stop()
-    this.replies.stop()
+    this.#slowReaders.stop()
     this.budget.stop()
     this.#packing.stop()
     this.#idle.stop()

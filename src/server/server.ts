@@ -296,9 +296,7 @@ export class MillraceServer implements Server {
   }
 
   #newExecutor(): Executor {
-    const { log } = this
-    const { values } = this.config
-    const { dataset } = this
+    const { log, dataset } = this
     const parts: ExecutorParts = {
       server: this,
       clock: this.clock,
@@ -317,11 +315,6 @@ export class MillraceServer implements Server {
       panic: (error, doing) => this.#shutdown.panic(error, doing),
       corrupt: (error, doing, request) => this.#corruptionLog.refuse(error, doing, request),
       fenced: (database, key, error) => this.#corruptionLog.fenced(database, key, error),
-      streamTimeoutMs: () => values.replyStallTimeout * 1000,
-      stalled: ({ id, address }) => {
-        this.stats.slowReaderDisconnections++
-        log.notice(`Client id=${id} addr=${address} takes nothing of a long reply: closed.`)
-      },
       cutOff: ({ id, address }, { message }) =>
         log.warning(`Client id=${id} addr=${address} is closed, because its long reply failed: ${message}`),
     }

@@ -43,13 +43,30 @@ export function createChunk(rows: Rows, bytes: Buffer, from = 0, to = bytes.leng
   return id
 }
 
+/** The Row.partOf of all chunks. They never change once they are stored, so a view learns only of deletions. */
+export const ALL_CHUNKS = -1
+
+class RemovedChunk extends RemovedRow {
+  constructor(id: number) {
+    super(Table.Deltas, chunkKey, id, 0)
+  }
+
+  override get partOf(): number {
+    return ALL_CHUNKS
+  }
+
+  override get partNumber(): number {
+    return this.id
+  }
+}
+
 /** Reads nothing. @param bytes the chunk's size if known, which affects how soon disk space is returned */
 export function deleteChunk(rows: Rows, id: number, bytes = 0): void {
   const isUnwritten = rows.packed?.chunks.isOpen(id) === true
   rows.packed?.chunks.forget(id)
   if (isUnwritten) return
   // The checkpoint thread then lists the chunk's record as dead.
-  rows.markDirty(new RemovedRow(Table.Deltas, chunkKey, id, 0))
+  rows.markDirty(new RemovedChunk(id))
   rows.noteFreed?.(bytes)
 }
 
@@ -131,7 +148,7 @@ export class ChunkSnapshot implements ChunkReader {
   constructor(rows: Rows, ids: readonly number[]) {
     const { chunks } = rows.packed!
     for (const id of ids) if (!chunks.isStored(id)) this.#unstored.set(id, Buffer.from(chunks.read(rows, id)))
-    this.#view = rows.view()
+    this.#view = rows.view(ALL_CHUNKS)
     this.#stored = new StoredChunks(this.#view)
   }
 

@@ -9,6 +9,7 @@ import { Attempt } from './cache/attempt.js'
 import { ColdAccess } from './cache/cold-access.js'
 import type { Table } from './row.js'
 import type { BorrowedRow, Rows, RowsView } from './rows.js'
+import { RowChanges } from './row-changes.js'
 
 const CACHE_BYTES_MAX = 64 * 1024 * 1024
 
@@ -53,9 +54,11 @@ export class ReadRows implements Rows {
     return Promise.resolve()
   }
 
-  view(): RowsView {
+  view(id: number): RowsView {
     return {
       keptBytes: 0,
+      isOutdated: false,
+      changes: new RowChanges().watch(id),
       read: (table, key) => this.read(table, key),
       fetch: () => Promise.resolve(),
       isUnchanged: () => true,

@@ -171,6 +171,13 @@ export abstract class Row {
   get pageOfTree(): number | undefined {
     return undefined
   }
+  /** The id of the tree or object in which a view finds this row by `partNumber`; 0 if none does. */
+  get partOf(): number {
+    return 0
+  }
+  get partNumber(): number {
+    return 0
+  }
   /** LMDB key, at most 511 bytes. */
   abstract rowKey(): Buffer
   /** The row's value. Not called when `removed`. */

@@ -13,6 +13,7 @@ import type { Row, StoreObject, Table } from './row.js'
 import type { ReadSnapshot } from './lmdb/read-snapshot.js'
 import type { Windows } from './cache/windows.js'
 import type { ClockCache } from './cache/page-cache.js'
+import type { ChangeWatch } from './row-changes.js'
 
 export interface Rows {
   /** Nothing may be changed: markDirty() and its like are not to be called. */
@@ -85,8 +86,11 @@ export interface Rows {
   readAhead?(rows: readonly RowRef[]): void
   /** Whether there is room to fetch rows that no command waits for yet. */
   readonly mayPrefetch?: boolean
-  /** Keeps the rows that are clean now readable as they are, until its close(). */
-  view(): RowsView
+  /**
+   * Keeps the rows that are clean now readable as they are, until its close().
+   * @param id the Row.partOf of the rows whose changes the view reports
+   */
+  view(id: number): RowsView
   /**
    * All rows of `table` whose key begins with `prefix`, in key order; as read().
    * @param behind only those whose key is above this one
@@ -109,6 +113,10 @@ export interface Rows {
 export interface RowsView {
   /** The free pages of the store that the view keeps from being reused, about. */
   readonly keptBytes: number
+  /** It is worth moving to a newer view. */
+  readonly isOutdated: boolean
+  /** A later view has the same contents in all rows but these. */
+  readonly changes: ChangeWatch
   /** For windows. */
   readonly snapshot?: ReadSnapshot
   /** As Rows.read(), of rows that were clean when the view was opened. */

@@ -350,6 +350,7 @@ export class Store implements Rows {
   markDirty(row: Row): void {
     this.attempt.changing(row.owner)
     this.#dirty.markDirty(row)
+    if (this.#views.changes.isWatched) this.#views.changes.willChange(row)
     if (this.watchers.size > 0) for (const watcher of this.watchers) watcher(row)
   }
 
@@ -435,8 +436,8 @@ export class Store implements Rows {
     return this.reader.mayPrefetch && this.windows.hasRoomAhead(0)
   }
 
-  view(): RowsView {
-    return this.#views.open(this.#dirty.epoch)
+  view(id: number): RowsView {
+    return this.#views.open(this.#dirty.epoch, id)
   }
 
   scan(table: Table, prefix: Buffer, behind?: Buffer): Iterable<{ key: Buffer; value: Buffer }> {
@@ -452,6 +453,7 @@ export class Store implements Rows {
     assert(object.droppedEpoch === 0, 'an object is dropped once')
     object.droppedEpoch = this.#dirty.epoch
     this.#dirty.freedBytes = Infinity
+    if (this.#views.changes.isWatched) this.#views.changes.dropped([object.id, ...treeIds])
     // An id has one deletion marker, and only a tree's marker deletes pages.
     if (!treeIds.includes(object.id)) this.#ids.retire(object.id, DeletionKind.Object)
     for (const id of treeIds) this.#ids.retire(id, DeletionKind.Tree)

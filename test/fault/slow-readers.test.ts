@@ -1,5 +1,5 @@
-// All that unread replies keep counts against one bound. Beyond it their readers lose their connections, and nobody
-// else pays.
+// All that unread replies keep counts against one bound. A client is closed only if it has stopped reading, or if
+// its own view fills the disk.
 
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
@@ -50,23 +50,32 @@ async function started(t: Test, flags = '', port = 0) {
   return { server, client, stat, churn, reader, diskMib }
 }
 
-t.test('stopped readers of changing data are closed at the bound', { ...SLOW, ...MEASURES_MEMORY }, async t => {
-  const { server, client, stat, churn, reader } = await started(t)
-  let peakBytes = 0
-  for (let i = 0; i < sized(9, 30); i++) {
-    await client.text('SAVE')
-    t.same(await churn('feed MAXLEN 1500 *', 15), [])
-    await reader('XRANGE feed - +')
-    await until(async () => (await stat('long_replies_started')) > i)
-    peakBytes = Math.max(peakBytes, server.residentBytes())
-  }
-  t.equal(await stat('reply_kept_bytes_max'), BUDGET / 4)
-  await until('the replies are within their bound', async () => (await stat('reply_kept_bytes')) <= BUDGET / 4)
-  await until('their pages are released', async () => (await stat('long_replies_pinned_bytes')) <= BUDGET / 4)
-  t.ok((await stat('slow_reader_disconnections')) > 0)
-  t.match(server.output(), /Client id=\d+ addr=\S+ is closed, because it reads too slowly/)
-  t.ok(peakBytes < 1.5 * BUDGET, `${peakBytes} bytes`)
-})
+t.test(
+  'stopped readers of changing data keep to the bound until they time out',
+  { ...SLOW, ...MEASURES_MEMORY },
+  async t => {
+    const { server, client, stat, churn, reader } = await started(t, '--reply-stall-timeout 0')
+    let peakBytes = 0
+    for (let i = 0; i < sized(9, 30); i++) {
+      await client.text('SAVE')
+      t.same(await churn('feed MAXLEN 1500 *', 15), [])
+      await reader('XRANGE feed - +')
+      await until(async () => (await stat('long_replies_started')) + (await stat('replies_waiting')) > i)
+      peakBytes = Math.max(peakBytes, server.residentBytes())
+    }
+    t.equal(await stat('reply_kept_bytes_max'), BUDGET / 4)
+    t.ok((await stat('reply_kept_bytes')) <= BUDGET / 4)
+    t.same([await stat('slow_reader_disconnections'), (await stat('replies_waiting')) > 0], [0, true])
+    await client.text('CONFIG', 'SET', 'reply-stall-timeout', 1)
+    await until(
+      'all have had their turn',
+      async () => (await stat('replies_waiting')) + (await stat('long_replies_running')) === 0,
+    )
+    t.match(server.output(), /Client id=\d+ addr=\S+ is closed, because it has read nothing for 1 s/)
+    t.equal(await stat('long_replies_pinned_bytes'), 0)
+    t.ok(peakBytes < 1.5 * BUDGET, `${peakBytes} bytes`)
+  },
+)
 
 t.test('a slow reader keeps its reply while other data churns under a quota', SLOW, async t => {
   const { client, stat, churn, reader, diskMib } = await started(t, `--max-disk-bytes ${QUOTA_MIB}mb`)
@@ -80,19 +89,32 @@ t.test('a slow reader keeps its reply while other data churns under a quota', SL
   t.equal(await stat('slow_reader_disconnections'), 0)
 })
 
-for (const change of [`XDEL archive ${ARCHIVED - 200}-1`, 'XTRIM archive MAXLEN 10', 'FLUSHALL']) {
-  t.test(`after ${change}, a view that costs too much ends, and its reply is never mixed`, SLOW, async t => {
+for (const change of ['XDEL archive 2800-1', 'XTRIM archive MAXLEN 10', 'FLUSHALL']) {
+  t.test(`after ${change}, a reply copies the little that it still needs, and frees the disk`, SLOW, async t => {
     const { client, stat, churn, reader, diskMib } = await started(t, `--max-disk-bytes ${QUOTA_MIB}mb`)
-    await run(client, [...adding('archive', 1, ARCHIVED), 'SAVE'])
+    await run(client, [...adding('archive', 1, 3000), 'SAVE'])
     const slow = await reader('XRANGE archive - +')
     await until(async () => (await stat('long_replies_running')) === 1)
-    await run(client, [change, ...adding('archive', ARCHIVED + 1, ARCHIVED + 100)])
+    await run(client, [change, ...adding('archive', 3001, 3100)])
     t.same(await churn(FEED, (4 * QUOTA_MIB) / 3), [])
     t.ok(diskMib() < QUOTA_MIB, `${diskMib()} MiB`)
-    t.equal(await stat('slow_reader_disconnections'), 1)
-    t.ok(entries(1, ARCHIVED).startsWith(await slow.toEnd()))
+    t.ok((await slow.read(entries(1, 3000).length)) === entries(1, 3000))
+    t.equal(await stat('slow_reader_disconnections'), 0)
   })
 }
+
+t.test('a view that needs much of what was deleted ends before it fills the disk', SLOW, async t => {
+  const { server, client, stat, churn, reader, diskMib } = await started(t, `--max-disk-bytes ${QUOTA_MIB}mb`)
+  await run(client, [...adding('archive', 1, 9000), 'SAVE'])
+  const slow = await reader('XRANGE archive - +')
+  await until(async () => (await stat('long_replies_running')) === 1)
+  await run(client, ['XTRIM archive MAXLEN 10'])
+  t.same(await churn(FEED, (4 * QUOTA_MIB) / 3), [])
+  t.ok(diskMib() < QUOTA_MIB, `${diskMib()} MiB`)
+  t.equal(await stat('slow_reader_disconnections'), 1)
+  t.match(server.output(), /is closed, because the old data that its reply needs fills the disk/)
+  t.ok(entries(1, 9000).startsWith(await slow.toEnd()))
+})
 
 t.test('a slow reader gets a string that is larger than the bound, also just after it was written', SLOW, async t => {
   const { client, stat, reader } = await started(t)
@@ -100,8 +122,7 @@ t.test('a slow reader gets a string that is larger than the bound, also just aft
   await client.text('SET', 'large', value)
   const slow = await reader('GET large')
   await client.text('SAVE')
-  // Long enough for the reader to count as slow.
-  await sleep(2500)
+  await until('the reply keeps no copy', async () => (await stat('long_replies_pinned_bytes')) === 0)
   t.ok((await stat('reply_kept_bytes')) < BUDGET / 4)
   const reply = `$${value.length}\r\n${value.latin1Slice()}\r\n`
   t.ok((await slow.read(reply.length)) === reply)
@@ -128,8 +149,6 @@ t.test('every command that returns a string sends a large one in parts', SLOW, a
     await until(async () => (await stat('long_replies_running')) === readers.length)
   }
   await run(client, ['SET small t', 'SAVE'])
-  // Long enough for the readers to count as slow.
-  await sleep(2500)
   for (const [i, [line, reply]] of Object.entries(replies).entries()) {
     t.ok((await readers[i].read(reply.length)) === reply, line)
   }
@@ -184,7 +203,7 @@ for (const first of ['PING', 'XRANGE s - +']) {
 }
 
 t.test(
-  'a prompt reader and small reads go on while stopped readers, subscribed or not, fill the bound',
+  'a prompt reader and small reads go on while stopped readers, subscribed or not, keep their replies',
   SLOW,
   async t => {
     const { server, client, stat, reader } = await started(t)
@@ -196,11 +215,11 @@ t.test(
       slow.send('SUBSCRIBE', 'news')
       for (let n = 0; n < 10; n++) slow.send('XRANGE', 's', '-', '+')
     }
-    await until('the bound is full', async () => (await stat('reply_kept_bytes')) > 0.95 * (BUDGET / 4))
+    await until('the memory is short', async () => (await stat('long_replies_running')) > 100)
     const fresh = await RespClient.connect(server.port)
     t.teardown(() => fresh.close())
     t.same([await fresh.text('XLEN', 's'), await range()], [':300\r\n', entries(1, 20)])
-    await until('stopped readers are closed', async () => (await stat('slow_reader_disconnections')) > 0)
+    t.same([await stat('slow_reader_disconnections'), (await stat('reply_kept_bytes')) <= BUDGET / 4], [0, true])
   },
 )
 

@@ -30,6 +30,8 @@ import { fixtureForm, MemoryRows } from './memory-rows.js'
 import { withQueues } from '../../src/commands/queue/queues-of.js'
 import { Keyspace } from '../../src/keyspace/keyspace.js'
 import { Seeded } from './seeded.js'
+import { ReplyBudget } from '../../src/exec/clients/reply-budget.js'
+import { SlowReaders } from '../../src/exec/clients/slow-readers.js'
 
 export class FakeTransport implements Transport {
   address = '127.0.0.1:1'
@@ -137,13 +139,24 @@ export class ExecHarness {
   /** Clients closed for taking nothing of a long reply. */
   readonly stalled: number[] = []
   readonly cutOff: string[] = []
+  replyBytesMax = 1 << 30
+  readonly replies = new ReplyBudget({ bytesMax: () => this.replyBytesMax, pinnedBytes: () => 0 })
+  readonly slowReaders = new SlowReaders(
+    {
+      clock: this.clock,
+      stallTimeoutMs: () => this.config.values.replyStallTimeout * 1000,
+      diskBytesMax: () => Infinity,
+      closing: session => this.stalled.push(session.id),
+    },
+    this.replies,
+  )
 
   constructor(commands: readonly CommandSpec<never>[]) {
     this.table = new CommandTable([...transactionCommands, ...commands])
     const keyspace = new Keyspace({ rows: this.rows, databases: 16, clock: this.clock, extend: withQueues })
     const executor = () => this.executor
     const server = {
-      replyBudget: { bytes: 0, bytesMax: Infinity },
+      replyBudget: this.replies,
       clock: this.clock,
       config: this.config,
       users: new AclUsers(this.table, this.config),
@@ -182,8 +195,7 @@ export class ExecHarness {
         this.damages.push(error.message)
         return `CORRUPT ${error.message}`
       },
-      streamTimeoutMs: () => this.config.values.replyStallTimeout * 1000,
-      stalled: session => this.stalled.push(session.id),
+      replies: this.replies,
       cutOff: (_session, error) => this.cutOff.push(error.message),
     }
     this.executor = new Executor(parts, keyspace, this.sink)
@@ -204,6 +216,7 @@ export class ExecHarness {
   close(): void {
     this.executor.deadlines.close()
     this.memory.stop()
+    this.slowReaders.stop()
   }
 }
 

@@ -50,6 +50,9 @@ export class FakeContext implements CommandContext {
   isTopLevel = true
   isWoken = false
   mayStream = false
+  get replyRoom(): number {
+    return this.mayStream ? 1 << 30 : Infinity
+  }
 
   /** What the journal would hold of the last command: one text per effect, '<database>:' before it unless that is 0. */
   effects: string[] = []
@@ -68,8 +71,12 @@ export class FakeContext implements CommandContext {
   }
 
   /** What a client that takes everything at once receives. */
+  reserveReply(): void {}
+
+  reserveSnapshot(): void {}
+
   stream(rest: LongReply): void {
-    while (rest.write(this.reply)) continue
+    while (rest.write(this.reply, Infinity)) continue
     rest.close()
   }
 

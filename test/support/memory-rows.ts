@@ -30,6 +30,7 @@ import type { Row, StoreObject } from '../../src/storage/row.js'
 import type { BorrowedRow, Rows, RowsView } from '../../src/storage/rows.js'
 import { rowName } from '../../src/storage/lmdb/table-name.js'
 import { MemoryTable } from './memory-table.js'
+import { RowChanges } from '../../src/storage/row-changes.js'
 
 /** Bytes that belong to no row. */
 const STALE = Buffer.alloc(3, 0xdd)
@@ -52,6 +53,7 @@ interface Kept {
 }
 
 export class MemoryRows implements Rows {
+  readonly #changes = new RowChanges()
   readonly cache: ClockCache
   readonly arena: PageArena
   readonly attempt = new Attempt()
@@ -101,6 +103,7 @@ export class MemoryRows implements Rows {
 
   markDirty(row: Row): void {
     this.misses.disarm()
+    this.#changes.willChange(row)
     if (row.dirtyEpoch === this.epoch) return
     markDirty(row, this.epoch)
     this.#dirty.add(row)
@@ -165,24 +168,32 @@ export class MemoryRows implements Rows {
     return Promise.resolve()
   }
 
-  view(): RowsView {
+  view(id: number): RowsView {
     const { epoch } = this
+    const changes = this.#changes.watch(id)
+    let isOpen = true
     const tables = this.#tables.map(rows => new Map(rows))
     return {
       keptBytes: 0,
+      isOutdated: true,
+      changes,
       read(table, key) {
         const kept = tables[table].get(key.toString('latin1'))
         return kept && Buffer.from(kept.bytes)
       },
       fetch: () => Promise.resolve(),
       isUnchanged: row => row.dirtyEpoch === 0 && row.capturedEpoch <= epoch && !isDropped(row),
-      close: () => undefined,
+      close: () => {
+        if (isOpen) changes.close()
+        isOpen = false
+      },
     }
   }
 
   drop(object: StoreObject, treeIds: readonly number[]): void {
     assert(object.droppedEpoch === 0, `object ${object.id} dropped twice`)
     object.droppedEpoch = this.epoch
+    this.#changes.dropped([object.id, ...treeIds])
     this.#droppedIds.push({ objectId: object.id, treeIds: [...treeIds] })
   }
 

@@ -9,7 +9,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { replyScan, parseFieldsScan } from '../shared/fields-scan.js'
 import { hashAt } from './hash-store.js'
-import { LONG_REPLY_BYTES, ReadReply } from '../shared/long-reply.js'
+import { isLongReply, ReadReply } from '../shared/long-reply.js'
 import { preloadMembers } from '../shared/fields-store.js'
 import { parseRandom, replyRandom } from '../shared/random-sample.js'
 import { defineHashCommand, Flag, keysAt } from '../table/spec.js'
@@ -25,7 +25,7 @@ type WriteField = (reply: Reply, field: string, value: Content) => void
 
 /** All fields of a hash, each written by `write`; a large one is sent as the client takes it. */
 function replyFields(ctx: CommandContext, hash: ReadableHash, write: WriteField): void {
-  const read = hash.contentBytes > LONG_REPLY_BYTES && ctx.mayStream ? hash.longRead() : undefined
+  const read = isLongReply(ctx, hash.contentBytes) ? hash.longRead() : undefined
   if (read !== undefined) ctx.stream(new ReadReply(read, reply => (field, value) => write(reply, field, value)))
   else hash.each((field, value) => write(ctx.reply, field, value))
 }

@@ -2,11 +2,7 @@
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { buffersMayGrow } from '../../base/working-memory.js'
-import type { Reply } from '../../resp/reply.js'
-import { NO_COST } from '../../base/read-cost.js'
-import type { ReadCost } from '../../base/read-cost.js'
-import { LONG_REPLY_BYTES } from '../shared/long-reply.js'
-import type { LongReply } from '../shared/long-reply.js'
+import { BytesReply, isLongReply } from '../shared/long-reply.js'
 import type { CommandContext } from '../table/context.js'
 
 const CHUNK_BYTES = 64 * 1024
@@ -14,7 +10,7 @@ const CHUNKS_PER_CHECK = 64
 /** '$', the length and two line ends. */
 const FRAME_BYTES_MAX = 16
 
-export class NameList implements LongReply {
+export class NameList {
   #count = 0
   readonly #chunks: Buffer[] = []
   #chunkedBytes = 0
@@ -33,27 +29,12 @@ export class NameList implements LongReply {
   /** Ends the command's reply with the array of names. */
   send(ctx: CommandContext): void {
     ctx.reply.array(this.#count)
-    if (this.#chunkedBytes > LONG_REPLY_BYTES && ctx.mayStream) ctx.stream(this)
-    else while (this.write(ctx.reply));
-  }
-
-  get cost(): ReadCost {
-    return { ...NO_COST, ownBytes: this.#chunks.length * CHUNK_BYTES }
-  }
-
-  fetch(): undefined {
-    return undefined
-  }
-
-  write(reply: Reply): boolean {
-    const chunk = this.#chunks.shift()
-    if (chunk === undefined) for (const name of this.#tail) reply.latin1(name)
-    else reply.wire(chunk, 0, chunk.length)
-    return chunk !== undefined
-  }
-
-  close(): void {
-    this.#chunks.length = this.#tail.length = 0
+    if (isLongReply(ctx, this.#chunkedBytes)) {
+      this.#encodeTail()
+      return ctx.stream(new BytesReply(this.#chunks))
+    }
+    for (const chunk of this.#chunks) ctx.reply.wire(chunk, 0, chunk.length)
+    for (const name of this.#tail) ctx.reply.latin1(name)
   }
 
   #encodeTail(): void {

@@ -6,7 +6,7 @@ import type { ListValue } from '../../types/list/list-value.js'
 import { countRow } from '../shared/collection-rows.js'
 import type { Args } from '../table/args.js'
 import { absolute, listAt } from './list-store.js'
-import { LONG_REPLY_BYTES, ReadReply } from '../shared/long-reply.js'
+import { isLongReply, ReadReply } from '../shared/long-reply.js'
 import { writeValue } from '../shared/reply-fields.js'
 import { defineListCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
@@ -53,7 +53,7 @@ const lrange = defineListCommand({
     const length = Math.max(to - from, 0)
     ctx.reply.array(length)
     // Judged by the mean element: an exact sum would cost a pass over the descriptors.
-    const isLong = length * (list.contentBytes / count) > LONG_REPLY_BYTES && ctx.mayStream
+    const isLong = isLongReply(ctx, length * (list.contentBytes / count))
     const read = isLong ? list.longRead(from, to) : undefined
     if (read !== undefined) ctx.stream(new ReadReply(read, reply => value => reply.bulk(value)))
     else list.each(value => ctx.reply.bulk(value), from, to)

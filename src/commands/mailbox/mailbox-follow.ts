@@ -195,7 +195,7 @@ class MailboxTurn implements Turn {
         ? { covered: watermark, events: count }
         : pageOf(mailbox, { place: follow, after, count }, watermark)
     this.#covered = covered
-    this.slices = [...stream.range(start, lastIdOf(epoch, covered), events)]
+    this.slices = stream.range(start, lastIdOf(epoch, covered), events).read()
     budget.takes(bytesIn(this.slices))
   }
 

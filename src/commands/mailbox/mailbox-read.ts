@@ -6,9 +6,9 @@ import type { Database } from '../../keyspace/keyspace.js'
 import type { Reply } from '../../resp/reply.js'
 import type { HashValue } from '../../types/hash/hash-value.js'
 import { hashAt } from '../hash/hash-store.js'
-import { COUNT_ALL, takeBetween } from '../stream/arguments.js'
+import { takeBetween } from '../stream/arguments.js'
 import { BLOCK_NOT, takeTimeoutMs } from '../stream/read/options.js'
-import { rangeOf, replyRange } from '../stream/read/read.js'
+import { replyRange } from '../stream/read/read.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext, Wait } from '../table/context.js'
 import type { Gauges, Threshold } from '../table/session.js'
@@ -72,7 +72,10 @@ export function pageOf(
   if (stream === undefined || state.highest <= after) return { covered: upTo, events: 0 }
   const { epoch } = place
   const start = eventId(epoch, after + 1)
-  const { from, to } = rangeOf(stream, start, lastIdOf(epoch, upTo), COUNT_ALL, false)
+  const end = lastIdOf(epoch, upTo)
+  if (stream.mayBeCold) stream.rows.misses.gather(2, i => void (i === 0 ? stream.rank(start) : stream.countAfter(end)))
+  const from = stream.rank(start)
+  const to = Math.max(stream.length - stream.countAfter(end), from)
   if (to - from <= count) return { covered: upTo, events: to - from }
   const cut = offsetOf(stream.idAtRank(from + count))
   const events = stream.rank(eventId(epoch, cut)) - from || stream.countRange(start, lastIdOf(epoch, cut))

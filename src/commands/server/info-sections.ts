@@ -97,6 +97,7 @@ export function clientsFields(server: Server): Fields {
     long_replies_pinned_bytes: server.longReplies.pinnedBytes,
     reply_kept_bytes: Math.round(server.replyBudget.bytes),
     reply_kept_bytes_max: server.replyBudget.bytesMax,
+    replies_waiting: server.replyBudget.waiting,
   }
 }
 

@@ -4,7 +4,7 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import { countRow, parseKeyAndMembers, RANDOM_ROW, SCAN_ROW } from '../shared/collection-rows.js'
 import type { Args } from '../table/args.js'
 import { parseFieldsScan, replyScan } from '../shared/fields-scan.js'
-import { LONG_REPLY_BYTES, ReadReply } from '../shared/long-reply.js'
+import { isLongReply, ReadReply } from '../shared/long-reply.js'
 import { setAt } from './set-store.js'
 import { preloadMembers } from '../shared/fields-store.js'
 import { defineSetCommand, Flag, keysAt } from '../table/spec.js'
@@ -53,7 +53,7 @@ const smembers = defineSetCommand({
   run(ctx, key) {
     const set = setAt(ctx, key)
     ctx.reply.set(set?.count ?? 0)
-    const read = set !== undefined && set.contentBytes > LONG_REPLY_BYTES && ctx.mayStream ? set.longRead() : undefined
+    const read = set !== undefined && isLongReply(ctx, set.contentBytes) ? set.longRead() : undefined
     if (read !== undefined) ctx.stream(new ReadReply(read, reply => member => reply.latin1(member)))
     else set?.each(member => ctx.reply.latin1(member))
   },

@@ -2,6 +2,7 @@
 // moment: once to count them, and once to send them. Neither pass holds more than a page.
 
 import type { Reply } from '../../resp/reply.js'
+import { addCosts } from '../../base/read-cost.js'
 import type { ReadCost } from '../../base/read-cost.js'
 import type { LongRead } from '../../types/long-read.js'
 import type { LongReply } from './long-reply.js'
@@ -26,7 +27,12 @@ export class FilteredReply<T> implements LongReply {
   }
 
   get cost(): ReadCost {
-    return this.#sending.cost
+    return this.#counting === undefined ? this.#sending.cost : addCosts(this.#sending.cost, this.#counting.cost)
+  }
+
+  renew(bytesMax: number): void {
+    this.#counting?.renew(bytesMax / 2)
+    this.#sending.renew(bytesMax / 2)
   }
 
   fetch(): Promise<void> | undefined {

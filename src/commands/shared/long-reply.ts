@@ -4,30 +4,33 @@
 
 import type { Reply } from '../../resp/reply.js'
 import { addCosts, NO_COST } from '../../base/read-cost.js'
-import type { ReadCost } from '../../base/read-cost.js'
+import type { OpenRead, ReadCost } from '../../base/read-cost.js'
 import type { LongRead } from '../../types/long-read.js'
+import type { CommandContext } from '../table/context.js'
 
 /** Shorter replies are written at once: that costs less, and holds no more than this. */
 export const LONG_REPLY_BYTES = 1024 * 1024
+/** A snapshot would take as much memory as such a reply. No CommandContext.replyRoom is less. */
+export const ALWAYS_SHORT_BYTES = 4096
 const ITEMS_AT_ONCE = 256
 /** What an item of a list takes in memory, about. */
 const ITEM_BYTES = 64
 /** Of parts, each of which may read a page or two. */
 const PARTS_AT_ONCE = 64
 
-/** A reply that is written a piece at a time, between other commands. */
-export interface LongReply {
-  /** What must be waited for before write(); undefined when it can be called now. */
-  fetch(): Promise<void> | undefined
-  /** Writes some more; false when it was the last. @throws CorruptionError */
-  write(reply: Reply): boolean
-  readonly cost: ReadCost
-  /** See LongRead.renew(). */
-  renew?(): void
+/** Whether a reply of about `bytes` is sent as the client takes it. */
+export function isLongReply(ctx: CommandContext, bytes: number, atOnceMax = LONG_REPLY_BYTES): boolean {
+  return bytes > ALWAYS_SHORT_BYTES && ctx.mayStream && bytes > Math.min(atOnceMax, ctx.replyRoom)
+}
+
+/** A reply that is written a piece at a time, between other commands. One that reads nothing leaves out the rest. */
+export interface LongReply extends Pick<OpenRead, 'cost' | 'close'>, Partial<Omit<OpenRead, 'cost' | 'close'>> {
+  /** Writes some more, about `bytesMax` at most; false when it was the last. @throws CorruptionError */
+  write(reply: Reply, bytesMax: number): boolean
+  /** Its command destroys what it returns, so the client is not closed for the disk space that it keeps. */
+  isOnlyCopy?: boolean
   /** Reader threads do nearly all of its work, so `scan-share-percent` does not apply. */
   readonly usesWindows?: boolean
-  /** Lets go of everything it holds; it is not used afterwards. */
-  close(): void
 }
 
 /** The items of one read. */
@@ -49,16 +52,20 @@ export class ReadReply<V> implements LongReply {
     return this.#read.cost
   }
 
-  renew(): void {
-    this.#read.renew?.()
+  get nextBytes(): number {
+    return this.#read.nextBytes
+  }
+
+  renew(bytesMax: number): void {
+    this.#read.renew(bytesMax)
   }
 
   fetch(): Promise<void> | undefined {
     return this.#read.fetch()
   }
 
-  write(reply: Reply): boolean {
-    return this.#read.next(this.#visitorFor(reply))
+  write(reply: Reply, bytesMax: number): boolean {
+    return this.#read.next(this.#visitorFor(reply), bytesMax)
   }
 
   close(): void {
@@ -85,10 +92,6 @@ export class ListedReply<T> implements LongReply {
 
   get cost(): ReadCost {
     return { ...NO_COST, ownBytes: this.#items.length * ITEM_BYTES }
-  }
-
-  fetch(): undefined {
-    return undefined
   }
 
   write(reply: Reply): boolean {
@@ -119,13 +122,21 @@ export class SteppedReply implements LongReply {
     return this.#rest?.cost ?? NO_COST
   }
 
-  fetch(): Promise<void> | undefined {
-    return this.#rest?.fetch()
+  get nextBytes(): number {
+    return this.#rest?.nextBytes ?? 0
   }
 
-  write(reply: Reply): boolean {
+  renew(bytesMax: number): void {
+    this.#rest?.renew?.(bytesMax)
+  }
+
+  fetch(): Promise<void> | undefined {
+    return this.#rest?.fetch?.()
+  }
+
+  write(reply: Reply, bytesMax: number): boolean {
     if (this.#rest !== undefined) {
-      if (!this.#rest.write(reply)) this.#closeRest()
+      if (!this.#rest.write(reply, bytesMax)) this.#closeRest()
       return true
     }
     for (let i = 0; i < PARTS_AT_ONCE && this.#rest === undefined; i++) {
@@ -149,10 +160,13 @@ export class SteppedReply implements LongReply {
 
 /** Several replies, one behind the other. */
 export class JoinedReply implements LongReply {
+  isOnlyCopy: boolean
+  /** The next part comes last. */
   readonly #parts: LongReply[]
 
   constructor(parts: readonly LongReply[]) {
-    this.#parts = [...parts]
+    this.#parts = parts.toReversed()
+    this.isOnlyCopy = parts.some(({ isOnlyCopy }) => isOnlyCopy === true)
   }
 
   get cost(): ReadCost {
@@ -160,28 +174,57 @@ export class JoinedReply implements LongReply {
   }
 
   get usesWindows(): boolean {
-    return this.#parts[0]?.usesWindows === true
+    return this.#parts.at(-1)?.usesWindows === true
   }
 
-  renew(): void {
-    for (const part of this.#parts) part.renew?.()
+  get nextBytes(): number {
+    return this.#parts.at(-1)?.nextBytes ?? 0
+  }
+
+  renew(bytesMax: number): void {
+    const views = this.#parts.filter(part => part.renew !== undefined)
+    for (const part of views) part.renew!(bytesMax / views.length)
   }
 
   fetch(): Promise<void> | undefined {
-    return this.#parts[0]?.fetch()
+    return this.#parts.at(-1)?.fetch?.()
   }
 
-  write(reply: Reply): boolean {
-    const part = this.#parts[0]
-    if (part !== undefined && !part.write(reply)) {
-      part.close()
-      this.#parts.shift()
-    }
+  write(reply: Reply, bytesMax: number): boolean {
+    if (this.#parts.at(-1)?.write(reply, bytesMax) === false) this.#parts.pop()!.close()
     return this.#parts.length > 0
   }
 
   close(): void {
     for (const part of this.#parts.splice(0)) part.close()
+  }
+}
+
+/** RESP that is written already. */
+export class BytesReply implements LongReply {
+  /** The next chunk comes last. */
+  readonly #chunks: Buffer[]
+  #bytes: number
+
+  /** @param chunks they must never change */
+  constructor(chunks: readonly Buffer[]) {
+    this.#chunks = chunks.toReversed()
+    this.#bytes = chunks.reduce((sum, { length }) => sum + length, 0)
+  }
+
+  get cost(): ReadCost {
+    return { ...NO_COST, ownBytes: this.#bytes }
+  }
+
+  write(reply: Reply): boolean {
+    const chunk = this.#chunks.pop()
+    if (chunk !== undefined) reply.wire(chunk, 0, chunk.length)
+    this.#bytes -= chunk?.length ?? 0
+    return this.#chunks.length > 0
+  }
+
+  close(): void {
+    this.#chunks.length = this.#bytes = 0
   }
 }
 
@@ -195,10 +238,6 @@ export class ShortReply implements LongReply {
     ownBytes = 0,
   ) {
     this.cost = { ...NO_COST, ownBytes }
-  }
-
-  fetch(): undefined {
-    return undefined
   }
 
   write(reply: Reply): boolean {

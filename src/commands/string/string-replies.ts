@@ -5,7 +5,7 @@ import type { Reply } from '../../resp/reply.js'
 import { ChunkedString } from '../../types/string/chunked-string.js'
 import type { StringValue } from '../../types/string/string-value.js'
 import type { CommandContext } from '../table/context.js'
-import { JoinedReply, LONG_REPLY_BYTES, ReadReply, ShortReply } from '../shared/long-reply.js'
+import { isLongReply, JoinedReply, LONG_REPLY_BYTES, ReadReply, ShortReply } from '../shared/long-reply.js'
 import type { LongReply } from '../shared/long-reply.js'
 import { replyContent } from './string-store.js'
 import type { AnyString } from './string-store.js'
@@ -27,6 +27,7 @@ export function replyString(ctx: CommandContext, value: AnyString): void {
 /** The last thing that a command does. @param change runs once the reply no longer depends on the value */
 export function streamString(ctx: CommandContext, value: AnyString, change?: () => void): void {
   if (value instanceof ChunkedString) return streamChunks(ctx, value, 0, value.length, change)
+  ctx.reserveReply(value.length)
   replyWhole(ctx.reply, value)
   change?.()
 }
@@ -44,7 +45,7 @@ export function streamStringsAt(ctx: CommandContext, keys: readonly string[]): v
   ctx.reply.array(keys.length)
   for (let i = 0, lentBytes = 0; i < keys.length; i++) {
     const value = stringIfAny(ctx, keys[i])
-    if (value instanceof ChunkedString && (lentBytes += value.length) > LENT_BYTES_MAX && ctx.mayStream) {
+    if (value instanceof ChunkedString && isLongReply(ctx, (lentBytes += value.length), LENT_BYTES_MAX)) {
       writeBulkHeader(ctx.reply, value.length)
       return streamParts(ctx, partsOfStrings(ctx, value, keys.slice(i + 1)))
     }
@@ -85,12 +86,11 @@ function stringIfAny(ctx: CommandContext, key: string): AnyString | undefined {
 
 function streamChunks(ctx: CommandContext, value: ChunkedString, from: number, to: number, change?: () => void): void {
   const bytes = to - from
-  if (ctx.mayStream && bytes >= LONG_REPLY_BYTES && (bytes > LENT_BYTES_MAX || !value.isResident(from, to))) {
-    return streamParts(ctx, partsOf(value, from, to), () => {
-      change?.()
-      writeBulkHeader(ctx.reply, bytes)
-    })
+  if (isLongReply(ctx, bytes, bytes >= LONG_REPLY_BYTES && value.isResident(from, to) ? LENT_BYTES_MAX : undefined)) {
+    writeBulkHeader(ctx.reply, bytes)
+    return streamParts(ctx, partsOf(value, from, to), change)
   }
+  ctx.reserveReply(bytes)
   replyByReference(ctx.reply, value.lend(from, to), bytes)
   change?.()
 }
@@ -104,7 +104,9 @@ function streamParts(ctx: CommandContext, parts: Iterable<LongReply>, change?: (
     for (const part of opened) part.close()
     throw error
   }
-  ctx.stream(new JoinedReply(opened))
+  const rest = new JoinedReply(opened)
+  rest.isOnlyCopy = change !== undefined
+  ctx.stream(rest)
 }
 
 function partsOf(value: ChunkedString, from: number, to: number): LongReply[] {

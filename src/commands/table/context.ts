@@ -10,6 +10,7 @@ import type { LongReply } from '../shared/long-reply.js'
 import type { Server } from './server.js'
 import type { Session, WaitTerms } from './session.js'
 import type { WriteSettings } from './settings.js'
+import type { ReadCost } from '../../base/read-cost.js'
 
 export interface CommandContext {
   /** The command as received; valid until run() returns. */
@@ -120,11 +121,22 @@ export interface CommandContext {
    */
   block(wait: Wait): void
 
-  /** False where a reply must be whole when the command ends: inside MULTI and scripts, at replay, for the blocked. */
+  /** False where a reply must be whole when the command ends: in scripts, at replay, and with replies off. */
   readonly mayStream: boolean
+  /** A longer reply should be streamed, or be made shorter. Infinity unless mayStream. */
+  readonly replyRoom: number
+  /**
+   * Gets the memory for a reply that is written at once. Call it before the reply's data is read, and before the first
+   * change. @throws PageMiss, after which the command runs again in its turn
+   */
+  reserveReply(bytes: number): void
+  /** As reserveReply(), for a long reply. stream() does this itself, unless the command has changed something by then. */
+  reserveSnapshot(cost: ReadCost): void
   /**
    * Leaves the rest of the reply to `rest`, which writes it as the client takes it; the last thing a command does. Only
-   * when mayStream. `rest` must not refer to entries that are valid only until the command ends.
+   * when mayStream. `rest` must not refer to entries that are valid only until the command ends. In a
+   * transaction, `rest` must show the data as it is now, because later commands run before it is written.
+   * @throws as reserveReply(), unless the command has changed something
    */
   stream(rest: LongReply): void
 }

@@ -268,7 +268,7 @@ export interface Server {
   /** Replies that are sent as their clients take them: running, begun ever, and what they hold. */
   readonly longReplies: { readonly count: number; readonly started: number; readonly pinnedBytes: number }
   /** What all unread replies keep, and its bound. */
-  readonly replyBudget: { readonly bytes: number; readonly bytesMax: number }
+  readonly replyBudget: { readonly bytes: number; readonly bytesMax: number; readonly waiting: number }
   /** How long the event loop keeps others waiting. */
   readonly loopDelay?: LoopDelay
   readonly memory?: MemoryParts

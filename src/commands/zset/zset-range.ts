@@ -6,7 +6,7 @@ import type { Reply } from '../../resp/reply.js'
 import type { ScoredMember, ZsetValue } from '../../types/zset/zset-value.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { LONG_REPLY_BYTES, ReadReply } from '../shared/long-reply.js'
+import { isLongReply, ReadReply } from '../shared/long-reply.js'
 import { replyMembersHead } from '../shared/random-sample.js'
 import { defineZsetCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
@@ -85,7 +85,7 @@ function runRange(ctx: CommandContext, options: RangeOptions): void {
   if (zset === undefined) return reply.array(0)
   const { from, to } = windowOf(zset, options)
   replyMembersHead(reply, Math.max(to - from, 0), withScores)
-  const isLong = (to - from) * (zset.contentBytes / zset.count) > LONG_REPLY_BYTES * TREES && ctx.mayStream
+  const isLong = isLongReply(ctx, ((to - from) * zset.contentBytes) / zset.count / TREES)
   const read = isLong ? zset.longRead(from, to, isDescending) : undefined
   if (read !== undefined) {
     return ctx.stream(new ReadReply(read, out => (member, score) => replyMember(out, member, score, withScores)))

@@ -1,82 +1,70 @@
-// One bound on all that replies keep until their clients have read them: unsent output, the commands that wait behind
-// it, pinned pages, and the disk space that views keep from being reused.
+// One bound on the memory that replies keep until their clients have read them. A reply gets its memory before its
+// bytes are read, in turn, and waits if there is none. See docs/internals/execution.md#the-memory-of-replies.
 //
-// Near the bound, long replies move to a newer view, which costs their readers nothing. Beyond it, the slowest readers
-// lose their connections. If the readers are all fast, large reads wait for them instead.
+// Output is freed as its client reads, but a snapshot only when its reply has got memory for all its output. So
+// snapshots never take the share that output needs, and no reply can wait for itself.
+//
+// Invariants: (1) the sums are those of the keepers; (2) a client has one place in the queues at most.
 
-import type { Clock } from 'millrace-client/shared/clock'
-import { buffersMayGrow } from '../../base/working-memory.js'
-import { NO_COST } from '../../base/read-cost.js'
+import { assert } from '../../base/assert.js'
+import { PageMiss } from '../../storage/cache/page-misses.js'
 import type { ClientSession } from './session.js'
 
-const POLL_MS = 50
-/** A reader's rate is measured over this time, and until then the reader counts as fast. */
-const RATE_MS = 1000
-/** A reader is slow if it would take longer than this to read as much as it keeps. */
-const SLOW_MS = 10_000
-/** The most of the bound that one fast reader counts for, so that a huge reply does not stop all other reads. */
-const FAST_SHARE_MAX = 1 / 4
-/** The share of the bound that slow readers may always have. */
-const SLOW_SHARE = 1 / 2
-/** A client that has taken all its replies waits only beyond this share, so that stopped readers do not delay it. */
-const TRUSTED_SHARE = 5 / 4
-const RENEW_SHARE = 1 / 4
-/** What a read that has waited is expected to keep. */
-const READ_BYTES = 1 << 20
+/** Each client may keep this much without a turn, and it does not count. */
+export const FREE_REPLY_BYTES = 32 * 1024
+/** Output up to this size has its own queue and share, so that it never waits for larger output. */
+const SMALL_BYTES_MAX = 256 * 1024
+const SMALL_SHARE = 1 / 8
+/** What snapshots may always take, and what they may take while output does not need it. */
+const SNAPSHOT_SHARE = { MIN: 1 / 4, MAX: 1 / 2 } as const
+/** What replies may take that could do with less, but would be slower then. */
+const OPTIONAL_SHARE = 1 / 2
+
+/** A 'snapshot' is what a long reply keeps from its start. */
+export type ReplyMemory = 'output' | 'snapshot'
+type Lane = 'small' | 'large' | 'snapshot'
 
 export interface ReplyBudgetHost {
-  readonly clock: Clock
-  /** The bound, in bytes of memory. */
   bytesMax(): number
-  /** The disk space that would fill the bound by itself. */
-  diskBytesMax(): number
   /** Of the pages that only replies keep in memory. */
   pinnedBytes(): number
-  /** Call before the client loses its output. */
-  closing(session: ClientSession, memoryBytes: number, diskBytes: number): void
 }
 
-/** A client whose replies keep something. */
+/** Aborts a command whose reply has to wait for memory. It runs again when it has that. */
+export class ReplyWait extends PageMiss {
+  constructor(
+    readonly memory: ReplyMemory,
+    readonly bytes: number,
+  ) {
+    super([])
+  }
+}
+
+/** A client whose replies keep something, or wait. */
 export class Keeper {
-  /** The memory that no other client shares, as far as it counts. */
-  bytes = 0
-  isSlow = false
-  bytesPerMs = Infinity
-  /** The start of the present measurement of the rate. */
-  measuredMs: number | undefined = undefined
-  movedBytes = 0
-  renewedMs = -Infinity
+  /** What counts against the bound, with what is granted. */
+  readonly bytes = { output: 0, snapshot: 0 }
+  /** Promised to a reply that is not written yet. */
+  readonly granted = { output: 0, snapshot: 0 }
+  turn: { readonly wait: ReplyWait; readonly resume: () => void } | undefined = undefined
 
   constructor(readonly session: ClientSession) {}
 }
 
-/** Of several readers. Pins and views overlap, so those do not add up. */
-class Total {
-  ownBytes = 0
-  pinnedBytes = 0
-  diskBytes = 0
-
-  with({ bytes, session }: Keeper): Total {
-    const { pinnedBytes, diskBytes } = session.longReply?.reply.cost ?? NO_COST
-    const total = new Total()
-    total.ownBytes = this.ownBytes + bytes
-    total.pinnedBytes = this.pinnedBytes + pinnedBytes
-    total.diskBytes = Math.max(this.diskBytes, diskBytes)
-    return total
-  }
+function laneOf(memory: ReplyMemory, bytes: number): Lane {
+  return memory === 'snapshot' ? memory : bytes > SMALL_BYTES_MAX ? 'large' : 'small'
 }
 
 export class ReplyBudget {
+  readonly keepers = new Set<Keeper>()
+  /** Is called when there is a first keeper. */
+  onUse: () => void = () => undefined
+  /** The replies that wait for memory. */
+  waiting = 0
   readonly #host: ReplyBudgetHost
-  readonly #keepers = new Set<Keeper>()
-  readonly #waiting: (() => void)[] = []
-  /** How many at the front of those are trusted. */
-  #trustedWaiting = 0
-  #ownBytes = 0
-  /** Pinned pages and disk space at the last check. */
-  #sharedBytes = 0
-  #timer: NodeJS.Timeout | undefined = undefined
-  #immediate: NodeJS.Immediate | undefined = undefined
+  /** Each in the order of its turns. */
+  readonly #queues: Record<Lane, Set<Keeper>> = { large: new Set(), small: new Set(), snapshot: new Set() }
+  readonly #sums: Record<Lane, number> = { large: 0, small: 0, snapshot: 0 }
 
   constructor(host: ReplyBudgetHost) {
     this.#host = host
@@ -84,159 +72,132 @@ export class ReplyBudget {
 
   /** What counts against the bound. */
   get bytes(): number {
-    return this.#ownBytes + this.#sharedBytes
+    return this.#sums.small + this.#sums.large + this.#snapshotBytes
+  }
+
+  get #snapshotBytes(): number {
+    return this.#sums.snapshot + this.#host.pinnedBytes()
   }
 
   get bytesMax(): number {
     return this.#host.bytesMax()
   }
 
-  /** A large read should wait. */
-  get isFull(): boolean {
-    return this.#keepers.size > 0 && this.bytes > this.bytesMax
+  /** What a reply may take now without a turn, if it could also be sent in small pieces. */
+  get room(): number {
+    return Math.max(this.waiting > 0 ? 0 : this.bytesMax * OPTIONAL_SHARE - this.bytes, FREE_REPLY_BYTES)
   }
 
-  /**
-   * Delays a read that may be large while the bound is full.
-   * @param postpone suspends the read, and returns what resumes it
-   */
-  delays(session: ClientSession, postpone: () => () => void): boolean {
-    const isTrusted =
-      session.hadLargeReply && session.outputBytes + (session.transport.kernelOutputBytes?.() ?? 0) === 0
-    if (isTrusted && this.bytes <= this.bytesMax * TRUSTED_SHARE) return false
-    this.#waiting.splice(isTrusted ? this.#trustedWaiting++ : this.#waiting.length, 0, postpone())
-    return true
+  /** Changed pages cost a reply nothing while their trees have them too, so they need a turn only once many do not. */
+  get countsPins(): boolean {
+    return this.#host.pinnedBytes() > this.bytesMax * SNAPSHOT_SHARE.MIN
+  }
+
+  /** Promises `bytes` to the client's next reply or piece, until written(). Otherwise returns what it must wait() for. */
+  take(session: ClientSession, memory: ReplyMemory, bytes: number): ReplyWait | undefined {
+    const { keeper, transport } = session
+    const grantedBytes = keeper?.granted[memory] ?? 0
+    // A size that was estimated may turn out a little larger.
+    if (bytes <= grantedBytes + FREE_REPLY_BYTES || transport.isOutputLost) return undefined
+    const isNext = grantedBytes > 0 || this.#queues[laneOf(memory, bytes)].size === 0
+    // One that has outgrown its turn asks for more, or it would lose its turn again and again.
+    if (!isNext || !this.#fits(keeper, memory, bytes)) return new ReplyWait(memory, Math.max(bytes, 2 * grantedBytes))
+    this.#grant(keeper ?? this.#add(session), memory, bytes)
+    return undefined
+  }
+
+  /** @param resume is called when take() will succeed, or the client has gone. It must not run the reply itself. */
+  wait(session: ClientSession, wait: ReplyWait, resume: () => void): void {
+    const keeper = session.keeper ?? this.#add(session)
+    assert(keeper.turn === undefined, 'a client waits for one turn at a time')
+    keeper.turn = { wait, resume }
+    this.#queues[laneOf(wait.memory, wait.bytes)].add(keeper)
+    this.waiting++
+    keeper.granted.output = keeper.granted[wait.memory] = 0
+    this.note(session)
+  }
+
+  /** The client's reply has taken what was promised to it. */
+  written(session: ClientSession): void {
+    const { keeper } = session
+    if (keeper !== undefined) keeper.granted.output = keeper.granted.snapshot = 0
+    this.note(session)
   }
 
   /** Call when the client's output has grown large or has got stuck, and on each change while it has a keeper. */
   note(session: ClientSession): void {
-    // These have output limits of their own, and what they are sent is shared.
-    const isExempt = (session.subscriber && !session.hadLargeReply) || session.following || session.monitoring
-    const bytes = isExempt || session.closed ? 0 : session.replyBytes
-    const keeps = bytes > 0 || session.longReply !== undefined
+    const hasLeft = session.closed || session.transport.isOutputLost
+    const keeps = !hasLeft && (session.longReply !== undefined || session.replyBytes > 0)
     if (!keeps && session.keeper === undefined) return
-    const keeper = (session.keeper ??= this.#add(session))
-    const wasFull = this.isFull
-    const counted = keeper.isSlow ? bytes : Math.min(bytes, this.bytesMax * FAST_SHARE_MAX)
-    this.#ownBytes += counted - keeper.bytes
-    keeper.bytes = counted
-    if (!keeps) {
-      this.#keepers.delete(keeper)
+    const keeper = session.keeper ?? this.#add(session)
+    const { granted } = keeper
+    if (hasLeft && keeper.turn !== undefined) this.#endTurn(keeper)
+    if (hasLeft) granted.output = granted.snapshot = 0
+    this.#count(keeper, 'output', hasLeft ? 0 : session.replyBytes)
+    this.#count(keeper, 'snapshot', hasLeft ? 0 : (session.longReply?.cost.ownBytes ?? 0))
+    if (!keeps && keeper.turn === undefined && granted.output + granted.snapshot === 0) {
+      this.keepers.delete(keeper)
       session.keeper = undefined
     }
-    if (this.isFull !== wasFull) this.#immediate ??= setImmediate(() => this.#check())
-  }
-
-  stop(): void {
-    clearTimeout(this.#timer)
-    clearImmediate(this.#immediate)
+    if (this.waiting > 0) this.#serve()
   }
 
   #add(session: ClientSession): Keeper {
-    const keeper = new Keeper(session)
-    this.#keepers.add(keeper)
-    this.#timer ??= setTimeout(() => this.#poll(), POLL_MS).unref()
+    const keeper = (session.keeper = new Keeper(session))
+    if (this.keepers.add(keeper).size === 1) this.onUse()
     return keeper
   }
 
-  #poll(): void {
-    const nowMs = this.#host.clock.monotonicUs() / 1000
-    for (const keeper of this.#keepers) measure(keeper, nowMs)
-    this.#check()
-    const isNeeded = this.#keepers.size > 0 || this.#waiting.length > 0
-    this.#timer = isNeeded ? setTimeout(() => this.#poll(), POLL_MS).unref() : undefined
+  #count({ bytes, granted }: Keeper, memory: ReplyMemory, usedBytes: number): void {
+    const all = Math.ceil(usedBytes + granted[memory])
+    this.#sums[laneOf(memory, bytes[memory])] -= bytes[memory]
+    bytes[memory] = all > FREE_REPLY_BYTES ? all : 0
+    this.#sums[laneOf(memory, bytes[memory])] += bytes[memory]
   }
 
-  #renewIfCostly(keeper: Keeper, nowMs: number): void {
-    const reply = keeper.session.longReply?.reply
-    if (reply?.renew === undefined) return
-    const { ownBytes, pinnedBytes, diskBytes } = reply.cost
-    // A reply pins changed pages again at once, so that is tried less often.
-    const pinsMuch = pinnedBytes > 0 && this.#host.pinnedBytes() > this.bytesMax * RENEW_SHARE
-    const keepsMuch = Math.max(ownBytes, this.#asMemory(diskBytes)) > this.bytesMax * RENEW_SHARE
-    if (!keepsMuch && !(pinsMuch && nowMs - keeper.renewedMs >= RATE_MS)) return
-    keeper.renewedMs = nowMs
-    reply.renew()
-  }
-
-  #check(): void {
-    const nowMs = this.#host.clock.monotonicUs() / 1000
-    for (const keeper of this.#keepers) {
-      this.#renewIfCostly(keeper, nowMs)
-      this.note(keeper.session)
+  /** What exceeds the whole share of its lane fits when no other client has anything of that share. */
+  #fits(keeper: Keeper | undefined, memory: ReplyMemory, bytes: number): boolean {
+    const [{ bytesMax }, { small, large }, snapshots] = [this, this.#sums, this.#snapshotBytes]
+    const [snapshotsMin, snapshotsMax] = [bytesMax * SNAPSHOT_SHARE.MIN, bytesMax * SNAPSHOT_SHARE.MAX]
+    const ownBytes = keeper?.bytes[memory] ?? 0
+    const moreBytes = bytes - (keeper?.granted[memory] ?? 0)
+    const lane = laneOf(memory, bytes)
+    if (lane === 'snapshot') {
+      const share = Math.min(Math.max(bytesMax - small - large, snapshotsMin), snapshotsMax)
+      return snapshots + moreBytes <= share || snapshots === ownBytes
     }
-    clearImmediate(this.#immediate)
-    this.#immediate = undefined
-    if (this.#recount() > this.bytesMax) {
-      this.#closeSlowest()
-      this.#recount()
-    }
-    const reads = this.#keepers.size === 0 ? this.bytesMax / READ_BYTES : (this.bytesMax - this.bytes) / READ_BYTES
-    const trustedReads = Math.min((this.bytesMax * TRUSTED_SHARE - this.bytes) / READ_BYTES, this.#trustedWaiting)
-    const resumed = this.#waiting.splice(0, Math.ceil(Math.max(reads, trustedReads)))
-    this.#trustedWaiting = Math.max(this.#trustedWaiting - resumed.length, 0)
-    for (const resume of resumed) resume()
+    const outputMax = bytesMax - Math.min(Math.max(snapshots, snapshotsMin), snapshotsMax)
+    const smallShare = bytesMax * SMALL_SHARE
+    if (lane === 'small')
+      return (
+        small + moreBytes <= smallShare || (this.#queues.large.size === 0 && small + large + moreBytes <= outputMax)
+      )
+    const isAlone = large === (laneOf(memory, ownBytes) === lane ? ownBytes : 0)
+    return isAlone || Math.max(small, smallShare) + large + moreBytes <= outputMax
   }
 
-  #recount(): number {
-    let total = new Total()
-    for (const keeper of this.#keepers) total = total.with(keeper)
-    this.#ownBytes = total.ownBytes
-    this.#sharedBytes = this.#bytesOf(total) - total.ownBytes
-    return this.bytes
-  }
-
-  /** Keeps as many readers as fit, those first that keep least for their rate. */
-  #closeSlowest(): void {
-    const { bytesMax } = this
-    const isShort = !buffersMayGrow(bytesMax / 2)
-    const candidates: { keeper: Keeper; ms: number }[] = []
-    let [kept, slow] = [new Total(), new Total()]
-    for (const keeper of this.#keepers) {
-      const alone = new Total().with(keeper)
-      const bytes = this.#bytesOf(alone)
-      // Waiting for a reader lets its view fill the disk, and waiting is no option when memory runs out.
-      const isSpared = !keeper.isSlow && !isShort && this.#asMemory(alone.diskBytes) <= bytesMax * SLOW_SHARE
-      if (isSpared) kept = kept.with(keeper)
-      else candidates.push({ keeper, ms: bytes / (1 + Math.min(keeper.bytesPerMs, bytes)) })
-    }
-    for (const { keeper } of candidates.sort((a, b) => a.ms - b.ms)) {
-      const fits =
-        this.#bytesOf(kept.with(keeper)) <= bytesMax || this.#bytesOf(slow.with(keeper)) <= bytesMax * SLOW_SHARE
-      if (fits) [kept, slow] = [kept.with(keeper), slow.with(keeper)]
-      else this.#close(keeper.session)
+  #serve(): void {
+    for (const queue of Object.values(this.#queues)) {
+      for (const keeper of queue) {
+        const { memory, bytes } = keeper.turn!.wait
+        if (!this.#fits(keeper, memory, bytes)) break
+        this.#grant(keeper, memory, bytes)
+        this.#endTurn(keeper)
+      }
     }
   }
 
-  #close(session: ClientSession): void {
-    const { pinnedBytes, diskBytes } = session.longReply?.reply.cost ?? NO_COST
-    this.#host.closing(session, session.replyBytes + pinnedBytes, diskBytes)
-    session.abandonOutput()
-    this.note(session)
+  #grant(keeper: Keeper, memory: ReplyMemory, bytes: number): void {
+    const usedBytes = Math.max(keeper.bytes[memory] - keeper.granted[memory], 0)
+    keeper.granted[memory] = bytes
+    this.#count(keeper, memory, usedBytes)
   }
 
-  #bytesOf({ ownBytes, pinnedBytes, diskBytes }: Total): number {
-    return ownBytes + Math.min(pinnedBytes, this.#host.pinnedBytes()) + this.#asMemory(diskBytes)
+  #endTurn(keeper: Keeper): void {
+    const { wait, resume } = keeper.turn!
+    this.#queues[laneOf(wait.memory, wait.bytes)].delete(keeper)
+    this.waiting--
+    keeper.turn = undefined
+    resume()
   }
-
-  #asMemory(diskBytes: number): number {
-    return diskBytes === 0 ? 0 : Math.min(diskBytes / this.#host.diskBytesMax(), 2) * this.bytesMax
-  }
-}
-
-/** The first measurement begins after the kernel has filled its buffers. */
-function measure(keeper: Keeper, nowMs: number): void {
-  const { session, measuredMs } = keeper
-  if (measuredMs !== undefined && nowMs - measuredMs < RATE_MS) return
-  const { traffic, unsentBytes } = session.transport
-  // A client that writes a whole pipeline before it reads is making progress too.
-  const movedBytes = (traffic?.inputBytes ?? 0) + (traffic?.outputBytes ?? 0) - unsentBytes
-  if (measuredMs !== undefined) {
-    const keptBytes = session.replyBytes + (session.longReply?.reply.cost.pinnedBytes ?? 0)
-    keeper.bytesPerMs = Math.max(movedBytes - keeper.movedBytes, 0) / (nowMs - measuredMs)
-    // Output that waits for the disk or for replicas is not the reader's fault.
-    keeper.isSlow = unsentBytes > 0 && keptBytes > keeper.bytesPerMs * SLOW_MS
-  }
-  keeper.measuredMs = nowMs
-  keeper.movedBytes = movedBytes
 }

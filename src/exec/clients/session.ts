@@ -17,7 +17,6 @@ import type { Waiter } from './wait-queue.js'
 import { ClientReply } from './client-reply.js'
 import type { ColdRead } from '../scheduler/cold-reads.js'
 import type { TransactionQueue } from '../multi.js'
-import type { StallWatch } from './stall-watch.js'
 import type { Keeper } from './reply-budget.js'
 import type { RunningReply } from '../scheduler/reply-streams.js'
 import type { LongCommand } from '../scheduler/step-driver.js'
@@ -53,7 +52,10 @@ export class ClientSession implements Session, ClientHandler {
   usesTls = false
   replyMode: 'on' | 'off' | 'skip-next' | 'skip' = 'on'
 
-  readonly reply: ClientReply
+  /** A transaction replaces it for the commands that follow a long reply. */
+  reply: ClientReply
+  /** Where the reply of the running command begins. */
+  replyStart = 0
   /** Set while a command runs again after a wait for records. */
   retried: ColdRead | undefined = undefined
   /** Set from the first step of a long command to its end, also while it waits. StepDriver changes it. */
@@ -92,10 +94,6 @@ export class ClientSession implements Session, ClientHandler {
   notedEvictableBytes = 0
   /** Set while its replies count against ReplyBudget. */
   keeper: Keeper | undefined = undefined
-  /** Set while it waits for the client to read. */
-  stallWatch: StallWatch | undefined = undefined
-  /** Above 0 if one of its last few replies was large, or if it has had few. */
-  largeRepliesLeft = LARGE_REPLY_COMMANDS
   hadLargeReply = false
   /** In a cluster: its next output answers a command that used data. */
   showsData = false
@@ -129,13 +127,21 @@ export class ClientSession implements Session, ClientHandler {
     host: Executor,
   ) {
     this.#host = host
-    this.reply = new ClientReply(host, () => host.isReading(this))
+    this.reply = this.newReply()
     if (transport.releasesChunks === true) this.reply.loans = new Loans()
     this.account = host.defaultUser
     this.createdAtMs = host.nowMs
     this.lastInteractionMs = this.createdAtMs
     this.#authenticated = !host.passwordRequired
     if (!this.#authenticated) transport.setParserLimits({ unauthenticated: true })
+  }
+
+  newReply(): ClientReply {
+    const host = this.#host
+    return new ClientReply(host, {
+      mayFail: () => host.isReading(this),
+      grows: (bytes, isRefusable) => host.runner.replies.grows(this, bytes, isRefusable),
+    })
   }
 
   get address(): string {
@@ -192,13 +198,11 @@ export class ClientSession implements Session, ClientHandler {
   get outputBytes(): number {
     return this.reply.position + this.#sealedBytes + this.#heldBytes + this.transport.unsentBytes
   }
-  /** The memory that it takes only because its replies are not read yet. */
+  /** The memory of its unsent replies. Messages have output limits of their own, and their bytes are shared. */
   get replyBytes(): number {
-    if (this.#ended || this.transport.isOutputLost) return 0
-    const inputBytes = this.waitsFor('output') || this.waitsFor('reader') ? this.queryBufferBytes : 0
-    return (
-      Math.max(this.outputBytes, this.reply.loans?.bytes ?? 0) + inputBytes + (this.longReply?.reply.cost.ownBytes ?? 0)
-    )
+    const getsMessages = (this.subscriber && !this.hadLargeReply) || this.following || this.monitoring
+    if (getsMessages || this.#ended || this.transport.isOutputLost) return 0
+    return Math.max(this.outputBytes, this.reply.loans?.bytes ?? 0)
   }
   get outputChunks(): number {
     return this.#sealed.length + this.transport.unsentChunks
@@ -244,8 +248,6 @@ export class ClientSession implements Session, ClientHandler {
   endWait(kind: WaitKind): void {
     assert(this.wait === undefined || this.wait.kind === kind, 'a wait is ended by its owner')
     this.wait = undefined
-    this.stallWatch?.stop()
-    this.stallWatch = undefined
   }
 
   onRequest(received: Request): 'go-on' | 'stop' {
@@ -297,7 +299,6 @@ export class ClientSession implements Session, ClientHandler {
   }
 
   onDrain(): void {
-    this.stallWatch?.noteProgress()
     this.longReply?.drained()
     this.link?.drained()
     this.#outputLeft()
@@ -312,12 +313,13 @@ export class ClientSession implements Session, ClientHandler {
   }
 
   /** A client may write a whole pipeline before it reads. Its input is kept only while that is the smaller part. */
-  hasTooMuchUnsent(bytesMax = UNSENT_BYTES_MAX): boolean {
+  hasTooMuchUnsent(share = 1): boolean {
+    const bytesMax = Math.min(this.#host.parts.replies.room, UNSENT_BYTES_MAX) * share
     return this.outputBytes > Math.max(bytesMax, this.queryBufferBytes) && this.transport.isInputFull === false
   }
 
   #resumeIfRead(): void {
-    if (this.hasTooMuchUnsent(UNSENT_BYTES_MAX / 2)) return
+    if (this.hasTooMuchUnsent(1 / 2)) return
     this.endWait('reader')
     this.#host.tick.resume(this)
   }
@@ -343,7 +345,10 @@ export class ClientSession implements Session, ClientHandler {
    */
   #applyBackPressure(): void {
     const isDelayed = this.wait !== undefined && WAIT_RULES[this.wait.kind].runsAgain && this.waitsForServer()
-    this.transport.pauseReading(isDelayed && this.transport.bufferedInputBytes > DELAYED_INPUT_BYTES_MAX)
+    const mayBeWriting = this.keeper?.turn !== undefined && this.transport.unsentBytes > 0
+    this.transport.pauseReading(
+      isDelayed && !mayBeWriting && this.transport.bufferedInputBytes > DELAYED_INPUT_BYTES_MAX,
+    )
   }
 
   onHangUp(): void {
@@ -554,10 +559,8 @@ function isToBeStaged(request: Request): request is LargeRequest {
   return false
 }
 
-/** A client with more unsent output runs no further command. */
+/** A client with more unsent output runs no further command. It gets less while the memory for replies is short. */
 const UNSENT_BYTES_MAX = 1024 * 1024
-/** A client is expected to get another large reply within this many commands. */
-export const LARGE_REPLY_COMMANDS = 16
 /** An estimate of a client's memory without its buffers. */
 const SESSION_BYTES = 2048
 /** A watched key or a subscription, its name included. */

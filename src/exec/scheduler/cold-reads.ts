@@ -16,6 +16,7 @@ import { isReadError } from '../../storage/lmdb/row-reader.js'
 import type { StoreObject } from '../../storage/row.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import type { KeyValue } from '../../types/key-value.js'
+import { ReplyWait } from '../clients/reply-budget.js'
 import type { ClientSession } from '../clients/session.js'
 import { Convoys } from './convoys.js'
 import type { Convoy, Follower } from './convoys.js'
@@ -79,9 +80,10 @@ export class ColdReads {
 
   /** Suspends a command that has missed, and takes back what this run has counted and replied. */
   missed(session: ClientSession, command: CommandEntry, request: Request, miss: PageMiss, position: number): void {
-    const { keyspace } = this.#host
+    const { keyspace, replies } = this.#host
     keyspace.lookups.rollBack()
     session.reply.truncate(position)
+    if (miss instanceof ReplyWait) return replies.budget.wait(session, miss, this.postpone(session, command, request))
     const isScan = miss.isScan || session.retried?.isScan === true
     const lane = miss.rows.length === 0 ? 'background' : isScan ? 'scan' : 'foreground'
     const before = session.retried

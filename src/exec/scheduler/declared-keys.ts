@@ -1,7 +1,7 @@
 // The keys that a request declares, including those of the commands that EXEC runs. Transactions and scripts cannot be
 // retried once they have changed something, so their keys are loaded beforehand.
 
-import { ReplyError } from '../../base/errors.js'
+import { ReplyError, unlessCorrupt } from '../../base/errors.js'
 import { preloadRemovals } from '../../commands/keys/keys.js'
 import { Args } from '../../commands/table/args.js'
 import { Flag } from '../../commands/table/spec.js'
@@ -11,6 +11,8 @@ import type { Database, Keyspace } from '../../keyspace/keyspace.js'
 import type { Request } from '../../resp/request.js'
 import type { PageMiss } from '../../storage/cache/page-misses.js'
 import { Requests } from '../../storage/cache/requests.js'
+import { CollectionValue } from '../../types/collection-value.js'
+import { StringValue } from '../../types/string/string-value.js'
 import { PackedStream } from '../../types/stream/packed/packed-stream.js'
 import { preloadLikely, preloadLikelyChunks } from '../../types/stream/preload.js'
 import { Stream } from '../../types/stream/stream-api.js'
@@ -126,6 +128,20 @@ function preloadKeys({ rows }: Keyspace, command: CommandEntry, request: Request
     if (value instanceof Stream && command.runsCommands) preloadLikely(value)
     if (value instanceof PackedStream && command.runsCommands) preloadLikelyChunks(value)
   })
+}
+
+/** About what the call returns of single items, which no long reply can send later. @throws PageMiss */
+export function heldReplyBytes({ command, request, db }: Call): number {
+  const { spec } = command
+  if (spec.group === 'stream' || !readsValue(command, request)) return 0
+  if (!spec.keys.some(({ flags }) => flags.includes('access'))) return 0
+  const positions = keysOf(spec, request) ?? []
+  const items = Math.max(request.argc - 1 - positions.length, 1)
+  return positions.reduce((sum, at) => {
+    const value = unlessCorrupt(() => db.findEvenExpired(request.text(at))?.value, undefined)
+    if (value instanceof StringValue) return sum + value.length
+    return value instanceof CollectionValue ? sum + value.contentBytes * Math.min(items / value.count, 1) : sum
+  }, 0)
 }
 
 /** The positions of the keys that may need a read. */

@@ -60,13 +60,11 @@ export function idAfter(cursor: string | undefined, first: StreamId = ID_MIN): S
 }
 
 export function entryFrom(stream: StreamValue, start: StreamId | undefined): WireSlice | undefined {
-  const [first] = start === undefined ? [] : stream.range(start, ID_MAX, 1)
-  return first
+  return start && stream.range(start, ID_MAX, 1).first()
 }
 
 export function entryUpTo(stream: StreamValue, end: StreamId | undefined): WireSlice | undefined {
-  const [entry] = end === undefined ? [] : stream.rangeReverse(ID_MIN, end, 1)
-  return entry
+  return end && stream.range(ID_MIN, end, 1, 'backwards').first()
 }
 
 /** The fields are the entry's second array, after its ID. */

@@ -83,6 +83,15 @@ export class DescriptorBlock<K, P extends Page<K>> extends Row implements Evicta
     return this.tree.owner
   }
 
+  override get partOf(): number {
+    return this.tree.id
+  }
+
+  /** Negative, to tell it from a page. */
+  override get partNumber(): number {
+    return ~this.number
+  }
+
   get inline(): boolean {
     return this.number === INLINE_BLOCK_NO
   }

@@ -96,6 +96,7 @@ export function requestPage(tree: EntryTree, cursor: EntryCursor, requests: Requ
   return isThere && page.isReady && tree.rows.buffers.isOpen ? pageIn(page, cursor.page.count) : undefined
 }
 
-function mayHold({ rows }: EntryTree): boolean {
+/** Whether the running command may have further windows that it could do without. */
+export function mayHold({ rows }: EntryTree): boolean {
   return rows.buffers.isOpen && rows.windows?.mayHoldMore === true
 }

@@ -45,6 +45,14 @@ export class DeltaRun extends RunRow {
     return this.#node.tree.owner
   }
 
+  override get partOf(): number {
+    return this.#node.tree.id
+  }
+
+  override get partNumber(): number {
+    return this.#node.pageNo
+  }
+
   /** The changes of the delta that are not stored yet: its last ones. */
   get unstored(): Buffer {
     const own = this.bytes.subarray(0, this.length)

@@ -76,6 +76,14 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
     return this.tree.id
   }
 
+  override get partOf(): number {
+    return this.tree.id
+  }
+
+  override get partNumber(): number {
+    return this.pageNo
+  }
+
   get isChunk(): boolean {
     return chunkOfPage(this.tree, this.pageNo) !== NO_CHUNK
   }

@@ -6,12 +6,14 @@
 import type { RowRef } from '../cache/page-misses.js'
 import type { Page } from '../pages/page.js'
 import { rowsOfPage } from './page-read.js'
-import type { ReadCost } from '../../base/read-cost.js'
+import type { OpenRead, ReadCost } from '../../base/read-cost.js'
 import type { SnapshotSpans, SpanRef } from './snapshot-spans.js'
 
 /** Bytes of pages that are fetched at a time, and how many pages at most. */
 const BATCH_BYTES = 512 * 1024
 const BATCH_PAGES = 64
+/** A larger page is fetched alone, and only once its reader has memory for it. */
+const AHEAD_PAGE_BYTES_MAX = 32 * 1024
 
 /** Items [from, to) of a page. */
 export interface PageSpan<P> {
@@ -26,10 +28,12 @@ interface Batch<K, P extends Page<K>> {
   ready: Promise<void> | undefined
 }
 
-export class TreeSnapshot<K, P extends Page<K>> {
+export class TreeSnapshot<K, P extends Page<K>> implements OpenRead {
   readonly #spans: SnapshotSpans<K, P>
   #batch: Batch<K, P> = { spans: [], ready: undefined }
   #ahead: Batch<K, P> | undefined
+  /** Taken from #spans, and in no batch yet. */
+  #nextSpan: SpanRef<K, P> | undefined
 
   constructor(spans: SnapshotSpans<K, P>) {
     this.#spans = spans
@@ -39,7 +43,18 @@ export class TreeSnapshot<K, P extends Page<K>> {
     return this.#spans.cost
   }
 
-  /** What must be waited for before next(); undefined when it can be called now. */
+  get nextBytes(): number {
+    return (this.#batch.spans[0] ?? this.#ahead?.spans[0] ?? this.#peek())?.bodyBytes ?? 0
+  }
+
+  #peek(): SpanRef<K, P> | undefined {
+    return (this.#nextSpan ??= this.#spans.next())
+  }
+
+  renew(bytesMax: number): void {
+    this.#spans.renew(bytesMax)
+  }
+
   fetch(): Promise<void> | undefined {
     if (this.#batch.spans.length > 0 || this.#spans.isClosed) return undefined
     const batch = this.#ahead ?? this.#plan()
@@ -48,7 +63,7 @@ export class TreeSnapshot<K, P extends Page<K>> {
       return batch.ready.then(() => void (batch.ready = undefined))
     }
     this.#batch = batch
-    this.#ahead = batch.spans.length > 0 ? this.#plan() : undefined
+    this.#ahead = (this.#peek()?.bodyBytes ?? Infinity) <= AHEAD_PAGE_BYTES_MAX ? this.#plan() : undefined
     return undefined
   }
 
@@ -75,11 +90,12 @@ export class TreeSnapshot<K, P extends Page<K>> {
     const source = this.#spans
     const spans: SpanRef<K, P>[] = []
     const rows: RowRef[] = []
-    for (let bytes = 0, span; spans.length < BATCH_PAGES && bytes < BATCH_BYTES && (span = source.next());) {
-      const { ref } = span
+    for (let bytes = 0, span; spans.length < BATCH_PAGES && bytes < BATCH_BYTES && (span = this.#peek());) {
+      if (spans.length > 0 && span.bodyBytes > AHEAD_PAGE_BYTES_MAX) break
+      this.#nextSpan = undefined
       spans.push(span)
-      bytes += ref.bodyBytes
-      if (source.inMemory(ref) === undefined) rows.push(...rowsOfPage(source.tree, ref, ref.unstored))
+      bytes += span.bodyBytes
+      if (source.inMemory(span) === undefined) rows.push(...rowsOfPage(source.tree, span, span.unstored))
     }
     return { spans, ready: rows.length === 0 ? undefined : source.view.fetch(rows) }
   }

@@ -9,6 +9,8 @@ import type { StoredRun } from '../deltas/run-list.js'
 import type { RecordReader } from '../packed/record-reader.js'
 import { isDropped } from '../row.js'
 import type { Row, Table } from '../row.js'
+import { RowChanges } from '../row-changes.js'
+import type { ChangeWatch } from '../row-changes.js'
 import type { RowsView } from '../rows.js'
 import type { ReadSnapshot } from './read-snapshot.js'
 import { Source } from './row-reader.js'
@@ -27,6 +29,7 @@ interface Generation {
 }
 
 export class ReadViews {
+  readonly changes = new RowChanges()
   readonly #open = new Set<View>()
   /** The oldest first. */
   readonly #generations: Generation[] = []
@@ -39,13 +42,13 @@ export class ReadViews {
     private readonly freeBytes: () => number,
   ) {}
 
-  /** @param epoch the one that changes belong to now */
-  open(epoch: number): RowsView {
+  /** As Rows.view(). @param epoch the one that changes belong to now */
+  open(epoch: number, id: number): RowsView {
     if (this.#current === undefined) {
       this.#current = { snapshot: this.reader.snapshot.retain(), views: 0, freeBytesMin: this.freeBytes() }
       this.#generations.push(this.#current)
     }
-    const view = new View(this, this.#current, epoch)
+    const view = new View(this, this.#current, epoch, this.changes.watch(id))
     this.#current.views++
     this.#open.add(view)
     return view
@@ -55,6 +58,10 @@ export class ReadViews {
   refresh(): void {
     this.#current = undefined
     for (const one of this.#generations) one.freeBytesMin = Math.min(one.freeBytesMin, this.freeBytes())
+  }
+
+  isCurrent(generation: Generation): boolean {
+    return generation === this.#current
   }
 
   /** Infinity for the oldest if there are too many. */
@@ -87,12 +94,17 @@ class View implements RowsView {
     readonly views: ReadViews,
     readonly generation: Generation,
     readonly epoch: number,
+    readonly changes: ChangeWatch,
   ) {
     this.snapshot = generation.snapshot
   }
 
   get keptBytes(): number {
     return this.#closed ? 0 : this.views.keptBytes(this.generation)
+  }
+
+  get isOutdated(): boolean {
+    return !this.#closed && (!this.views.isCurrent(this.generation) || this.changes.areMany)
   }
 
   read(table: Table, key: Buffer): Buffer | undefined {
@@ -120,6 +132,7 @@ class View implements RowsView {
   close(): void {
     if (this.#closed) return
     this.#closed = true
+    this.changes.close()
     this.views.closed(this)
   }
 }

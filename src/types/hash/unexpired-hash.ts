@@ -38,6 +38,10 @@ export function unexpired(hash: HashValue, nowMs: number): ReadableHash {
         get cost() {
           return read.cost
         },
+        get nextBytes() {
+          return read.nextBytes
+        },
+        renew: bytesMax => read.renew(bytesMax),
         fetch: () => read.fetch(),
         next: visit => read.next(skipping(visit, field => expired.has(field))),
         close: () => read.close(),

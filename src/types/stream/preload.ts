@@ -6,17 +6,17 @@ import { compareIds, ID_MAX, ID_MIN, nextId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { StreamIdList } from '../../base/stream-id-list.js'
 import type { Position } from '../../storage/btree/page-tree.js'
-import type { PageMiss } from '../../storage/cache/page-misses.js'
 import { Requests } from '../../storage/cache/requests.js'
 import type { RecordPage } from '../../storage/pages/record-page.js'
 import type { Rows } from '../../storage/rows.js'
+import type { EntryRange } from './entries/entry-reads.js'
 import { lastIdOf } from './entries/entry-run.js'
 import type { WireSlice } from './entries/entry-run.js'
 import type { Consumer } from './groups/consumer.js'
 import { ConsumerGroup } from './groups/group.js'
 import { GROUPS_AT_ONCE } from './groups/many-groups.js'
 import type { ReferencePolicy } from './groups/references.js'
-import { ABSENT, findEntry, preloadRanks, prepareRemoval } from './packed/packed-entries.js'
+import { preloadRanks, prepareRemoval } from './packed/packed-entries.js'
 import { PackedStream } from './packed/packed-stream.js'
 import type { GroupConsumer, Pending } from './pel/pending.js'
 import type { StreamGroup, StreamValue } from './stream-value.js'
@@ -53,12 +53,26 @@ export function preloadBytes({ cache }: Rows): number {
 
 /** How many of these entries are worth preloading. */
 export function preloadLimit(stream: StreamValue, ids: readonly StreamId[]): number {
-  return stream.countFittingAmong(ids, preloadBytes(stream.rows))
+  return countFittingAmong(stream, ids, preloadBytes(stream.rows))
 }
 
-/** How many of the `count` entries from `start` on are worth preloading. */
-function rangeLimit(stream: Stream, start: StreamId, count: number): number {
-  return stream.countFitting(start, count, Math.min(BYTES_MAX, stream.rows.windows?.rangeBytesMax ?? BYTES_MAX))
+/** As EntryList.countFitting(). A small stream needs no list for that, and corrupt data is left to the read. */
+export function countFittingAmong(
+  stream: StreamValue,
+  ids: readonly StreamId[],
+  bytesMax: number,
+  extraBytes = 0,
+): number {
+  if (ids.length <= 1 || stream.entryBytes + ids.length * extraBytes <= bytesMax) return ids.length
+  return unlessCorrupt(() => stream.list(ids).countFitting(bytesMax, extraBytes), ids.length)
+}
+
+/** The group's next `count` entries, as far as they are worth preloading. Undefined if it has none. */
+export function rangeAhead({ stream, lastDeliveredId }: StreamGroup, count: number): EntryRange | undefined {
+  if (compareIds(stream.lastId, lastDeliveredId) <= 0) return undefined
+  const start = nextId(lastDeliveredId)!
+  const bytesMax = Math.min(BYTES_MAX, stream.rows.windows?.rangeBytesMax ?? BYTES_MAX)
+  return stream.range(start, ID_MAX, stream.countFitting(start, count, bytesMax), 'queue')
 }
 
 /** If data are likely to be cold, calls `request` for each index, and waits once for all that is missing. */
@@ -79,37 +93,26 @@ export function requestAhead(rows: Rows, count: number, request: (i: number, req
   for (let i = 0; i < count && rows.mayPrefetch === true; i++) unlessCorrupt(() => request(i, requests), undefined)
 }
 
-/** Requests the entries that the group delivers next. */
-export function requestDelivery(stream: Stream, group: ConsumerGroup, count: number): PageMiss | undefined {
-  const { lastDeliveredId } = group
-  if (compareIds(stream.lastId, lastDeliveredId) <= 0) return undefined
-  const start = nextId(lastDeliveredId)!
-  const runs = stream.requestNext(start, rangeLimit(stream, start, count))
-  return Array.isArray(runs) ? undefined : runs?.at(group)
-}
-
 /** Reads the group's next `count` entries, as far as that is worth it, and what their delivery needs. */
 export function preloadDelivery(
-  stream: Stream,
+  stream: StreamValue,
   group: StreamGroup,
   consumer: GroupConsumer | undefined,
   { count, noAck }: { readonly count: number; readonly noAck: boolean },
 ): void {
-  const { lastDeliveredId } = group
-  if (compareIds(stream.lastId, lastDeliveredId) <= 0) return
-  const start = nextId(lastDeliveredId)!
-  const runs = stream.nextRuns(start, rangeLimit(stream, start, count))
+  const runs = rangeAhead(group, count)?.read() ?? []
   if (runs.length > 0) preloadAppend(stream, group, consumer, runs, noAck)
 }
 
 /** Before StreamGroup.deliverRuns(). @param consumer undefined when it is new */
 export function preloadAppend(
-  stream: Stream,
+  stream: StreamValue,
   group: StreamGroup,
   consumer: GroupConsumer | undefined,
   runs: readonly WireSlice[],
   noAck: boolean,
 ): void {
+  if (!mayBeCold(stream)) return
   const start = nextId(group.lastDeliveredId)!
   if (!stream.isCachedFrom(start)) (group as ConsumerGroup).preloadPosition(lastIdOf(runs.at(-1)!))
   // The group's read counters depend on these two.
@@ -122,29 +125,43 @@ export function preloadAppend(
   preloadPending(group, ids, consumer)
 }
 
-/** Before StreamGroup.entry(), which reads from the cache. */
+/** Before the entries are read one by one. Outside a command there are no windows, so their pages are cached. */
 export function preloadEntries(stream: StreamValue, ids: readonly StreamId[]): void {
-  if (hasChunks(stream)) return stream.rows.misses.gather(ids.length, i => preloadChunkOf(stream, ids[i]))
-  if (mayBeCold(stream)) stream.rows.misses.gather(preloadLimit(stream, ids), i => stream.entries.loadFor(ids, i))
+  const { misses, buffers } = stream.rows
+  if (!stream.mayBeCold || !misses.armed) return
+  const worth = ids.slice(0, preloadLimit(stream, ids))
+  if (buffers.isOpen || !mayBeCold(stream)) misses.gather(1, () => void stream.list(worth).read())
+  else misses.gather(worth.length, i => stream.entries.loadFor(worth, i))
 }
 
-/** Waits once for the pages of these entries, and for their pending entries in `group`. Nothing is cached. */
+/** These entries were delivered, so their copies from Entries.keep() are not needed any more. */
+export function forgetKept(stream: StreamValue, delivered: readonly { readonly id: StreamId }[]): void {
+  if (mayBeCold(stream)) for (const { id } of delivered) stream.entries.cache.delete(id)
+}
+
+/** Waits once for these entries, and for their pending entries in `group`. Nothing is cached. */
 export function requestEntries(stream: StreamValue, ids: readonly StreamId[], group?: StreamGroup): void {
-  if (!mayBeCold(stream)) return preloadEntries(stream, ids)
+  if (!stream.mayBeCold) return
   requestAll(stream.rows, 2, (part, requests) => {
-    if (part === 0) (group as ConsumerGroup | undefined)?.requestPending(ids, requests)
-    else requests.waitFor(stream.entries.list(ids).request())
+    if (part === 1) stream.list(ids).request(requests)
+    else if (group instanceof ConsumerGroup) group.requestPending(ids, requests)
   })
+}
+
+/** Waits once for the pending entries `ids`, if data are likely to be cold. */
+export function requestPending(group: StreamGroup, ids: readonly StreamId[]): void {
+  if (isCold(group)) requestTogether(group.rows, 1, (_, requests) => group.requestPending(ids, requests))
+}
+
+/** The first `max` IDs from `start` on that the consumer owns. Its own tree names them without the group's pages. */
+export function ownedFrom(group: StreamGroup, consumer: GroupConsumer, start: StreamId, max: number): StreamId[] {
+  if (group instanceof ConsumerGroup) return (consumer as Consumer).ownedIds(start).take(max).toArray()
+  return Array.from(Iterator.from(group.pendingRange(start, ID_MAX, consumer)).take(max), ({ id }) => id)
 }
 
 /** Before a command asks only whether these entries exist. */
 export function preloadExistence(stream: StreamValue, ids: readonly StreamId[]): void {
-  if (mayBeCold(stream)) stream.entries.list(ids.slice(0, PROBED_MAX)).exist(false)
-}
-
-function preloadChunkOf(stream: PackedStream, id: StreamId): void {
-  const rank = findEntry(stream.record, id)
-  if (rank !== ABSENT) preloadRanks(stream, rank, rank + 1)
+  if (mayBeCold(stream)) stream.list(ids.slice(0, PROBED_MAX)).exist(false)
 }
 
 /** Before the pending entries `ids` are removed, released, created or given to `newOwner`. */
@@ -253,11 +270,11 @@ function preloadReferences(stream: Stream, ids: readonly StreamId[]): void {
 
 /** Before the entries of [start, end] are read, up to `count` of them from either end. */
 export function preloadRange(stream: StreamValue, start: StreamId, end: StreamId, count: number): void {
-  if (!mayBeCold(stream) && !hasChunks(stream)) return
+  if (!stream.mayBeCold) return
   const max = stream.countFitting(count < 0 ? end : start, Math.abs(count), RANGE_BYTES_MAX, count < 0)
-  const miss = mayBeCold(stream) ? stream.requestRange(start, end, Math.sign(count) * max) : undefined
-  if (miss !== undefined) throw miss
-  if (hasChunks(stream)) void (count < 0 ? stream.rangeReverse(start, end, max) : stream.range(start, end, max))
+  const requests = new Requests(stream.rows)
+  stream.range(start, end, max, count < 0 ? 'backwards' : 'forwards').request(requests)
+  if (requests.missingCount > 0) throw requests.miss
 }
 
 /** As preloadLikely(): the chunk that each group delivers next, and the first chunk of a cold stream. */
@@ -265,14 +282,15 @@ export function preloadLikelyChunks(stream: PackedStream): void {
   const { misses } = stream.rows
   if (!stream.hasChunks || stream.groupCount > GUESSED_PARTS_MAX) return
   const groups = stream.groups()
-  misses.gather(groups.length, i => groups[i].preloadNext(1))
+  misses.gather(groups.length, i => void rangeAhead(groups[i], 1)?.read())
   if (misses.retrying) preloadRanks(stream, 0, 1)
 }
 
 /** What a script is likely to need of a stream: both ends if it is cold, and where its groups read and acknowledge. */
 export function preloadLikely(stream: Stream): void {
   const { misses } = stream.rows
-  if (misses.retrying) misses.gather(2, i => void (i === 0 ? stream.firstId : stream.last()))
+  if (misses.retrying)
+    misses.gather(2, i => void (i === 0 ? stream.firstId : stream.range(ID_MIN, ID_MAX, 1, 'backwards').first()))
   if (stream.groupCount === 0 || stream.groupCount > GUESSED_PARTS_MAX) return
   const groups = stream.groups()
   misses.gather(groups.length, i => {

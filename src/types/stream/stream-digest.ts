@@ -10,7 +10,9 @@ type Feed = (bytes: Uint8Array) => void
 export function digestStream(stream: StreamValue, feed: Feed): void {
   say(feed, formatId(stream.lastId), formatId(stream.maxDeletedId), stream.entriesAdded, stream.length)
   // An entry a piece: where longer slices end depends on the pages.
-  for (const { bytes, from, to } of stream.rangeReverse(ID_MIN, ID_MAX, stream.length)) feed(bytes.subarray(from, to))
+  for (const run of stream.range(ID_MIN, ID_MAX, stream.length, 'backwards')) {
+    for (const { bytes, from, to } of Array.from(run.singly()).reverse()) feed(bytes.subarray(from, to))
+  }
   stream.extension?.digest(feed)
   for (const group of stream.eachGroup()) digestGroup(group, feed)
   if (stream.usesIdempotence) digestIdempotence(stream.idempotence, feed)

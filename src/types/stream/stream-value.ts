@@ -1,15 +1,17 @@
-// What commands can do with a stream, whether it is packed or in pages. Long reads exist only in pages: see Stream.
+// What commands can do with a stream, whether it is packed or in pages.
 
 import type { StreamId } from '../../base/stream-id.js'
 import type { StreamIdList } from '../../base/stream-id-list.js'
-import type { PageMiss } from '../../storage/cache/page-misses.js'
 import type { Rows } from '../../storage/rows.js'
 import type { KeyValue } from '../key-value.js'
+import type { LongRead } from '../long-read.js'
 import type { Count } from './count.js'
+import type { EntryList, EntryRange, RangeOrder, VisitFound } from './entries/entry-reads.js'
 import type { EncodedEntries, WireSlice } from './entries/entry-run.js'
 import type { GroupExtension, PackedExtension, PagedExtension } from './extension.js'
 import type { DroppedReferences } from './groups/dropped-references.js'
 import type { GroupCounters, StreamCounters } from './groups/read-progress.js'
+import type { IdSource } from './id-source.js'
 import type { IdempotenceWindow } from './idempotence-window.js'
 import type { PelMatches, PelSearch } from './pel/pel-search.js'
 import type { Claimable, GroupConsumer, Located, Pending, Redelivery } from './pel/pending.js'
@@ -17,16 +19,6 @@ import type { StreamCapacity } from './stream-capacity.js'
 import type { OpenNode } from './stream-metadata.js'
 import type { MacroNode, NodeLimits } from './trim/node-rules.js'
 import type { Trim } from './trim/trim.js'
-
-export interface RangeRequest {
-  readonly start: StreamId
-  readonly end: StreamId
-  /** So many entries at most, from the end with `reverse`. */
-  readonly count: number
-  readonly reverse: boolean
-  /** About the most that the caller takes in one piece. */
-  readonly bytesMax: number
-}
 
 /** Entries with the macro nodes that count them, both ascending. The stream must not change while they are read. */
 export interface StoredEntries {
@@ -70,10 +62,18 @@ export interface StreamValue extends KeyValue, StreamCounters {
   /** XSETID, checked by the caller. */
   setId(lastId: StreamId, entriesAdded: Count | undefined, maxDeletedId: StreamId | undefined): void
 
-  has(id: StreamId): boolean
+  // Entries are read in two ways: see entries/entry-reads.ts.
+  /** At most `count` entries of [start, end]; the last ones when going backwards. */
+  range(start: StreamId, end: StreamId, count: number, order?: RangeOrder): EntryRange
+  list(ids: readonly StreamId[]): EntryList
+  /** As list(), of one ID. */
   get(id: StreamId): WireSlice | undefined
-  first(): WireSlice | undefined
-  last(): WireSlice | undefined
+  /** As list(), for a long read. The IDs ascend, and need not fit in memory. */
+  openList(ids: IdSource): LongRead<VisitFound>
+  /** False if nothing of it needs a read of the store. */
+  readonly mayBeCold: boolean
+
+  has(id: StreamId): boolean
   /** Number of entries below `id`. */
   rank(id: StreamId): number
   /** `rank` must be below the length. */
@@ -87,21 +87,10 @@ export interface StreamValue extends KeyValue, StreamCounters {
    * @param extraBytes what each entry counts beside its own bytes
    */
   countFitting(start: StreamId, max: number, bytesMax: number, backwards?: boolean, extraBytes?: number): number
-  /** As countFitting(), for the entries with these IDs. */
-  countFittingAmong(ids: readonly StreamId[], bytesMax: number, extraBytes?: number): number
   /** Number of entries in [start, end]. */
   countRange(start: StreamId, end: StreamId): number
   /** Number of entries above `id`. */
   countAfter(id: StreamId): number
-  /** At most `max` entries of [start, end] in ascending order, in slices as long as possible. */
-  range(start: StreamId, end: StreamId, max: number): Iterable<WireSlice>
-  /**
-   * The entries for a reply, valid until the command ends. The slices are in reading order, and each ascends. Returns a
-   * miss if the command must wait, and undefined if the range is too long.
-   */
-  readRange(request: RangeRequest): WireSlice[] | PageMiss | undefined
-  /** As range(), descending, one entry per slice. */
-  rangeReverse(start: StreamId, end: StreamId, max: number): Iterable<WireSlice>
   /** IDs of the first `max` entries of [start, end]. */
   idsIn(start: StreamId, end: StreamId, max: number): StreamId[]
   /** Ascending. The stream must not change meanwhile. */
@@ -142,8 +131,6 @@ export interface StreamGroup {
   readonly name: string
   readonly rows: Rows
   readonly stream: StreamValue
-  /** As entry(), valid until the command ends. Undefined also when borrowing gains nothing. */
-  borrowEntry?(id: StreamId): WireSlice | undefined
   readonly extension: GroupExtension | undefined
   /** As that of its extension; cheaper than asking for that. */
   readonly isIndexed: boolean
@@ -200,11 +187,9 @@ export interface StreamGroup {
   /** Drops its pending entries too; returns how many those were, undefined when there is no such consumer. */
   deleteConsumer(name: string): number | undefined
 
-  /** At most `max` entries after lastDeliveredId, in order. Changes nothing. @throws PageMiss, CorruptionError */
-  nextEntries(max: number): readonly WireSlice[]
   /**
-   * Moves lastDeliveredId and entriesRead past `runs`, which nextEntries() has given and which must not be empty. Puts
-   * them into the PEL unless `noAck`; one that is pending already moves to this consumer with the count 1, as in Redis.
+   * Moves lastDeliveredId and entriesRead past `runs`, which are its next entries and must not be empty. Puts them
+   * into the PEL unless `noAck`; one that is pending already moves to this consumer with the count 1, as in Redis.
    */
   deliverRuns(runs: readonly WireSlice[], consumer: GroupConsumer, nowMs: number, noAck: boolean): void
   /** As deliverRuns(), for at most `max` entries that the caller does not hold. Returns their number. */

@@ -8,9 +8,6 @@ import { compareIds, equalIds, ID_MAX, ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { ChunkPage } from '../../storage/btree/ordered-pages.js'
 import type { Inspection } from '../../storage/btree/inspection.js'
-import { PageMiss } from '../../storage/cache/page-misses.js'
-import type { Requests } from '../../storage/cache/requests.js'
-import { WIRE_BODY_BYTES_MAX } from '../../storage/pages/wire-page.js'
 import { idKey, StoreObject, Table } from '../../storage/row.js'
 import { PackedRecord } from '../../storage/packed/packed-record.js'
 import type { Rows } from '../../storage/rows.js'
@@ -20,10 +17,12 @@ import { copyAtOnce } from './copy/stream-copy.js'
 import { addCounts } from './count.js'
 import type { Count } from './count.js'
 import { extensionType } from './extension-type.js'
-import type { WirePage } from '../../storage/pages/wire-page.js'
-import type { EntryCache } from './entries/entry-cache.js'
+import type { LongRead } from '../long-read.js'
+import type { EntryList, EntryRange, RangeOrder, VisitFound } from './entries/entry-reads.js'
 import { fieldsOfEntry } from './entries/entry-run.js'
 import type { EncodedEntries, EntryRun, WireSlice } from './entries/entry-run.js'
+import { PagedRange } from './entries/paged-range.js'
+import type { IdSource } from './id-source.js'
 import type { RoundOfGroups } from './groups/dropped-references.js'
 import type { ConsumerGroup } from './groups/group.js'
 import type { GroupStream } from './groups/group-stream.js'
@@ -33,7 +32,7 @@ import { HEADER } from './packed/layout.js'
 import { checkPackedStream } from './packed/packed-check.js'
 import { PackedStream } from './packed/packed-stream.js'
 import { chunkCount } from './packed/sealed-section.js'
-import type { RangeRequest, StoredEntries, StreamValue } from './stream-value.js'
+import type { StoredEntries, StreamValue } from './stream-value.js'
 import { partialOf } from './trim/node-rules.js'
 import type { MacroNode, NodeLimits } from './trim/node-rules.js'
 import { capacityOf, GroupSums } from './stream-capacity.js'
@@ -47,8 +46,6 @@ import type { Trim } from './trim/trim.js'
 
 /** Objects of a group that are dropped at once. */
 const DROP_EFFORT_MAX = 200
-/** A reader that needs more commands than this to pass a page in memory is served best by the page itself. */
-const READS_PER_PAGE_MAX = 8
 
 export class Stream extends StreamRecord implements StreamValue, GroupStream {
   readonly type = 'stream'
@@ -99,7 +96,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   /** ID of the first live entry, 0-0 when empty. */
   get firstId(): StreamId {
-    return (this.cachedFirstId ??= this.entries.coldIdsAround(ID_MIN)?.[0] ?? this.entries.first()?.firstId ?? ID_MIN)
+    return (this.cachedFirstId ??= this.entries.firstId() ?? ID_MIN)
   }
 
   /** Macro nodes, as XINFO's radix-tree-keys shows them. */
@@ -162,8 +159,8 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   }
 
   entriesToCopy(): StoredEntries {
-    const { entries, nodes } = this
-    const runs = (): Iterable<EntryRun> => entries.range(ID_MIN, ID_MAX, Infinity)
+    const { nodes } = this
+    const runs = (): Iterable<EntryRun> => this.range(ID_MIN, ID_MAX, Infinity)
     return { runs, nodes: () => nodes.all(), isOpen: nodes.open !== undefined }
   }
 
@@ -212,15 +209,21 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   }
 
   get(id: StreamId): WireSlice | undefined {
-    return this.entries.get(id)
+    // The cache learns of no trim.
+    const cached = this.entries.cached(id)
+    return cached !== undefined && compareIds(id, this.firstId) >= 0 ? cached : this.entries.get(id)
   }
 
-  first(): WireSlice | undefined {
-    return this.entries.first()
+  list(ids: readonly StreamId[]): EntryList {
+    return this.entries.list(ids)
   }
 
-  last(): WireSlice | undefined {
-    return this.entries.last()
+  openList(ids: IdSource): LongRead<VisitFound> {
+    return this.entries.openList(ids)
+  }
+
+  get mayBeCold(): boolean {
+    return !this.object.isResident
   }
 
   /** Number of entries in [start, end]. O(log n). */
@@ -232,9 +235,8 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     return compareIds(id, this.lastId) >= 0 ? 0 : this.entries.countAfter(id)
   }
 
-  /** At most `max` entries of [start, end] in ascending order, in slices as long as the pages allow. */
-  range(start: StreamId, end: StreamId, max: number): Iterable<WireSlice> {
-    return this.entries.range(start, end, max)
+  range(start: StreamId, end: StreamId, count: number, order: RangeOrder = 'forwards'): EntryRange<EntryRun> {
+    return new PagedRange(this.entries, start, end, count, order)
   }
 
   /** Bytes of its entries. */
@@ -255,71 +257,6 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     return this.entries.countCovering(bytes)
   }
 
-  /** As range(), descending, one entry per slice. */
-  rangeReverse(start: StreamId, end: StreamId, max: number): Iterable<WireSlice> {
-    return this.entries.rangeReverse(start, end, max)
-  }
-
-  runsFrom(start: StreamId, max: number): EntryRun[] {
-    return this.entries.runsFrom(start, max)
-  }
-
-  readRange({ start, end, count, reverse, bytesMax }: RangeRequest): EntryRun[] | PageMiss | undefined {
-    if (compareIds(start, end) > 0) return []
-    if (reverse) return this.entries.read({ from: end, until: start, count, bytesMax, reader: 'backwards' })
-    const isDirect = end === ID_MAX && this.#isAtHand(start, count) && this.bytesFrom(start, count) <= bytesMax
-    if (isDirect) return this.runsFrom(start, count)
-    return this.entries.read({ from: start, until: end, count, bytesMax, reader: 'forwards' })
-  }
-
-  /** Has what readRange() needs read for a later command. @param count negative to count from the end */
-  requestRange(start: StreamId, end: StreamId, count: number): PageMiss | undefined {
-    if (compareIds(start, end) > 0) return undefined
-    const [from, until, reader] = count < 0 ? ([end, start, 'backwards'] as const) : ([start, end, 'forwards'] as const)
-    return this.entries.requestRange({ from, until, count: Math.abs(count), bytesMax: Infinity, reader })
-  }
-
-  /** Whether a read needs no window: its entries are in the last page, or few and in memory. */
-  #isAtHand(start: StreamId, count: number): boolean {
-    const isShort = count * READS_PER_PAGE_MAX * this.entryBytes < WIRE_BODY_BYTES_MAX * this.length
-    return (this.object.isResident && isShort) || this.isCachedFrom(start)
-  }
-
-  /** Requests the page that holds the entry, if there is one. */
-  request(id: StreamId, requests: Requests): void {
-    this.entries.request(id, requests)
-  }
-
-  get entryCache(): EntryCache {
-    return this.entries.cache
-  }
-
-  /** See Entries.peekColdPage(). */
-  peekColdPage(id: StreamId, requests: Requests): WirePage | undefined {
-    return this.entries.peekColdPage(id, requests)
-  }
-
-  borrow(id: StreamId): WireSlice | undefined {
-    const cached = this.object.isResident ? undefined : this.entryCache.get(id)
-    if (cached !== undefined && compareIds(id, this.firstId) >= 0) return cached
-    if (this.object.isResident || this.isCachedFrom(id)) return undefined
-    const slices = this.entries.read({ from: id, until: id, count: 1, bytesMax: Infinity, reader: 'forwards' })
-    if (slices instanceof PageMiss) throw slices
-    return slices?.[0]
-  }
-
-  /** Requests what nextRuns() will read, and keeps the pages for the running command. */
-  requestNext(start: StreamId, max: number): EntryRun[] | PageMiss | undefined {
-    if (this.#isAtHand(start, max)) return undefined
-    return this.entries.read({ from: start, until: ID_MAX, count: max, bytesMax: Infinity, reader: 'queue' })
-  }
-
-  nextRuns(start: StreamId, max: number): EntryRun[] {
-    const runs = this.requestNext(start, max) ?? this.runsFrom(start, max)
-    if (runs instanceof PageMiss) throw runs
-    return runs
-  }
-
   idsIn(start: StreamId, end: StreamId, max: number): StreamId[] {
     return this.entries.idsIn(start, end, max)
   }
@@ -337,11 +274,6 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     if (!backwards && this.isCachedFrom(start)) return max
     const { entries, bytes } = this.entries.sizeFrom(start, max, bytesMax, backwards, extraBytes)
     return bytes > bytesMax ? entries : max
-  }
-
-  countFittingAmong(ids: readonly StreamId[], bytesMax: number, extraBytes = 0): number {
-    if (ids.length <= 1 || this.entryBytes + ids.length * extraBytes <= bytesMax) return ids.length
-    return unlessCorrupt(() => this.entries.list(ids).countFitting(bytesMax, extraBytes), ids.length)
   }
 
   /** True only if the entries from `id` on need no read. */

@@ -160,6 +160,14 @@ export class StringChunk extends Row implements Evictable {
     return this.of.object
   }
 
+  override get partOf(): number {
+    return this.of.treeId
+  }
+
+  override get partNumber(): number {
+    return this.number
+  }
+
   override rowKey(): Buffer {
     return numberedKey(this.of.treeId, this.number)
   }

@@ -50,7 +50,7 @@ t.test('a client that takes nothing is closed after reply-stall-timeout', SLOW, 
   const { server, reader, lines } = await running(t, { replyStallTimeout: 1 })
   t.ok(await becomes(() => server.longReplies.count === 0))
   await reader.toEnd()
-  t.ok(lines.some(line => line.includes('takes nothing of a long reply')))
+  t.ok(lines.some(line => line.includes('it has read nothing for 1 s')))
 })
 
 t.test('a client that shuts its side down still gets all of its reply', SLOW, async t => {

@@ -5,6 +5,7 @@ import type { Stream } from '../../../src/types/stream/stream.js'
 import { startNode, until } from '../../server/replication/harness.js'
 import { SLOW } from '../../support/slow.js'
 import { adds, assertSound, entries, isPacked, promote, range, storedChunks, storeOf, withChunks } from './piles.js'
+import { ID_MAX, ID_MIN } from '../../../src/base/stream-id.js'
 
 t.test('a promotion copies no unwritten chunk, and a long reply has all entries', SLOW, async t => {
   const node = await withChunks(t)
@@ -28,7 +29,7 @@ t.test('stalled replies share the unwritten chunks, and keep them through a dele
   const stream = node.server.keyspace.databases[0].findEvenExpired('q')!.value as Stream
   const { chunks } = storeOf(node).packed
   const reads = t.capture(chunks, 'read', chunks.read)
-  const open = () => stream.entries.longRead(0, 1500, false)
+  const open = () => stream.range(ID_MIN, ID_MAX, 1500).open()
   const first = open()
   t.ok(reads().length > 50)
   const second = open()

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { InvariantError } from '../../../src/base/assert.js'
-import { ID_MIN, idOf } from '../../../src/base/stream-id.js'
+import { ID_MAX, ID_MIN, idOf } from '../../../src/base/stream-id.js'
 import { PageMiss } from '../../../src/storage/cache/page-misses.js'
 import { DirtyRows } from '../../../src/storage/checkpoint/dirty-rows.js'
 import { Table } from '../../../src/storage/row.js'
@@ -164,7 +164,7 @@ t.test('a long read outlives its value, and a pending load does nothing', SLOW, 
 
   const stream = reloaded(rows, streamOf(rows, 300))
   rows.attempt.arm(undefined)
-  const miss = missOf(() => stream.runsFrom(ID_MIN, 300))
+  const miss = missOf(() => stream.range(ID_MIN, ID_MAX, 300).first())
   rows.misses.disarm()
   t.ok(stream.unload())
   for (const row of miss!.rows) row.load!()

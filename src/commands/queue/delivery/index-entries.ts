@@ -4,9 +4,8 @@ import { compareIds, formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stre
 import type { StreamId } from '../../../base/stream-id.js'
 import { deliveryOf } from '../../../types/queue/accessors.js'
 import type { RoutedEntry } from '../../../types/queue/scheduler/route.js'
-import { mayBeCold, preloadEntries } from '../../../types/stream/preload.js'
+import { countFittingAmong, preloadEntries } from '../../../types/stream/preload.js'
 import { GAP_AFTER, GAP_TO, INDEXED_TO, UNROUTED_FROM } from '../../../types/queue/scheduler/backlog.js'
-import { Stream } from '../../../types/stream/stream-api.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { KeyedGroup } from '../../stream/target.js'
 import { jobsToChange } from '../jobs/job-store.js'
@@ -88,16 +87,7 @@ function eachEntry(
   count: number,
   visit: (id: StreamId, bytes: Buffer, from: number, to: number) => boolean,
 ): void {
-  if (stream instanceof Stream) {
-    for (const { page, index, entries } of stream.runsFrom(start, count)) {
-      for (let i = index; i < index + entries; i++)
-        if (!visit(page.keyAt(i), page.bytes, page.offsetOf(i), page.endOf(i))) return
-    }
-    return
-  }
-  for (const slice of stream.range(start, ID_MAX, count)) {
-    for (const { firstId, bytes, from, to } of slice.singly()) if (!visit(firstId, bytes, from, to)) return
-  }
+  for (const slice of stream.range(start, ID_MAX, count, 'queue').read()) if (!slice.every(visit)) return
 }
 
 /** Stops at the gap, because lanes need their entries in order. */
@@ -107,7 +97,7 @@ export function reroute(outcome: PolicyOutcome, from: StreamId, max: number): vo
   const { backlog, purges } = delivery.scheduler
   const { lastId = ID_MAX } = backlog.gap ?? {}
   const ids = backlog.idsFrom(from, max + 1).filter(id => compareIds(id, lastId) <= 0)
-  const [next = nextId(lastId)] = ids.splice(Math.min(max, stream.countFittingAmong(ids, BATCH_BYTES)))
+  const [next = nextId(lastId)] = ids.splice(Math.min(max, countFittingAmong(stream, ids, BATCH_BYTES)))
   preloadEntries(stream, ids)
   const entries: RoutedEntry[] = []
   const dropped: StreamId[] = []
@@ -129,7 +119,7 @@ export function reroute(outcome: PolicyOutcome, from: StreamId, max: number): vo
 
 function preloadRoutes({ stream, group }: KeyedGroup, entries: readonly RoutedEntry[]): void {
   const { misses } = stream.rows
-  if (!misses.armed || !mayBeCold(stream)) return
+  if (!misses.armed || !stream.mayBeCold) return
   const distinct = [...new Map(entries.map(entry => [entry.route, entry])).values()]
   misses.gather(distinct.length, i => deliveryOf(group)!.scheduler.preload(distinct[i].id, distinct[i].route))
 }

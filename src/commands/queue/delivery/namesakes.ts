@@ -18,7 +18,7 @@ import { queuesOf } from '../queues-of.js'
 const LETTER_FIELD = 'dead.'
 
 function endsWithLetter(stream: StreamValue): boolean {
-  const [newest] = stream.rangeReverse(ID_MIN, ID_MAX, 1)
+  const newest = stream.range(ID_MIN, ID_MAX, 1, 'backwards').first()
   return newest !== undefined && wordsOf(newest).next().value?.latin1Slice().startsWith(LETTER_FIELD) === true
 }
 

@@ -10,10 +10,10 @@ import { HOLD_NEW, Queue } from '../../../types/queue/scheduler/hold.js'
 import { Allowance } from '../../../types/queue/scheduler/allowance.js'
 import { laneOf } from '../../../types/queue/scheduler/route.js'
 import type { Turns } from '../../../types/queue/scheduler/turns.js'
-import { hasChunks, mayBeCold, preloadDelivery, preloadEntries, preloadPending } from '../../../types/stream/preload.js'
+import { forgetKept, preloadDelivery, preloadEntries, preloadPending } from '../../../types/stream/preload.js'
 import { preloadTurns } from '../../../types/queue/scheduler/preload-turns.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import type { Stream, StreamGroup, WireSlice } from '../../../types/stream/stream-api.js'
+import type { StreamValue, StreamGroup, WireSlice } from '../../../types/stream/stream-api.js'
 import { pagedGroup } from '../../stream/forms.js'
 import type { Attempt, Attempts } from '../../stream/read/numbered-reply.js'
 import { EntriesReply } from '../../stream/read/replies.js'
@@ -86,9 +86,7 @@ function letterKeyOf(ctx: CommandContext, { key, group }: ReadTarget): string | 
 }
 
 function mayHaveColdHolds({ id, stream, group }: ReadTarget): boolean {
-  if (id !== ID_NEW) return false
-  if (mayBeCold(stream)) return !group.isIndexed || group.extension!.isAllPlain
-  return hasChunks(stream) && !group.isIndexed && !isQuiet(stream)
+  return id === ID_NEW && stream.mayBeCold && !isQuiet(stream) && (!group.isIndexed || group.extension!.isAllPlain)
 }
 
 /** Fetches the pages of the held entries that are due, and of the next cancelled entry. */
@@ -202,7 +200,7 @@ export function planWithPolicy(
     const assigned = usesIndex || skips ? deliveries : deliveries.filter(({ row }) => row !== undefined)
     plan.claims = assigned.map(({ id, row }) => ({ id, deliveries: oneMore(row?.deliveries ?? 0) }))
   }
-  if (mayBeCold(stream)) preloadCommit(stream, plan)
+  if (stream.mayBeCold) preloadCommit(stream, plan)
   // All at once: entries that the group has moved past must become pending.
   const entries = choice.count + choice.cleanups
   const nameBytes = key.length + group.name.length + options.consumer.length
@@ -211,7 +209,7 @@ export function planWithPolicy(
     before() {
       if (!usesIndex) return
       PolicyOutcome.record(ctx, target, outcome => outcome.serve(deliveries, options.noAck))
-      if (mayBeCold(stream)) for (const { id } of deliveries) stream.entryCache.delete(id)
+      forgetKept(stream, deliveries)
     },
     after: () => finish(ctx, options, target, choice, fresh),
   }
@@ -225,7 +223,10 @@ export function planWithPolicy(
 }
 
 /** Reads the pages of the PEL that the plan changes. */
-function preloadCommit(stream: Stream, { target: { group }, recipient, unread, noAck, claims }: DeliveryPlan): void {
+function preloadCommit(
+  stream: StreamValue,
+  { target: { group }, recipient, unread, noAck, claims }: DeliveryPlan,
+): void {
   const consumer = group.consumer(recipient.consumer)
   if (unread > 0) preloadDelivery(stream, group, consumer, { count: unread, noAck })
   const ids = claims.map(({ id }) => id)

@@ -12,6 +12,7 @@ import { laneOf, NO_VALUE } from '../../../types/queue/scheduler/route.js'
 import type { Route, RoutedEntry } from '../../../types/queue/scheduler/route.js'
 import { Section } from '../../../types/queue/scheduler/scheduler.js'
 import { inTurns, Turns } from '../../../types/queue/scheduler/turns.js'
+import { lastIdOf } from '../../../types/stream/entries/entry-run.js'
 import type { StreamGroup, Pending, WireSlice } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { DELIVERY_BYTES } from '../../stream/groups/claim-read.js'
@@ -137,7 +138,7 @@ export class ReadPlan {
         this.#addHeld(id, section === Section.Retry)
         continue
       }
-      const entry = this.#group.borrowEntry?.(id) ?? this.#group.entry(id)
+      const entry = this.#group.entry(id)
       if (entry === undefined) this.dropped.push(id)
       else this.#admit({ id, entry, row: undefined, isRetry: false, route: hasLanes ? '' : NO_VALUE + subQueue })
       this.#spend(entry)
@@ -219,7 +220,16 @@ export class ReadPlan {
 
   *#unread(): Generator<WireSlice> {
     const { stream, lastDeliveredId } = this.#group
-    for (const run of stream.range(nextId(lastDeliveredId)!, ID_MAX, ENTRIES_MAX)) yield* run.singly()
+    // Entries that are passed over do not count, so the read may need more than it delivers.
+    let start = nextId(lastDeliveredId)
+    for (let count = Math.min(this.#options.count, ENTRIES_MAX); start !== undefined; count *= 2) {
+      const range = stream.range(start, ID_MAX, Math.min(count, ENTRIES_MAX), 'queue')
+      start = undefined
+      for (const run of range) {
+        yield* run.singly()
+        start = nextId(lastIdOf(run))
+      }
+    }
   }
 
   get #isOver(): boolean {

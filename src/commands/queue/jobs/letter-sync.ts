@@ -123,7 +123,14 @@ class LetterSync {
       const job = jobs.ofLetter(firstId)
       return job !== undefined && this.#letters.of(job) !== undefined
     }
-    if (source !== undefined && !(isFound(source.first()!) && isFound(source.last()!))) return false
+    if (
+      source !== undefined &&
+      !(
+        isFound(source.range(ID_MIN, ID_MAX, 1).first()!) &&
+        isFound(source.range(ID_MIN, ID_MAX, 1, 'backwards').first()!)
+      )
+    )
+      return false
     this.#progress.marks = this.#sources.map(markOf)
     this.#progress.adoptedTo = this.#letters.source?.lastId ?? ID_MIN
     return true

@@ -20,6 +20,7 @@ import type { Letter, Original } from '../delivery/dead-letters.js'
 import { queuesOf } from '../queues-of.js'
 import { jobIdOfLetter } from './job-letters.js'
 import type { JobStream } from './job-store.js'
+import { countFittingAmong } from '../../../types/stream/preload.js'
 
 export interface FoundLetter extends Letter {
   /** The key of the stream that has it. */
@@ -67,7 +68,10 @@ export class QueueLetters {
 
   /** How many of the letters with these IDs have about `bytes` together; at least 1. */
   countFitting(ids: readonly StreamId[], bytes: number): number {
-    const fitting = (key: string): number => this.streamAt(key)?.countFittingAmong(ids, bytes) ?? ids.length
+    const fitting = (key: string): number => {
+      const stream = this.streamAt(key)
+      return stream === undefined ? ids.length : countFittingAmong(stream, ids, bytes)
+    }
     return this.keys.reduce((count, key) => Math.min(count, fitting(key)), ids.length)
   }
 

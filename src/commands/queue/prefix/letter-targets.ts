@@ -38,7 +38,7 @@ export function sourcesOf(headers: readonly LetterHeader[]): string[] {
  */
 export function sourcesOfNewest(key: string, stream: StreamValue): string[] {
   return unlessCorrupt(() => {
-    const [newest] = stream.rangeReverse(ID_MIN, ID_MAX, 1)
+    const newest = stream.range(ID_MIN, ID_MAX, 1, 'backwards').first()
     const headers = newest === undefined ? [] : headersOf(newest)
     if (headers.length === 0 || headers[0].stream.latin1Slice() === key) return []
     const isAdopted = (membershipOf(stream)?.profile ?? NO_PROFILE) !== NO_PROFILE
@@ -59,7 +59,7 @@ export function overlookedSources(space: PrefixSpace, key: string, stream: Strea
   const { profiles } = space
   if (profiles.of(key, stored) === profiles.of(key, { ...stored, [LETTERS_FROM]: originOf(key, source) })) return []
   return unlessCorrupt(() => {
-    const [newest] = stream.rangeReverse(ID_MIN, ID_MAX, 1)
+    const newest = stream.range(ID_MIN, ID_MAX, 1, 'backwards').first()
     return newest !== undefined && headersOf(newest).at(0)?.stream.latin1Slice() === source ? [source] : []
   }, [])
 }

@@ -2,10 +2,9 @@
 
 import { unlessCorrupt } from '../../../base/errors.js'
 import { membershipOf } from '../../../types/queue/accessors.js'
-import { PackedGroup } from '../../../types/stream/packed/packed-group.js'
 import { profileInEffect } from '../../../types/queue/prefix/counting.js'
 import type { ReadyQueue, Ticket } from '../../../types/queue/prefix/ready-queue.js'
-import { hasChunks, requestAhead, requestTogether } from '../../../types/stream/preload.js'
+import { rangeAhead, requestAhead, requestTogether } from '../../../types/stream/preload.js'
 import type { Requests } from '../../../types/stream/preload.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { FoundGroup } from '../../stream/target.js'
@@ -58,7 +57,7 @@ export function readAhead(ctx: CommandContext, queue: ReadyQueue, turns: number,
 function requestTurn(ctx: CommandContext, ticket: Ticket, options: ReadOptions, requests: Requests): void {
   if (!requestRecord(ctx, ticket, requests) || ctx.db.findEvenExpired(ticket.key)?.isPacked !== true) return
   const found = groupToLoad(ctx, ticket.key, options.group)
-  if (found?.group instanceof PackedGroup) found.group.requestNext(turnSize(ctx, found, options.count), requests)
+  if (found !== undefined) rangeAhead(found.group, turnSize(ctx, found, options.count))?.request(requests)
 }
 
 /** False if the stream's record cannot be read yet. */
@@ -72,6 +71,6 @@ function groupToLoad({ db }: CommandContext, key: string, name: string): FoundGr
   const entry = db.findEvenExpired(key)
   if (entry?.type !== 'stream' || entry.quarantined) return undefined
   const stream = entry.value as StreamValue
-  const group = entry.isPacked && !hasChunks(stream) ? undefined : stream.group(name)
+  const group = entry.isPacked && !stream.mayBeCold ? undefined : stream.group(name)
   return group && { stream, group }
 }

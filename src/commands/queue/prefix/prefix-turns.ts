@@ -14,7 +14,7 @@ import { commit, commitAll } from '../../stream/groups/commit.js'
 import { DELIVERED_BYTES_MAX } from '../../stream/groups/delivery-bound.js'
 import { DeliveryPlan } from '../../stream/groups/delivery-plan.js'
 import { streamIfAny } from '../../stream/lookup.js'
-import { EntriesReply, writeStreamReplies } from '../../stream/read/replies.js'
+import { bytesIn, EntriesReply, writeStreamReplies } from '../../stream/read/replies.js'
 import type { KeyedGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
 import { newEntriesMax, requireConsumerRoom } from '../../stream/groups/disk-limits.js'
@@ -55,7 +55,7 @@ export class PrefixTurns {
   readonly #quantum: number
   #turns = 0
   #entriesLeft: number
-  #bytesLeft = DELIVERED_BYTES_MAX
+  #bytesLeft: number
   #idleTurnsLeft = IDLE_TURNS_MAX
   /** Why a stream could not be served; the reply, unless another one was. */
   #failure: Error | undefined
@@ -64,6 +64,8 @@ export class PrefixTurns {
     this.#ctx = ctx
     this.#queue = queue
     this.#options = { ...options }
+    // The turns are committed one by one, so the reply cannot wait for memory.
+    this.#bytesLeft = Math.min(DELIVERED_BYTES_MAX, ctx.replyRoom)
     this.#entriesLeft = Math.min(options.count, ENTRIES_MAX)
     this.#quantum = Math.min(quantum, this.#entriesLeft)
   }
@@ -259,6 +261,7 @@ export class PrefixTurns {
     const plan = new DeliveryPlan(target, options).takeUnread(max)
     // A Redis replica creates no consumer for a read with NOACK.
     plan.impliesConsumer = !options.noAck
+    ctx.reserveReply(bytesIn(plan.runs))
     commit(ctx, plan)
     return plan.runs
   }

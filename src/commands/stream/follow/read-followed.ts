@@ -136,7 +136,7 @@ function sharesOf(turns: readonly Turn[], count: number): number[] {
 /** Reads the turns' entries. Those that the reply's bytes leave out are removed, and stay first in their set. */
 function readTurns(ctx: CommandContext, turns: Turn[], { count, sizeMax }: Options): void {
   const shares = sharesOf(turns, count)
-  const budget = new ReadBudget(count, sizeMax)
+  const budget = new ReadBudget(count, ctx.isWoken ? Math.min(sizeMax, ctx.replyRoom) : sizeMax)
   let read = 0
   for (; read < turns.length && !budget.spent; read++) {
     const turn = turns[read]

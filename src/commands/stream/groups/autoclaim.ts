@@ -8,10 +8,10 @@ import { compareIds, ID_MAX, ID_MIN } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { itemsThatFit, UNCHECKED_BYTES } from '../../../base/working-memory.js'
 import { oneMore } from '../../../types/stream/count.js'
-import type { Findings } from '../../../types/stream/entries/entry-list.js'
+import type { Findings } from '../../../types/stream/entries/entry-reads.js'
 import { listedIds } from '../../../types/stream/id-source.js'
 import {
-  mayBeCold,
+  countFittingAmong,
   preloadClaims,
   preloadExistence,
   preloadPending,
@@ -117,7 +117,7 @@ function matchesOf(ctx: CommandContext, found: FoundGroup, options: AutoClaimOpt
   if (options.justId || found.stream.entryBytes + claims.length * CLAIMED_ROW_BYTES <= bytesMax) return matches
   // That count includes the entry that exceeds the bytes, or is the whole list.
   const ids = claims.map(({ row }) => row.id)
-  const count = Math.max(found.stream.countFittingAmong([...ids, ID_MAX], bytesMax, CLAIMED_ROW_BYTES) - 1, 1)
+  const count = Math.max(countFittingAmong(found.stream, [...ids, ID_MAX], bytesMax, CLAIMED_ROW_BYTES) - 1, 1)
   if (count >= claims.length) return matches
   const next = ids[count]
   return {
@@ -212,7 +212,7 @@ function runAutoClaim(ctx: CommandContext, options: AutoClaimOptions): boolean {
     return false
   }
   const ids = matches.claims.map(({ row }) => row.id)
-  const findings = mayBeCold(found.stream) ? (options.findings ??= new Map()) : undefined
+  const findings = found.stream.mayBeCold ? (options.findings ??= new Map()) : undefined
   const entries = findEntriesInSteps(ctx, found, ids, options.justId ? 'probe' : 'send', findings)
   if (entries !== undefined) claim(ctx, found, options, matches, entries)
   return entries !== undefined

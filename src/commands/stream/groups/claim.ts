@@ -6,11 +6,11 @@ import { streamErrors } from '../../../base/stream-errors.js'
 import { compareIds, ID_MIN, idKey } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { oneMore } from '../../../types/stream/count.js'
-import type { Findings } from '../../../types/stream/entries/entry-list.js'
+import type { Findings } from '../../../types/stream/entries/entry-reads.js'
 import { listedIds } from '../../../types/stream/id-source.js'
 import type { Redelivery } from '../../../types/stream/pel/pending.js'
 import type { Count, Pending } from '../../../types/stream/stream-api.js'
-import { findPending, mayBeCold } from '../../../types/stream/preload.js'
+import { findPending } from '../../../types/stream/preload.js'
 import { ascends } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
@@ -184,7 +184,7 @@ function runClaim(ctx: CommandContext, options: ClaimOptions): boolean {
   const target = { key, stream, group }
   const claim = unwrap(options.claim)
   const rows = findPending(group, claim.ids, group.consumer(options.consumer))
-  const found = entriesOf(ctx, target, claim, rows, mayBeCold(stream) ? (options.findings ??= new Map()) : undefined)
+  const found = entriesOf(ctx, target, claim, rows, stream.mayBeCold ? (options.findings ??= new Map()) : undefined)
   if (found === undefined) return false
   const [plan, entries] = planClaim(ctx, target, options, rows, found)
   requireConsumerRoom(ctx, group, options.consumer)

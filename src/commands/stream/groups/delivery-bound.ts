@@ -19,6 +19,12 @@ export function deliveredBytesMax({ isTopLevel, isWoken }: CommandContext): numb
   return isTopLevel || isWoken ? DELIVERED_BYTES_MAX : Infinity
 }
 
+/** Lowers the bound of a reply that cannot be streamed, if it cannot wait for memory either. */
+export function heldBytesMax(ctx: CommandContext, bytesMax: number): number {
+  const mayWait = ctx.isTopLevel && ctx.keyspace.rows.misses.armed
+  return mayWait || bytesMax === Infinity ? bytesMax : Math.min(bytesMax, ctx.replyRoom)
+}
+
 /** What a new entry counts beside its own bytes. */
 export function recordBytesOf({ noAck }: ReadOptions): number {
   return noAck ? 0 : PAGED_ROW_BYTES

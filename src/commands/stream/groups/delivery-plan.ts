@@ -1,9 +1,11 @@
 // The first stage of every delivery and claim: what a command will do to one group. Making a plan changes nothing, and
 // reads what the changes will need, so it may miss a page or meet a corrupt one. commit() then carries it out.
 
+import { ID_MAX, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import type { EntryRange } from '../../../types/stream/entries/entry-reads.js'
 import type { Redelivery } from '../../../types/stream/pel/pending.js'
-import { mayBeCold, preloadAppend } from '../../../types/stream/preload.js'
+import { preloadAppend } from '../../../types/stream/preload.js'
 import type { WireSlice } from '../../../types/stream/stream-api.js'
 import type { ReadBudget } from '../read/budget.js'
 import type { ReadOptions } from '../read/options.js'
@@ -30,6 +32,12 @@ export interface ChosenTarget extends ReadTarget {
   readonly plan?: (options: ReadOptions, budget: ReadBudget | undefined) => DeliveryPlan
 }
 
+/** The group's next `max` entries. Undefined after the last possible ID. */
+export function unreadOf({ stream, group }: KeyedGroup, max: number): EntryRange | undefined {
+  const start = nextId(group.lastDeliveredId)
+  return start && stream.range(start, ID_MAX, max, 'queue')
+}
+
 export class DeliveryPlan {
   target!: KeyedGroup
   recipient!: Recipient
@@ -52,7 +60,7 @@ export class DeliveryPlan {
   extension: ExtensionChanges | undefined = undefined
   /** It also writes to other keys, so a plan that was made beside it could be outdated. */
   writesElsewhere = false
-  /** What XREADGROUP sends for this stream. A reply that holds a snapshot is opened only after the commit. */
+  /** What XREADGROUP sends for this stream. A function opens its snapshot only after the commit. */
   reply: StreamReply | (() => StreamReply | undefined) | undefined = undefined
   /** Makes the plan that follows, if this one only clears the way. */
   next: (() => DeliveryPlan) | undefined = undefined
@@ -69,7 +77,7 @@ export class DeliveryPlan {
     this.runs = NONE
     this.reply = undefined
     this.noAck = recipient.noAck === true
-    if (mayBeCold(target.stream)) target.group.consumer(recipient.consumer)
+    if (target.stream.mayBeCold) target.group.consumer(recipient.consumer)
     return this
   }
 
@@ -80,9 +88,9 @@ export class DeliveryPlan {
    */
   takeUnread(max: number, runs?: readonly WireSlice[]): this {
     const { stream, group } = this.target
-    this.runs = runs ??= max > 0 ? group.nextEntries(max) : NONE
+    this.runs = runs ??= (max > 0 ? unreadOf(this.target, max)?.read() : undefined) ?? NONE
     for (let i = 0; i < runs.length; i++) this.unread += runs[i].entries
-    if (this.unread > 0 && mayBeCold(stream))
+    if (this.unread > 0 && stream.mayBeCold)
       preloadAppend(stream, group, group.consumer(this.recipient.consumer), runs, this.noAck)
     return this
   }

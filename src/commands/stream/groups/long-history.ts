@@ -8,9 +8,9 @@ import type { Steps } from '../../../base/steps.js'
 import { formatId, ID_MAX, nextId, previousId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { buffersFit, checkedAhead } from '../../../base/working-memory.js'
-import type { EntryList, Findings } from '../../../types/stream/entries/entry-list.js'
+import type { EntryList, Findings } from '../../../types/stream/entries/entry-reads.js'
 import { ownedIds } from '../../../types/stream/id-source.js'
-import { mayBeCold } from '../../../types/stream/preload.js'
+import { ownedFrom } from '../../../types/stream/preload.js'
 import { ConsumerGroup } from '../../../types/stream/stream-api.js'
 import type { Consumer } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
@@ -52,7 +52,7 @@ export function longHistory(
   options: ReadOptions,
   targets: readonly ReadTarget[],
 ): Steps | undefined {
-  const histories = ctx.mayStream ? targets.filter(isPagedHistory) : []
+  const histories = ctx.isTopLevel && ctx.mayStream ? targets.filter(isPagedHistory) : []
   const rows = histories.reduce((sum, target) => sum + historyRows(ctx, options, target), 0)
   if (rows > stepEntries(ctx)) return new LongHistory(ctx, options).readInSteps()
   const hasBatches = (target: ReadTarget): boolean => {
@@ -73,10 +73,10 @@ function historyRows(ctx: CommandContext, options: ReadOptions, { group, id }: R
 
 /** The consumer's next `max` entries, if their cold pages may be more than are read together. */
 function coldList({ stream, group }: ReadTarget, name: string, after: StreamId, max: number): EntryList | undefined {
-  if (!mayBeCold(stream) || stream.entryBytes <= (stream.rows.windows?.rangeBytesMax ?? Infinity)) return undefined
-  const [consumer, start] = [group.consumer(name) as Consumer | undefined, nextId(after)]
+  if (!stream.mayBeCold || stream.entryBytes <= (stream.rows.windows?.rangeBytesMax ?? Infinity)) return undefined
+  const [consumer, start] = [group.consumer(name), nextId(after)]
   if (consumer === undefined || consumer.pendingCount === 0 || start === undefined) return undefined
-  return stream.entries.list(consumer.ownedIds(start).take(Math.min(max, LISTED_MAX)).toArray())
+  return stream.list(ownedFrom(group, consumer, start, Math.min(max, LISTED_MAX)))
 }
 
 class LongHistory {

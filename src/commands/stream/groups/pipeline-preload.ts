@@ -4,14 +4,7 @@
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Database } from '../../../keyspace/keyspace.js'
 import { ascending } from '../../../types/stream/id-order.js'
-import {
-  mayBeCold,
-  preloadExistence,
-  preloadPending,
-  requestEntries,
-  requestTogether,
-} from '../../../types/stream/preload.js'
-import type { ConsumerGroup } from '../../../types/stream/stream-api.js'
+import { preloadExistence, preloadPending, requestEntries, requestPending } from '../../../types/stream/preload.js'
 import { openGroup } from './preload.js'
 
 /** The commands themselves fetch what is left. */
@@ -51,8 +44,7 @@ function preloadBatch(db: Database, claim: PipelinedClaim, ids: readonly StreamI
   if (found === undefined) return
   const { stream, group } = found
   const { rows } = stream
-  if (mayBeCold(stream))
-    requestTogether(rows, 1, (_, requests) => (group as ConsumerGroup).requestPending(ids, requests))
+  requestPending(group, ids)
   rows.misses.gather(2, part => {
     if (part === 0) return preloadPending(group, ids, group.consumer(claim.consumer))
     const [sent, probed]: StreamId[][] = [[], []]

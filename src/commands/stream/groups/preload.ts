@@ -1,19 +1,17 @@
 // What consumer group commands read before their first change, so that cold pages are fetched off the main thread.
 // Everything here is a hint that changes nothing and may throw PageMiss.
 
-import { ID_MAX, nextId } from '../../../base/stream-id.js'
+import { nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import {
-  hasChunks,
-  mayBeCold,
+  ownedFrom,
   preloadBytes,
   preloadClaims,
   preloadDelivery,
-  requestDelivery,
+  rangeAhead,
   requestEntries,
 } from '../../../types/stream/preload.js'
-import type { PackedGroup } from '../../../types/stream/packed/packed-group.js'
-import type { Consumer, ConsumerGroup, Pending, StreamValue } from '../../../types/stream/stream-api.js'
+import type { Pending, StreamValue } from '../../../types/stream/stream-api.js'
 import type { Database } from '../../../keyspace/keyspace.js'
 import { streamOf } from '../lookup.js'
 import type { FoundGroup } from '../target.js'
@@ -34,30 +32,26 @@ export function openGroup(db: Database, key: string, name: string): FoundGroup |
 
 /** Suspends an XREADGROUP of one stream if its next entries are cold. If true, the command must return at once. */
 export function waitsForEntries({ stream, group }: FoundGroup, id: StreamId, options: ReadOptions): boolean {
-  if (!mayBeCold(stream) || id !== ID_NEW || options.claimIdleMs !== undefined) return false
+  if (!stream.mayBeCold || id !== ID_NEW || options.claimIdleMs !== undefined) return false
   return stream.rows.misses.waitsFor(() =>
     group.isIndexed && !group.extension!.isAllPlain
       ? undefined
-      : requestDelivery(stream, group as ConsumerGroup, likelyCount(stream, options)),
+      : rangeAhead(group, likelyCount(stream, options))?.fetch()?.at(group),
   )
 }
 
 /** For one stream of an XREADGROUP. @param id ID_NEW, or where the history begins */
 export function preloadRead(found: FoundGroup, id: StreamId, options: ReadOptions, nowMs: number): void {
   const { stream, group } = found
-  if (!mayBeCold(stream) && !hasChunks(stream)) return
+  if (!stream.mayBeCold) return
   const consumer = group.consumer(options.consumer)
   let count = likelyCount(stream, options)
   if (id !== ID_NEW) {
     const start = nextId(id)
     if (start === undefined || consumer === undefined || consumer.pendingCount === 0) return
-    // The consumer's own tree names its entries, so both kinds of pages are fetched together.
-    const ids = mayBeCold(stream)
-      ? (consumer as Consumer).ownedIds(start).take(Math.min(count, LISTED_MAX)).toArray()
-      : firstIds(group.pendingRange(start, ID_MAX, consumer), count)
-    return requestEntries(stream, ids, group)
+    return requestEntries(stream, ownedFrom(group, consumer, start, Math.min(count, LISTED_MAX)), group)
   }
-  if (group.isIndexed && !(mayBeCold(stream) && group.extension!.isAllPlain)) return
+  if (group.isIndexed && !group.extension!.isAllPlain) return
   const idleMsMin = options.claimIdleMs
   if (idleMsMin !== undefined) {
     if (stream.rows.misses.retrying) requestEntries(stream, firstIds(group.oldestUnheld(nowMs - idleMsMin), count))
@@ -66,9 +60,7 @@ export function preloadRead(found: FoundGroup, id: StreamId, options: ReadOption
     preloadClaims(group, claims, consumer)
     count -= claims.length
   }
-  if (count <= 0) return
-  if (!mayBeCold(stream)) return (group as PackedGroup).preloadNext(count)
-  preloadDelivery(stream, group as ConsumerGroup, consumer as Consumer | undefined, { count, noAck: options.noAck })
+  if (count > 0) preloadDelivery(stream, group, consumer, { count, noAck: options.noAck })
 }
 
 /** COUNT, MAXCOUNT and MAXSIZE as a number of entries. The mean entry will do, as preloading has its own limit. */

@@ -4,20 +4,21 @@ import { nextId } from '../../../base/stream-id.js'
 import { oneMore } from '../../../types/stream/count.js'
 import { countEntries } from '../../../types/stream/entries/entry-run.js'
 import { preloadClaims } from '../../../types/stream/preload.js'
-import type { Stream, WireSlice } from '../../../types/stream/stream-api.js'
-import { LONG_REPLY_BYTES } from '../../shared/long-reply.js'
+import type { WireSlice } from '../../../types/stream/stream-api.js'
+import { ALWAYS_SHORT_BYTES } from '../../shared/long-reply.js'
 import type { CommandContext } from '../../table/context.js'
 import { COUNT_ALL } from '../arguments.js'
 import { ReadBudget } from '../read/budget.js'
-import { longNumberedReply, NumberedReply } from '../read/numbered-reply.js'
+import { NumberedReply, writeNumberedRun } from '../read/numbered-reply.js'
 import { ID_NEW } from '../read/options.js'
 import type { ReadOptions } from '../read/options.js'
-import { isLong } from '../read/read.js'
 import { bytesIn, EntriesReply, longEntriesReply, rangeReply } from '../read/replies.js'
+import type { StreamReply } from '../read/replies.js'
+import { atOnceBytesMax } from '../read/reply-size.js'
 import type { FoundGroup, KeyedGroup, ReadTarget } from '../target.js'
 import { claimable, ClaimRoom, DELIVERY_BYTES, DeliveriesReply } from './claim-read.js'
-import { DELIVERED_BYTES_MAX, fittingCount } from './delivery-bound.js'
-import { DeliveryPlan } from './delivery-plan.js'
+import { DELIVERED_BYTES_MAX, fittingCount, heldBytesMax } from './delivery-bound.js'
+import { DeliveryPlan, unreadOf } from './delivery-plan.js'
 import type { ChosenTarget } from './delivery-plan.js'
 import { newEntriesMax } from './disk-limits.js'
 import { planHistory } from './history.js'
@@ -35,6 +36,7 @@ export function planRead(
   bytesMax: number,
 ): DeliveryPlan {
   if (target.id !== ID_NEW) return planHistory(ctx, options, target, budget)
+  if (target.plan !== undefined || options.claimIdleMs !== undefined) bytesMax = heldBytesMax(ctx, bytesMax)
   // An extension keeps to the whole bound by itself.
   if (target.plan !== undefined)
     return target.plan(
@@ -72,22 +74,23 @@ export function planNew(
   }
   const { runs } = plan.takeUnread(max, known)
   if (runs.length === 0) return plan
-  if (target.stream.entryBytes > LONG_REPLY_BYTES && bytesIn(runs) > LONG_REPLY_BYTES) replyInParts(ctx, options, plan)
+  if (bytesIn(runs) > ALWAYS_SHORT_BYTES) plan.reply = replyOf(ctx, options, plan)
   else plan.reply = options.withDelivery ? new NumberedReply(target.key, runs) : new EntriesReply(target.key, runs)
   return plan
 }
 
-/** A reply that is too long to be held for its client is sent from a snapshot, which is taken at the commit. */
-function replyInParts(ctx: CommandContext, { withDelivery, keys }: ReadOptions, plan: DeliveryPlan): void {
+/** A reply that is too long to be held for its client is sent from a snapshot. */
+function replyOf(ctx: CommandContext, { withDelivery, keys, noAck }: ReadOptions, plan: DeliveryPlan): StreamReply {
   const { target, runs, unread } = plan
-  const { key, stream, group } = target
-  const start = nextId(group.lastDeliveredId)!
+  const { key } = target
+  // The plans of several streams are made before any is written, and together they may fill the bound on a delivery.
+  const othersBytes = ctx.replyRoom < DELIVERED_BYTES_MAX ? ctx.replyRoom * (1 - 1 / keys.length) : 0
   // Numbered entries are copied, so they get the least share of the replies' memory.
-  if (isLong(ctx, stream, start, unread, withDelivery ? Infinity : keys.length)) {
-    const from = stream.rank(start)
-    const replyOf = withDelivery ? longNumberedReply : undefined
-    plan.reply = () => longEntriesReply(key, stream as Stream, { from, to: from + unread }, replyOf)
-  } else plan.reply = withDelivery ? new NumberedReply(key, runs) : rangeReply(ctx, key, runs)
+  if (bytesIn(runs) <= atOnceBytesMax(ctx, withDelivery ? Infinity : keys.length, othersBytes))
+    return withDelivery ? new NumberedReply(key, runs) : rangeReply(ctx, key, runs)
+  const reply = longEntriesReply(key, unreadOf(target, unread)!.open(), withDelivery ? writeNumberedRun : undefined)
+  reply.rest!.isOnlyCopy = noAck
+  return reply
 }
 
 /** How many of the next `max` entries fit the budget. They are charged to it. */

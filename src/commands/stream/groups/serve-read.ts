@@ -4,7 +4,7 @@
 // out, and the next read meets the error before it takes anything.
 
 import { CorruptionError, ReplyError } from '../../../base/errors.js'
-import { hasChunks, mayBeCold } from '../../../types/stream/preload.js'
+import { addCosts, NO_COST } from '../../../base/read-cost.js'
 import type { CommandContext } from '../../table/context.js'
 import { commandExtension, extensionOf } from '../extension.js'
 import { budgetOf, ID_NEW } from '../read/options.js'
@@ -56,7 +56,7 @@ export function choose(
 }
 
 function preloadAll(ctx: CommandContext, options: ReadOptions, found: readonly ReadTarget[]): void {
-  if (found.length === 1 && !mayBeCold(found[0].stream) && !hasChunks(found[0].stream)) return
+  if (found.length === 1 && !found[0].stream.mayBeCold) return
   ctx.keyspace.rows.misses.gather(found.length, i => preloadRead(found[i], found[i].id, options, ctx.nowMs))
 }
 
@@ -77,6 +77,7 @@ export function finishUnacknowledged(ctx: CommandContext, targets: readonly Read
 export function deliverOnly(ctx: CommandContext, plan: DeliveryPlan): boolean {
   let reply: StreamReply | undefined
   try {
+    if (typeof plan.reply === 'object') reserveFor(ctx, plan.reply)
     reply = commitAll(ctx, plan).takeReply()
   } catch (error) {
     closeReplies(heldReplyOf(plan))
@@ -102,6 +103,7 @@ export class GroupRead {
   deliver(targets: readonly ChosenTarget[]): readonly StreamReply[] {
     try {
       this.#planAll(targets)
+      reserveForAll(this.ctx, this.#plans.flatMap(heldReplyOf))
       this.#commitPlans()
       return this.#replies
     } catch (error) {
@@ -156,6 +158,19 @@ export class GroupRead {
   #leaveOut(error: unknown): void {
     if (!this.#hasDelivered || !(error instanceof CorruptionError || error instanceof ReplyError)) throw error
   }
+}
+
+/** Gets the memory that the reply takes from the commit on. A history has got that already. @throws PageMiss */
+function reserveFor(ctx: CommandContext, { rest, slices }: StreamReply): void {
+  if (rest !== undefined) ctx.reserveSnapshot(rest.cost)
+  else if (slices !== undefined) ctx.reserveReply(bytesIn(slices))
+}
+
+function reserveForAll(ctx: CommandContext, replies: readonly StreamReply[]): void {
+  ctx.reserveSnapshot(replies.reduce((sum, { rest }) => (rest === undefined ? sum : addCosts(sum, rest.cost)), NO_COST))
+  ctx.reserveReply(
+    replies.reduce((sum, { rest, slices = [] }) => (rest === undefined ? sum + bytesIn(slices) : sum), 0),
+  )
 }
 
 function heldReplyOf({ reply }: DeliveryPlan): StreamReply[] {

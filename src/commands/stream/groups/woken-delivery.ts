@@ -1,21 +1,22 @@
 // The entries that one woken reader got. The other groups of a live stream mostly wait for the same, and share them.
 
-import { equalIds, nextId } from '../../../base/stream-id.js'
+import { equalIds, ID_MAX, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import type { EntryRun } from '../../../types/stream/entries/entry-run.js'
-import { Stream } from '../../../types/stream/stream-api.js'
-import type { StreamValue } from '../../../types/stream/stream-api.js'
+import { countEntries } from '../../../types/stream/entries/entry-run.js'
+import type { StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import type { ReadOptions } from '../read/options.js'
 import type { FoundGroup } from '../target.js'
 import { DISK_WINDOW, limitsConsumers } from './disk-limits.js'
+
+const SHARED_BYTES_MAX = 1 << 20
 
 class WokenDelivery {
   constructor(
     private readonly stream: StreamValue,
     private readonly after: StreamId,
     private readonly count: number,
-    readonly runs: readonly EntryRun[],
+    readonly runs: readonly WireSlice[],
   ) {}
 
   isOf({ stream, group }: FoundGroup, { count }: ReadOptions): boolean {
@@ -24,7 +25,7 @@ class WokenDelivery {
 }
 
 /**
- * The entries for a woken reader, if they lie in the stream's last page and nothing but COUNT limits them.
+ * The entries for a woken reader, if they are few and nothing but COUNT limits them.
  * @param last what the reader before has left
  */
 export function wokenDelivery(
@@ -39,10 +40,10 @@ export function wokenDelivery(
   if (last instanceof WokenDelivery && last.isOf(found, options)) return last
   const after = group.lastDeliveredId
   const start = nextId(after)
-  if (!(stream instanceof Stream) || start === undefined || stream.isAboveLast(start)) return undefined
-  if (!stream.isCachedFrom(start)) return undefined
-  const runs = stream.runsFrom(start, options.count)
+  const range = start && stream.range(start, ID_MAX, Math.min(options.count, DISK_WINDOW + 1), 'queue')
+  if (range === undefined || range.exceeds(SHARED_BYTES_MAX)) return undefined
+  const runs = range.read()
   // The disk's room may limit a longer delivery, and differently for each group.
-  if (runs.length === 0 || runs[0].entries > DISK_WINDOW) return undefined
+  if (runs.length === 0 || countEntries(runs) > DISK_WINDOW) return undefined
   return new WokenDelivery(stream, after, options.count, runs)
 }

@@ -18,8 +18,7 @@ import { entriesReply, writeEntries } from '../read/replies.js'
 import type { ConsumerRow, ListedGroup } from './listing.js'
 import { factsOf, groupRowOf, NEVER } from './progress.js'
 import type { GroupRow, InfoFacts } from './progress.js'
-import { isLong } from '../read/read.js'
-import { requireRangeFits } from '../read/reply-size.js'
+import { atOnceBytesMax, requireRangeFits } from '../read/reply-size.js'
 
 /** Groups, consumers and pending entries that are told of at once; more of them are told a piece at a time. */
 export const LISTED_AT_ONCE = 1000
@@ -44,12 +43,15 @@ export function pinning({ object }: Pick<StreamValue, 'object'>, reply: LongRepl
   assert(object !== undefined, 'nothing of a packed stream is long')
   object.pin(parts)
   return {
-    fetch: () => reply.fetch(),
-    write: out => reply.write(out),
+    fetch: () => reply.fetch?.(),
+    write: (out, bytesMax) => reply.write(out, bytesMax),
+    get nextBytes() {
+      return reply.nextBytes ?? 0
+    },
     get cost() {
       return reply.cost
     },
-    renew: () => reply.renew?.(),
+    renew: bytesMax => reply.renew?.(bytesMax),
     close() {
       reply.close()
       object.unpin(parts)
@@ -74,13 +76,16 @@ export function writeInFull(
   // Very many consumers are read before the reply begins, for which the command comes back.
   for (const group of groups) if (group.consumerCount > LISTED_AT_ONCE) group.consumers()
   reply.latin1('entries')
-  const range = { from: 0, to: Math.min(count, stream.length) }
-  if (isLong(ctx, stream, ID_MIN, count)) {
-    reply.array(range.to)
-    rest.push(entriesReply(stream, range))
+  // The groups are shown as they are when their turn comes, which a transaction does not allow.
+  const mayStream = ctx.mayStream && ctx.isTopLevel
+  const range = stream.range(ID_MIN, ID_MAX, count)
+  if (mayStream && stream.object !== undefined && range.exceeds(atOnceBytesMax(ctx, Infinity))) {
+    const long = range.open()
+    reply.array(long.count)
+    rest.push(entriesReply(long))
   } else {
-    requireRangeFits(stream, ID_MIN, ID_MAX, count)
-    writeEntries(reply, [...stream.range(ID_MIN, ID_MAX, count)])
+    requireRangeFits(ctx, stream, ID_MIN, ID_MAX, count)
+    writeEntries(reply, range.read())
   }
   const writeHead = (out: Reply): void => {
     between(out)
@@ -88,7 +93,7 @@ export function writeInFull(
     out.array((crowd?.groups ?? groups).length)
   }
   const isMuch = crowd !== undefined || (stream.record === undefined && isMany(groups, count))
-  const inChunks = rest.length > 0 || (ctx.mayStream && isMuch)
+  const inChunks = rest.length > 0 || (mayStream && isMuch)
   if (!inChunks) {
     let rows = 0
     for (const group of crowd?.groups ?? groups) rows += listedRows(group, count)

@@ -2,6 +2,7 @@
 // Field names and their order are Redis' own; consumers have the times of Redis 7.2.
 
 import { ReplyError, replyErrors } from '../../../base/errors.js'
+import { ID_MAX, ID_MIN } from '../../../base/stream-id.js'
 import { step } from '../../../base/steps.js'
 import type { Steps } from '../../../base/steps.js'
 import { streamErrors } from '../../../base/stream-errors.js'
@@ -81,9 +82,9 @@ function writeShort(ctx: CommandContext, stream: StreamValue): void {
   writeMap(reply, streamFields(ctx, stream), 3)
   writeField(reply, 'groups', stream.groupCount)
   reply.latin1('first-entry')
-  writeEntry(reply, stream.first())
+  writeEntry(reply, stream.range(ID_MIN, ID_MAX, 1).first())
   reply.latin1('last-entry')
-  writeEntry(reply, stream.last())
+  writeEntry(reply, stream.range(ID_MIN, ID_MAX, 1, 'backwards').first())
 }
 
 function writeFull(ctx: CommandContext, stream: StreamValue, count: number, crowd?: Crowd): void {
@@ -115,7 +116,8 @@ function writeListed<T>(
   items: readonly T[],
   write: (reply: Reply, item: T) => void,
 ): void {
-  if (items.length > LISTED_AT_ONCE && ctx.mayStream) return ctx.stream(pinning(stream, new ListedReply(items, write)))
+  if (items.length > LISTED_AT_ONCE && ctx.mayStream && ctx.isTopLevel)
+    return ctx.stream(pinning(stream, new ListedReply(items, write)))
   for (const item of items) write(ctx.reply, item)
 }
 

@@ -65,8 +65,7 @@ export class ReadBudget {
         stream.countFitting(from, Math.min(left, this.#entriesLeft), this.bytesMax - this.#used),
         1,
       )
-      const found = stream.readRange({ start: from, end: ID_MAX, count: wanted, reverse: false, bytesMax: Infinity })!
-      if (!Array.isArray(found)) throw found
+      const found = stream.range(from, ID_MAX, wanted).read()
       let taken = 0
       for (const slice of this.fitting(found, extraBytes)) {
         added.push(slice)

@@ -6,19 +6,17 @@ import { formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { buffersFit, UNCHECKED_BYTES } from '../../../base/working-memory.js'
 import type { Reply } from '../../../resp/reply.js'
-import type { EntryList, Findings } from '../../../types/stream/entries/entry-list.js'
+import type { EntryList, Findings } from '../../../types/stream/entries/entry-reads.js'
 import type { IdSource } from '../../../types/stream/id-source.js'
-import { preloadEntries } from '../../../types/stream/preload.js'
-import { Stream } from '../../../types/stream/stream-api.js'
 import type { WireSlice } from '../../../types/stream/stream-api.js'
-import { LONG_REPLY_BYTES, ReadReply } from '../../shared/long-reply.js'
+import { ALWAYS_SHORT_BYTES, isLongReply, ReadReply } from '../../shared/long-reply.js'
 import type { LongReply } from '../../shared/long-reply.js'
 import type { CommandContext } from '../../table/context.js'
 import type { FoundGroup } from '../target.js'
 
 /** A snapshot lacks the copies of entries that a group's extension keeps. */
-export function isStreamable({ stream, group }: FoundGroup): boolean {
-  return stream instanceof Stream && group.extension?.hasPayloads !== true
+export function isStreamable({ group }: FoundGroup): boolean {
+  return group.extension?.hasPayloads !== true
 }
 
 /** A command plans again in each step, which takes too long for more IDs than this. */
@@ -59,11 +57,7 @@ export function findEntriesInSteps(
 ): readonly FoundEntry[] | undefined {
   const { stream, group } = found
   if (ids.length === 0) return []
-  if (!(stream instanceof Stream)) {
-    if (use !== 'probe') preloadEntries(stream, ids)
-    return ids.map(id => (use === 'probe' ? group.hasEntry(id) || undefined : group.entry(id)))
-  }
-  const list = stream.entries.list(ids)
+  const list = stream.list(ids)
   const isHeld = use !== 'probe' && use !== 'verify' && !isStreamed(ctx, found, list, use)
   const entries = isHeld
     ? list.read()
@@ -74,13 +68,19 @@ export function findEntriesInSteps(
     : entries
 }
 
-/** @throws ReplyError OOM if the entries must be held, and do not fit */
+/** @throws ReplyError OOM if the entries must be held, and do not fit; PageMiss */
 function isStreamed(ctx: CommandContext, found: FoundGroup, list: EntryList, use: EntryUse): boolean {
-  if (found.stream.entryBytes <= LONG_REPLY_BYTES || ctx.replaying) return false
-  const { entryBytes, pageBytes } = list
-  const isLong = list.ids.length > 1 && (entryBytes > LONG_REPLY_BYTES || pageBytes > UNCHECKED_BYTES)
-  if (isLong && use === 'send' && ctx.mayStream && isStreamable(found)) return true
-  if (!buffersFit(Math.max(entryBytes, pageBytes))) throw new ReplyError(replyErrors.noMemory)
+  if (found.stream.entryBytes <= ALWAYS_SHORT_BYTES || ctx.replaying) return false
+  const { entryBytes } = list
+  const heldBytes = found.stream.entryBytes > UNCHECKED_BYTES ? list.heldBytes : entryBytes
+  // One entry is in memory whole either way, and a long reply would read it twice.
+  const isLong =
+    list.ids.length === 1
+      ? isLongReply(ctx, entryBytes, Infinity)
+      : isLongReply(ctx, heldBytes > UNCHECKED_BYTES ? Infinity : entryBytes)
+  if (isLong && use === 'send' && isStreamable(found)) return true
+  ctx.reserveReply(entryBytes)
+  if (!buffersFit(Math.max(entryBytes, heldBytes))) throw new ReplyError(replyErrors.noMemory)
   return false
 }
 
@@ -98,7 +98,7 @@ export function streamedEntries(
   ids: IdSource,
   copies?: ReadonlyMap<string, Buffer>,
 ): LongReply {
-  return new ReadReply((stream as Stream).entries.longReadOf(ids), reply => (id, bytes, from, to) => {
+  return new ReadReply(stream.openList(ids), reply => (id, bytes, from, to) => {
     const copy = copies?.size ? copies.get(formatId(id)) : undefined
     if (copy !== undefined) reply.wire(copy, 0, copy.length)
     else if (bytes === undefined) writeDeleted(reply, id)

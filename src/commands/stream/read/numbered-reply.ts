@@ -2,11 +2,8 @@
 
 import type { Reply } from '../../../resp/reply.js'
 import { countEntries, endOfEntry, STORED_HEAD_BYTES } from '../../../types/stream/entries/entry-run.js'
-import type { Count, Stream, WireSlice } from '../../../types/stream/stream-api.js'
-import { ReadReply } from '../../shared/long-reply.js'
-import type { LongReply } from '../../shared/long-reply.js'
+import type { Count, WireSlice } from '../../../types/stream/stream-api.js'
 import { EntriesReply } from './replies.js'
-import type { RankRange } from './replies.js'
 
 export const LAST_ATTEMPT = 1
 export const AFTER_UNANSWERED = 2
@@ -45,13 +42,9 @@ export class NumberedReply extends EntriesReply {
   }
 }
 
-/** As entriesReply(), for first attempts. */
-export function longNumberedReply(stream: Stream, { from, to }: RankRange): LongReply {
-  return new ReadReply(
-    stream.entries.longRead(from, to, false),
-    reply => run => writeNumbered(reply, run.bytes, run.from, run.to),
-    true,
-  )
+/** A WriteRun for first attempts. */
+export function writeNumberedRun(reply: Reply, run: WireSlice): void {
+  writeNumbered(reply, run.bytes, run.from, run.to)
 }
 
 /** A fast path of writeNumbered() for a run of new entries: copies the run once, and inserts the tails in place. */

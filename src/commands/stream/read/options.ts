@@ -3,9 +3,9 @@
 
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
-import { ID_MIN, previousId } from '../../../base/stream-id.js'
+import { ID_MAX, ID_MIN, previousId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import type { Findings } from '../../../types/stream/entries/entry-list.js'
+import type { Findings } from '../../../types/stream/entries/entry-reads.js'
 import { firstIdOf } from '../../../types/stream/entries/entry-run.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
@@ -186,6 +186,6 @@ export function requireReadId(id: StreamId): StreamId {
 /** The ID after which such a read begins, now that the stream is known. */
 export function positionOf(stream: StreamValue | undefined, id: StreamId): StreamId {
   if (id !== ID_DOLLAR && id !== ID_LAST) return id
-  const last = id === ID_LAST ? stream?.last() : undefined
+  const last = id === ID_LAST ? stream?.range(ID_MIN, ID_MAX, 1, 'backwards').first() : undefined
   return last === undefined ? (stream?.lastId ?? ID_MIN) : previousId(firstIdOf(last))!
 }

@@ -1,20 +1,17 @@
 // Ranges of entries: XLEN, XRANGE and XREVRANGE, and the ranges that other reads reply with.
 
-import { nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Database } from '../../../keyspace/keyspace.js'
+import { countEntries } from '../../../types/stream/entries/entry-run.js'
 import { preloadRange } from '../../../types/stream/preload.js'
-import { Stream } from '../../../types/stream/stream-api.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
-import { LONG_REPLY_BYTES } from '../../shared/long-reply.js'
 import { defineStreamCommand, Flag, keysAt } from '../../table/spec.js'
 import type { CommandSpec } from '../../table/spec.js'
 import { COUNT_ALL, endAt, startAt, takeCount } from '../arguments.js'
 import { streamAt, streamOf } from '../lookup.js'
-import { entriesReply, writeEntries, rangeReply } from './replies.js'
-import type { RankRange } from './replies.js'
+import { entriesReply, rangeReply, writeEntries, writeReversed } from './replies.js'
 import { atOnceBytesMax, requireRangeFits } from './reply-size.js'
 
 export const xlen = defineStreamCommand<string>({
@@ -30,35 +27,6 @@ export const xlen = defineStreamCommand<string>({
     ctx.reply.integer(stream === undefined ? 0 : stream.length)
   },
 })
-
-/** Whether the first `count` entries from `start` on are sent as the client takes them. */
-export function isLong(
-  ctx: CommandContext,
-  stream: StreamValue,
-  start: StreamId,
-  count: number,
-  streams = Infinity,
-): stream is Stream {
-  if (stream.entryBytes <= LONG_REPLY_BYTES || !ctx.mayStream || !(stream instanceof Stream)) return false
-  // One entry is in memory whole either way, so it is worth streaming only where many are that large.
-  if (count === 1 && stream.entryBytes <= LONG_REPLY_BYTES * stream.length) return false
-  return stream.bytesFrom(start, count) > atOnceBytesMax(ctx, streams)
-}
-
-/** Ranks of the first `count` entries of [start, end], of the last ones with `reverse`. */
-export function rangeOf(
-  stream: StreamValue,
-  start: StreamId,
-  end: StreamId,
-  count: number,
-  reverse: boolean,
-): RankRange {
-  const afterEnd = nextId(end)
-  if (afterEnd !== undefined) stream.rows.misses.gather(2, i => void stream.rank(i === 0 ? start : afterEnd))
-  const from = stream.rank(start)
-  const to = Math.max(from, afterEnd === undefined ? stream.length : stream.rank(afterEnd))
-  return reverse ? { from: Math.max(from, to - count), to } : { from, to: Math.min(to, from + count) }
-}
 
 function parseRange(a: Args, reverse: boolean) {
   const key = a.key()
@@ -79,20 +47,21 @@ export function replyRange(
   count: number,
   reverse = false,
 ): void {
-  if (!ctx.mayStream) requireRangeFits(stream, start, end, count, reverse)
+  if (!ctx.mayStream) requireRangeFits(ctx, stream, start, end, count, reverse)
+  const range = stream.range(start, end, count, reverse ? 'backwards' : 'forwards')
   // A reverse range is written entry by entry, so a longer one would delay other clients.
-  const bytesMax = atOnceBytesMax(ctx, reverse ? Infinity : 1)
-  const found = stream.readRange({ start, end, count, reverse, bytesMax })
-  if (Array.isArray(found)) {
-    const forwards = reverse || found.length < 2 ? undefined : rangeReply(ctx, '', found)
-    if (forwards?.rest === undefined) return writeEntries(ctx.reply, found, reverse)
-    forwards.write(ctx.reply)
-    return ctx.stream(forwards.rest)
+  if (range.exceeds(atOnceBytesMax(ctx, reverse ? Infinity : 1))) {
+    const long = range.open()
+    ctx.stream(entriesReply(long, reverse ? writeReversed : undefined))
+    return ctx.reply.array(long.count)
   }
-  if (found !== undefined) return stream.rows.misses.suspend(found)
-  const range = rangeOf(stream, start, end, count, reverse)
-  ctx.reply.array(range.to - range.from)
-  if (range.to > range.from) ctx.stream(entriesReply(stream as Stream, range, reverse))
+  const miss = range.fetch()
+  if (miss !== undefined) return stream.rows.misses.suspend(miss)
+  const slices = range.read()
+  const rest = reverse || slices.length < 2 ? undefined : rangeReply(ctx, '', slices).rest
+  if (rest === undefined) return writeEntries(ctx.reply, slices, reverse)
+  ctx.stream(rest)
+  ctx.reply.array(countEntries(slices))
 }
 
 export function preloadRangeOf(db: Database, key: string, start: StreamId, end: StreamId, count: number): void {

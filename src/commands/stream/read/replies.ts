@@ -4,25 +4,21 @@ import { pooledOf } from '../../../base/buffer-pool.js'
 import { NO_COST } from '../../../base/read-cost.js'
 import type { ReadCost } from '../../../base/read-cost.js'
 import type { Reply } from '../../../resp/reply.js'
-import { countEntries } from '../../../types/stream/entries/entry-run.js'
-import type { Stream, WireSlice } from '../../../types/stream/stream-api.js'
+import type { LongRange } from '../../../types/stream/entries/entry-reads.js'
+import { bytesIn, countEntries } from '../../../types/stream/entries/entry-run.js'
+import type { WireSlice } from '../../../types/stream/stream-api.js'
 import { JoinedReply, LONG_REPLY_BYTES, ReadReply, ShortReply } from '../../shared/long-reply.js'
 import type { LongReply } from '../../shared/long-reply.js'
 import type { CommandContext } from '../../table/context.js'
 
-/** Ranks of entries, [from, to). */
-export interface RankRange {
-  readonly from: number
-  readonly to: number
-}
+export { bytesIn }
 
-export function entriesReply(stream: Stream, { from, to }: RankRange, reverse = false): LongReply {
-  const write = reverse ? writeReversed : writeSlice
-  return new ReadReply(stream.entries.longRead(from, to, reverse), reply => run => write(reply, run), true)
-}
+export type WriteRun = (reply: Reply, run: WireSlice) => void
 
-export const bytesIn = (slices: readonly WireSlice[]): number =>
-  slices.reduce((sum, { from, to }) => sum + to - from, 0)
+/** The entries of a long range, without the head of their array. */
+export function entriesReply(range: LongRange, write: WriteRun = writeSlice): LongReply {
+  return new ReadReply(range, reply => run => write(reply, run), true)
+}
 
 /** Entries that a command has read, and whose buffers it keeps until they are sent. */
 class HeldReply implements LongReply {
@@ -36,10 +32,6 @@ class HeldReply implements LongReply {
 
   get cost(): ReadCost {
     return { ...NO_COST, ownBytes: bytesIn(this.#slices) }
-  }
-
-  fetch(): undefined {
-    return undefined
   }
 
   write(reply: Reply): boolean {
@@ -70,7 +62,7 @@ function writeSlice(reply: Reply, { bytes, from, to }: WireSlice): void {
   reply.wire(bytes, from, to)
 }
 
-function writeReversed(reply: Reply, slice: WireSlice): void {
+export function writeReversed(reply: Reply, slice: WireSlice): void {
   const { bytes, from, entries } = slice
   if (entries > 1) reply.reserve?.(slice.to - from)
   for (let i = entries - 1, end = slice.to; i >= 0; i--) {
@@ -99,9 +91,19 @@ export interface StreamReply {
 
 /** Map of keys to entries in RESP3; pairs in RESP2. What is long is left to be streamed. */
 export function writeStreamReplies(ctx: CommandContext, replies: readonly StreamReply[]): void {
+  const rest: LongReply[] = []
+  try {
+    writeUntilRest(ctx, replies, rest)
+  } catch (error) {
+    closeReplies(replies)
+    throw error
+  }
+  if (rest.length > 0) ctx.stream(new JoinedReply(rest))
+}
+
+function writeUntilRest(ctx: CommandContext, replies: readonly StreamReply[], rest: LongReply[]): void {
   const { reply } = ctx
   writeStreamCount(reply, replies.length)
-  const rest: LongReply[] = []
   for (let i = 0; i < replies.length; i++) {
     const one = replies[i]
     if (rest.length === 0) writeStreamReply(reply, one)
@@ -113,7 +115,6 @@ export function writeStreamReplies(ctx: CommandContext, replies: readonly Stream
     }
     if (one.rest !== undefined) rest.push(one.rest)
   }
-  if (rest.length > 0) ctx.stream(new JoinedReply(rest))
 }
 
 /** As writeStreamReplies(), for one stream. */
@@ -158,6 +159,6 @@ export function streamedReply(key: string, count: number, rest?: LongReply): Str
 }
 
 /** As streamedReply(), for a range. */
-export function longEntriesReply(key: string, stream: Stream, range: RankRange, replyOf = entriesReply): StreamReply {
-  return streamedReply(key, range.to - range.from, replyOf(stream, range))
+export function longEntriesReply(key: string, range: LongRange, write?: WriteRun): StreamReply {
+  return streamedReply(key, range.count, entriesReply(range, write))
 }

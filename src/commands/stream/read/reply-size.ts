@@ -1,4 +1,4 @@
-// Refuses a stream read that cannot be streamed (in a transaction or script, or with a budget) when its entries, or
+// Refuses a stream read that cannot be streamed (in a script, or with a budget) when its entries, or
 // the pending entries that it changes, would not fit in memory together.
 // Sizes come from the page descriptors, before any entry is read or changed.
 
@@ -6,9 +6,9 @@ import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { compareIds, ID_MAX, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { buffersFit, checkedAhead, fitsInHeap, itemsThatFit, UNCHECKED_BYTES } from '../../../base/working-memory.js'
-import { ConsumerGroup, Stream } from '../../../types/stream/stream-api.js'
+import { ConsumerGroup } from '../../../types/stream/stream-api.js'
 import type { Consumer, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
-import { LONG_REPLY_BYTES } from '../../shared/long-reply.js'
+import { ALWAYS_SHORT_BYTES, LONG_REPLY_BYTES } from '../../shared/long-reply.js'
 import type { CommandContext } from '../../table/context.js'
 import type { ChosenTarget } from '../groups/delivery-plan.js'
 import { isStreamable } from './entries-by-id.js'
@@ -22,28 +22,27 @@ const SLICE_BYTES = 96
 /** A read of such a stream is charged all of it, which is cheaper than measuring. */
 const SMALL_STREAM_BYTES = 256 << 10
 
-/** The share of the replies' bound, and of the longest range in windows, up to which longer ranges are read at once. */
+/** The share of the longest range in windows up to which longer ranges are read at once. */
 const AT_ONCE_SHARE = 1 / 4
 
 type Source = { readonly stream: StreamValue | undefined; readonly after: StreamId } | ChosenTarget
 
 /**
  * A range of more bytes than this is read from a snapshot while it is sent. Reading it at once is faster, because the
- * next range is read ahead, but its reader keeps all of it. @param streams how many the command reads
+ * next range is read ahead, but its reader keeps all of it.
+ * @param streams how many the command reads
+ * @param heldBytes what it has read of the others
  */
-export function atOnceBytesMax(ctx: CommandContext, streams: number): number {
-  if (!ctx.mayStream) return Infinity
-  if (streams * LONG_REPLY_BYTES >= UNCHECKED_BYTES) return LONG_REPLY_BYTES
-  const { bytes, bytesMax } = ctx.server.replyBudget
-  const roomBytes = Math.min(
-    bytesMax * AT_ONCE_SHARE - bytes,
-    (ctx.keyspace.rows.windows?.rangeBytesMax ?? 0) * AT_ONCE_SHARE,
-  )
-  return Math.max(Math.min(roomBytes, UNCHECKED_BYTES / streams), LONG_REPLY_BYTES)
+export function atOnceBytesMax(ctx: CommandContext, streams: number, heldBytes = 0): number {
+  const replyRoom = Math.max(ctx.replyRoom - heldBytes, ALWAYS_SHORT_BYTES)
+  if (replyRoom === Infinity) return Infinity
+  const windowBytes = (ctx.keyspace.rows.windows?.rangeBytesMax ?? 0) * AT_ONCE_SHARE
+  return Math.min(replyRoom, Math.max(Math.min(windowBytes, UNCHECKED_BYTES / streams), LONG_REPLY_BYTES))
 }
 
-/** @throws ReplyError OOM */
+/** @throws ReplyError OOM, PageMiss */
 export function requireRangeFits(
+  ctx: CommandContext,
   stream: StreamValue,
   start: StreamId,
   end: StreamId,
@@ -54,8 +53,9 @@ export function requireRangeFits(
   const bytesMax = stream.entryBytes <= SMALL_STREAM_BYTES ? stream.entryBytes : stream.bytesFrom(first, count, reverse)
   if (bytesMax + Math.min(count, stream.length) * heapBytesEach <= UNCHECKED_BYTES) return
   const entries = Math.min(count, stream.length - stream.rank(start) - stream.countAfter(end))
-  if (!buffersFit(stream.bytesFrom(first, entries, reverse)) || !fitsInHeap(entries * heapBytesEach))
-    throw new ReplyError(replyErrors.noMemory)
+  const bytes = stream.bytesFrom(first, entries, reverse)
+  ctx.reserveReply(bytes)
+  if (!buffersFit(bytes) || !fitsInHeap(entries * heapBytesEach)) throw new ReplyError(replyErrors.noMemory)
 }
 
 /** For all streams of an XREAD or XREADGROUP together. @throws ReplyError OOM */
@@ -66,7 +66,9 @@ export function requireReadFits(ctx: CommandContext, options: ReadOptions, sourc
 function readFits(ctx: CommandContext, options: ReadOptions, sources: readonly Source[]): boolean {
   const { countMax = Infinity, sizeMax = Infinity, claimIdleMs } = options
   if (ctx.replaying) return true
-  const mayStream = ctx.mayStream && (options.countMax ?? options.sizeMax ?? claimIdleMs) === undefined
+  // A group's read in a transaction holds all its entries for their delivery.
+  const isAtomic = !ctx.isTopLevel && sources.some(source => 'group' in source)
+  const mayStream = ctx.mayStream && !isAtomic && (options.countMax ?? options.sizeMax ?? claimIdleMs) === undefined
   // A long history takes steps, so a read that may stream changes few pending entries in one run.
   if (mayStream && sources.every(isStreamed) && sources.length * LONG_REPLY_BYTES <= UNCHECKED_BYTES) return true
   const count = Math.min(options.count, countMax, Math.ceil(sizeMax / ENTRY_BYTES_MIN))
@@ -101,6 +103,7 @@ function readFits(ctx: CommandContext, options: ReadOptions, sources: readonly S
     const held = bytesOf(source, options, before + entries) - bytesOf(source, options, before)
     if (held <= heldMax) bytes += held
   }
+  ctx.reserveReply(Math.min(bytes, sizeMax))
   return buffersFit(Math.min(bytes, sizeMax))
 }
 
@@ -126,16 +129,15 @@ function bytesOf(source: Source, options: ReadOptions, count: number): number {
     const unread = stream.bytesFrom(nextId(group.lastDeliveredId) ?? ID_MAX, count)
     return options.claimIdleMs === undefined ? unread : Math.max(unread, mean)
   }
-  if (!(stream instanceof Stream)) return mean
   const rows = group.pendingRange(nextId(id)!, ID_MAX, group.consumer(options.consumer))
   const ids = Array.from(Iterator.from(rows).take(count), row => row.id)
-  const { entryBytes, pageBytes } = stream.entries.list(ids)
-  return Math.max(entryBytes, pageBytes)
+  const { entryBytes, heldBytes } = stream.list(ids)
+  return Math.max(entryBytes, heldBytes)
 }
 
-/** Whether a long reply of this stream would be streamed. A packed stream has none. */
+/** Whether a long reply of this stream would be streamed. */
 function isStreamed(source: Source): boolean {
-  return !('group' in source) || source.id === ID_NEW || source.stream.record !== undefined || isStreamable(source)
+  return !('group' in source) || source.id === ID_NEW || isStreamable(source)
 }
 
 /** @param idleMax the most idle entries that a read with CLAIM counts */

@@ -4,7 +4,6 @@ import { compareIds, equalIds, ID_MAX, nextId } from '../../../base/stream-id.js
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Database } from '../../../keyspace/keyspace.js'
 import type { Reply } from '../../../resp/reply.js'
-import { Stream } from '../../../types/stream/stream-api.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext, SharedResult, Wait } from '../../table/context.js'
 import { defineStreamCommand, Flag } from '../../table/spec.js'
@@ -22,10 +21,10 @@ import {
   requireReadId,
 } from './options.js'
 import type { ReadOptions } from './options.js'
-import { closeReplies, EntriesReply, longEntriesReply, writeStreamReplies, rangeReply } from './replies.js'
+import { bytesIn, closeReplies, EntriesReply, longEntriesReply, writeStreamReplies, rangeReply } from './replies.js'
 import type { StreamReply } from './replies.js'
 import { atOnceBytesMax, requireReadFits } from './reply-size.js'
-import { preloadRangeOf, rangeOf } from './read.js'
+import { preloadRangeOf } from './read.js'
 
 interface ReadSource {
   readonly key: string
@@ -56,22 +55,27 @@ function findEntries(
   const { count } = options
   const budget = budgetOf(options)
   const missed = []
-  let bytesMax: number | undefined
+  let heldBytes = 0
   try {
     for (const { key, stream, after } of sources) {
       if (stream === undefined || compareIds(stream.lastId, after) <= 0) continue
       budget?.begin(key, ctx.reply.protocol)
       const start = nextId(after)!
-      bytesMax ??= atOnceBytesMax(ctx, sources.length)
-      const found =
-        budget === undefined
-          ? stream.readRange({ start, end: ID_MAX, count, reverse: false, bytesMax })
-          : budget.read(stream, start, count)
-      if (found === undefined)
-        replies.push(longEntriesReply(key, stream as Stream, rangeOf(stream, start, ID_MAX, count, false)))
-      else if (!Array.isArray(found)) missed.push(found)
-      else if (found.length > 0)
-        replies.push(budget === undefined ? rangeReply(ctx, key, found) : new EntriesReply(key, found))
+      if (budget !== undefined) {
+        const slices = budget.read(stream, start, count)
+        if (slices.length > 0) replies.push(new EntriesReply(key, slices))
+        continue
+      }
+      const range = stream.range(start, ID_MAX, count)
+      if (range.exceeds(atOnceBytesMax(ctx, sources.length, heldBytes))) {
+        replies.push(longEntriesReply(key, range.open()))
+        continue
+      }
+      const miss = range.fetch()
+      const slices = miss === undefined ? range.read() : []
+      if (miss !== undefined) missed.push(miss)
+      else if (slices.length > 0) replies.push(rangeReply(ctx, key, slices))
+      heldBytes += bytesIn(slices)
     }
   } catch (error) {
     closeReplies(replies)

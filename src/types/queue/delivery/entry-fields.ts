@@ -108,6 +108,7 @@ export function sliceOfEntry(bytes: Buffer): WireSlice {
     bytesOf: entries => entries * bytes.length,
     head: () => slice,
     singly: () => [slice],
+    every: visit => visit(slice.firstId, bytes, 0, bytes.length),
   }
   return slice
 }

@@ -64,7 +64,9 @@ export class PlainRun {
     const stream = this.reader.stream as Stream
     const { lastId } = this
     if (compareIds(lastId, stream.lastId) >= 0) return 'nothing'
-    for (const { page, index, entries } of stream.runsFrom(nextId(lastId) ?? ID_MAX, this.#stepEntries(lastId))) {
+    for (const { page, index, entries } of stream
+      .range(nextId(lastId)!, ID_MAX, this.#stepEntries(lastId), 'queue')
+      .read()) {
       let i = index
       while (i < index + entries && router.isPlain(page.bytes, page.offsetOf(i), page.endOf(i))) i++
       if (i > index) this.#checkedId = page.keyAt(i - 1)

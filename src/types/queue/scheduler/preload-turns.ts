@@ -129,7 +129,7 @@ class TurnLoader {
     if (miss !== undefined) throw miss
     preloadEntries(stream, sortedIds(own.filter(({ section }) => section !== Section.Unread)))
     this.#turnsAhead -= own.length
-    if (stream.entryCache.bytes === 0) this.#horizon = undefined
+    if (stream.entries.cache.bytes === 0) this.#horizon = undefined
     this.#horizon?.advance(own.length)
     return turns
   }
@@ -172,21 +172,18 @@ class TurnLoader {
     const cold = ids.filter(id => !backlog.isResident(id))
     for (const id of cold) backlog.request(id, requests)
     if (requests.missingCount > 0) {
-      for (const id of ids) if (!stream.entryCache.has(id)) stream.request(id, requests)
+      for (const id of ids) stream.entries.request(id, requests)
       return requests.miss
     }
     stream.rows.misses.gather(cold.length, i => void backlog.has(cold[i]))
-    for (const id of ids) {
-      const page = stream.entryCache.has(id) ? undefined : stream.peekColdPage(id, requests)
-      if (page !== undefined) stream.entryCache.add(page, this.#dueSoon(page, id))
-    }
+    for (const id of ids) stream.entries.keep(id, requests, page => this.#dueSoon(page, id))
     return requests.miss
   }
 
   /** The indexes of the page's entries that are worth keeping. The page was read for `ownId`. */
   #dueSoon(page: WirePage, ownId: StreamId): number[] {
     const { stream, scheduler } = this
-    const { bytes, bytesMax } = stream.entryCache
+    const { bytes, bytesMax } = stream.entries.cache
     const turns = bytesMax / (page.bodyBytes / page.count + CACHED_ENTRY_BYTES)
     const horizon = (this.#horizon ??= new Horizon(scheduler, stream.rows))
     const [own, indexes] = [page.lowerBound(ownId), [] as number[]]
@@ -209,8 +206,8 @@ class TurnLoader {
   #readAhead(ids: readonly StreamId[], reach: number): void {
     const { stream, scheduler } = this
     const ahead = new Requests(stream.rows, true)
-    const uncached = ids.filter(id => !stream.entryCache.has(id))
-    for (const id of uncached) stream.request(id, ahead)
+    const uncached = ids.filter(id => !stream.entries.cache.has(id))
+    for (const id of uncached) stream.entries.request(id, ahead)
     for (const id of uncached) scheduler.backlog.request(id, ahead)
     // A page whose index block is still on its way has not been read ahead, so the next miss tries again.
     if (ahead.missingCount === 0) this.#turnsAhead = reach

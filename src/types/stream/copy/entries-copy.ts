@@ -3,7 +3,6 @@
 
 import { compareIds, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { PageMiss } from '../../../storage/cache/page-misses.js'
 import type { CopiedStream } from './copied-stream.js'
 import type { CopyStep, PartCopy } from './copy-step.js'
 
@@ -67,8 +66,7 @@ export class EntriesCopy implements PartCopy {
     const start = nextId(target.lastId)
     if (start === undefined || compareIds(start, this.#end) > 0) return true
     const count = source.countFitting(start, step.entriesLeft, step.bytesLeft)
-    const runs = source.readRange({ start, end: ID_MAX, count, reverse: false, bytesMax: Infinity })!
-    if (runs instanceof PageMiss) throw runs
+    const runs = source.range(start, ID_MAX, count).read()
     for (const run of runs) {
       step.write({ entries: run.entries, bytes: run.to - run.from }, () => target.addRun(run))
     }

@@ -5,14 +5,13 @@
 // record is marked dirty first: a checkpoint encodes its root, and so updates the tree, before the page can become
 // clean.
 
-import { compareIds, equalIds, formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
+import { compareIds, equalIds, formatId, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { DescriptorCursor } from '../../../storage/btree/descriptor-cursor.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import { OrderedPages, TREE_BYTES } from '../../../storage/btree/ordered-pages.js'
 import type { ChunkPage, PageNode } from '../../../storage/btree/ordered-pages.js'
 import { checkTree } from '../../../storage/btree/tree-check.js'
-import type { PageMiss } from '../../../storage/cache/page-misses.js'
 import type { Requests } from '../../../storage/cache/requests.js'
 import { intactPages } from '../../../storage/btree/intact-pages.js'
 import { wireCodec } from '../../../storage/pages/wire-page.js'
@@ -25,14 +24,12 @@ import type { IdSource } from '../id-source.js'
 import { coldIdsOf } from './cold-ids.js'
 import { EntryCache } from './entry-cache.js'
 import { EntryFinder } from './entry-finder.js'
-import { EntryList } from './entry-list.js'
+import type { VisitFound } from './entry-reads.js'
 import { sizeOfRange } from './entry-sizes.js'
 import type { RangeSize } from './entry-sizes.js'
 import { EntryRun } from './entry-run.js'
-import { FoundEntries, RankedEntries } from './entry-read.js'
-import type { LiveEntries, VisitFound, VisitRun } from './entry-read.js'
-import { RangeRead } from './range-read.js'
-import type { RangeQuery } from './range-read.js'
+import { openPagedList, PagedList } from './paged-list.js'
+import type { RangeSource } from './paged-range.js'
 import { dropFirstItems } from '../tree-truncate.js'
 
 export { EntryRun } from './entry-run.js'
@@ -47,7 +44,8 @@ const SEALED_BYTES_MIN = 1024
 type Tree = OrderedPages<StreamId, WirePage>
 type Node = PageNode<StreamId, WirePage>
 
-export class Entries implements LiveEntries {
+export class Entries implements RangeSource {
+  /** How many entries trims have removed, and how many were removed in any other way. */
   trimmed = 0
   deleted = 0
   /** The last page, dirty and not pinned, with its node; how many of its entries the tree does not know of. */
@@ -72,8 +70,12 @@ export class Entries implements LiveEntries {
     return this.#pages
   }
 
-  get tree(): Tree | undefined {
-    return this.#pages.released ? undefined : this.#tree
+  get tree(): Tree {
+    return this.#tree
+  }
+
+  get isResident(): boolean {
+    return this.#metadata.object.isResident
   }
 
   get count(): number {
@@ -215,13 +217,8 @@ export class Entries implements LiveEntries {
     this.#tailNode = node
   }
 
+  /** Valid until the command ends. A cold page is read into a window. */
   get(id: StreamId): EntryRun | undefined {
-    const position = this.#tree.find(id)
-    return position && new EntryRun(this.#tree.page(position.node), position.index, 1)
-  }
-
-  /** As get(), valid until the command ends. A cold page is read into a window. */
-  peek(id: StreamId): EntryRun | undefined {
     return this.#find(id, borrowPage)
   }
 
@@ -241,8 +238,12 @@ export class Entries implements LiveEntries {
     return this.#pages.countWithin(node, ids, at)
   }
 
-  list(ids: readonly StreamId[]): EntryList {
-    return new EntryList(this.#tree, this.#metadata, ids)
+  list(ids: readonly StreamId[]): PagedList {
+    return new PagedList(this.#tree, this.#metadata, ids)
+  }
+
+  openList(ids: IdSource): LongRead<VisitFound> {
+    return openPagedList(this.#tree, ids)
   }
 
   has(id: StreamId): boolean {
@@ -308,16 +309,12 @@ export class Entries implements LiveEntries {
     return node.count === pages.count || compareIds(id, node.firstKey) >= 0 ? pages.page(node) : undefined
   }
 
-  first(): EntryRun | undefined {
+  /** Undefined if there is no entry. */
+  firstId(): StreamId | undefined {
     const only = this.tailFrom(ID_MIN)
-    if (only !== undefined) return new EntryRun(only, 0, 1)
+    if (only !== undefined) return only.keyAt(0)
     const node = this.#tree.first()
-    return node && new EntryRun(this.#tree.page(node), 0, 1)
-  }
-
-  last(): EntryRun | undefined {
-    const node = this.#tree.last()
-    return node && new EntryRun(this.#tree.page(node), node.count - 1, 1)
+    return node && (coldIdsOf(this.#metadata, node)?.[0] ?? this.#tree.page(node).keyAt(0))
   }
 
   /** True when there is an entry with an ID >= `id`. */
@@ -355,29 +352,14 @@ export class Entries implements LiveEntries {
     return fieldNamesOfEntry(page.bytes, page.offsetOf(position.index))
   }
 
-  /** At most `max` entries from `start` on, as long runs as the pages allow. */
-  runsFrom(start: StreamId, max: number): EntryRun[] {
-    const tail = this.tailFrom(start)
-    if (tail === undefined) return this.#runsInTree(start, max)
-    const index = tail.lowerBound(start)
-    const entries = Math.min(max, tail.count - index)
-    return entries > 0 ? [new EntryRun(tail, index, entries)] : []
-  }
-
-  /** See RangeRead.run(). */
-  read(query: RangeQuery): EntryRun[] | PageMiss | undefined {
-    return new RangeRead(this.#tree, query).run()
-  }
-
-  /** See RangeRead.request(). */
-  requestRange(query: RangeQuery): PageMiss | undefined {
-    return new RangeRead(this.#tree, query).request()
-  }
-
-  /** Requests the page that holds the entry, if there is one. */
+  /** Requests what get() would read. */
   request(id: StreamId, requests: Requests): void {
     const cursor = new DescriptorCursor(this.#tree, requests)
-    if (cursor.seek(id)) requestPage(this.#pages, cursor, requests)
+    if (this.#cache?.has(id) !== true && cursor.seek(id)) requestPage(this.#pages, cursor, requests)
+  }
+
+  cached(id: StreamId): EntryRun | undefined {
+    return this.#cache?.get(id)
   }
 
   get cache(): EntryCache {
@@ -385,88 +367,17 @@ export class Entries implements LiveEntries {
   }
 
   /**
-   * The page that holds the entry, valid until the command ends, if that page stays outside the page cache. A page that
-   * cannot be read yet is added to `requests`.
+   * Prepares get() for an entry whose neighbours will be needed much later. If its page stays outside the page cache,
+   * `cache` takes the entries that `select` gives by their indexes. A page that cannot be read yet goes into `requests`.
    */
-  peekColdPage(id: StreamId, requests: Requests): WirePage | undefined {
+  keep(id: StreamId, requests: Requests, select: (page: WirePage) => number[]): void {
     const tree = this.#tree
     const cursor = new DescriptorCursor(tree, requests)
-    if (!cursor.seek(id) || cursor.node?.resident !== undefined) return undefined
+    if (this.cache.has(id) || !cursor.seek(id) || cursor.node?.resident !== undefined) return
     const page = requestPage(tree, cursor, requests)
-    if (page !== undefined && page.count > 1) return page
+    if (page !== undefined && page.count > 1) return this.cache.add(page, select(page))
     // Any other page is cached, if it can be read now.
     if (page !== undefined || requests.missingCount === 0) tree.page(tree.nodeAt(cursor.body.block, cursor.index))
-    return undefined
-  }
-
-  #runsInTree(start: StreamId, max: number): EntryRun[] {
-    const runs: EntryRun[] = []
-    const position = this.#tree.seek(start, max)
-    if (position === undefined || max <= 0) return runs
-    let { index } = position
-    if (index + max <= position.node.count) return [new EntryRun(this.#tree.page(position.node, max), index, max)]
-    let rest = max
-    for (let node: typeof position.node | undefined = position.node; node !== undefined; node = this.#tree.next(node)) {
-      if (rest <= 0) break
-      const page = this.#tree.page(node, rest)
-      const entries = Math.min(rest, page.count - index)
-      runs.push(new EntryRun(page, index, entries))
-      rest -= entries
-      index = 0
-    }
-    return runs
-  }
-
-  /** Entries of ranks [from, to), of which there are some, as they are now. */
-  longRead(from: number, to: number, backwards: boolean): LongRead<VisitRun> {
-    return new RankedEntries(this, this.#metadata.object, from, to, backwards)
-  }
-
-  /** The entries with these IDs, which ascend, as they are now; undefined stands for one that is not there. */
-  longReadOf(ids: IdSource): LongRead<VisitFound> {
-    return new FoundEntries(this.#tree, ids)
-  }
-
-  /** At most `max` entries of [start, end], ascending. The tree may change while the slices are taken. */
-  *range(start: StreamId, end: StreamId, max: number): Generator<EntryRun> {
-    let from: StreamId | undefined = start
-    let rest = max
-    while (rest > 0 && from !== undefined && compareIds(from, end) <= 0) {
-      let page = this.tailFrom(from)
-      let index = page?.lowerBound(from) ?? 0
-      if (page === undefined) {
-        const position = this.#tree.seek(from, rest, end)
-        if (position === undefined) return
-        page = this.#tree.page(position.node, rest, end)
-        index = position.index
-      }
-      let entries = Math.min(rest, page.count - index)
-      if (entries > 0 && compareIds(page.keyAt(index + entries - 1), end) > 0) {
-        // `end` < ID_MAX here: no ID is above that.
-        entries = page.lowerBound(nextId(end) ?? ID_MAX) - index
-      }
-      if (entries === 0) return
-      const run = new EntryRun(page, index, entries)
-      rest -= entries
-      from = nextId(run.lastId)
-      yield run
-    }
-  }
-
-  /** As range(), descending, an entry a slice. */
-  *rangeReverse(start: StreamId, end: StreamId, max: number): Generator<EntryRun> {
-    let position = max > 0 ? this.#tree.seekLast(end, -max, start) : undefined
-    for (let rest = max; rest > 0 && position !== undefined; rest--) {
-      const { node, index }: { node: NonNullable<typeof position>['node']; index: number } = position
-      const page = this.#tree.page(node, -rest, start)
-      if (compareIds(page.keyAt(index), start) < 0) return
-      yield new EntryRun(page, index, 1)
-      if (index > 0) position = { node, index: index - 1 }
-      else {
-        const previous = this.#tree.previous(node)
-        position = previous && { node: previous, index: previous.count - 1 }
-      }
-    }
   }
 
   /** Reads what deleting `id` will need. Returns whether there is such an entry. */

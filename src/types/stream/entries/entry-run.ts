@@ -6,7 +6,7 @@ import { WireCursor } from '../../../storage/pages/wire-cursor.js'
 import { EntryCursor } from '../../../storage/pages/wire-entry.js'
 import type { WirePage } from '../../../storage/pages/wire-page.js'
 
-/** Stored entries that lie side by side: `bytes[from, to)` is the RESP of `entries` whole entries. Immutable. */
+/** Stored entries that lie side by side: `bytes[from, to)` is the RESP of `entries` whole entries. */
 export interface WireSlice {
   readonly bytes: Buffer
   readonly from: number
@@ -19,6 +19,8 @@ export interface WireSlice {
   head(entries: number): WireSlice
   /** Each entry by itself. */
   singly(): Iterable<WireSlice>
+  /** As singly(), without an object for each. Returns false as soon as `visit` does. */
+  every(visit: (id: StreamId, bytes: Buffer, from: number, to: number) => boolean): boolean
 }
 
 /** Consecutive entries in RESP, with an index. */
@@ -47,6 +49,12 @@ export function countEntries(slices: readonly WireSlice[]): number {
   let entries = 0
   for (let i = 0; i < slices.length; i++) entries += slices[i].entries
   return entries
+}
+
+export function bytesIn(slices: readonly WireSlice[]): number {
+  let bytes = 0
+  for (let i = 0; i < slices.length; i++) bytes += slices[i].to - slices[i].from
+  return bytes
 }
 
 export function eachEntry(run: EncodedEntries, visit: VisitEntry): void {
@@ -101,6 +109,13 @@ export class EntryRun implements WireSlice, EncodedEntries {
 
   *singly(): Generator<EntryRun> {
     for (let i = 0; i < this.entries; i++) yield new EntryRun(this.page, this.index + i, 1)
+  }
+
+  every(visit: (id: StreamId, bytes: Buffer, from: number, to: number) => boolean): boolean {
+    const { page, index, bytes } = this
+    for (let i = index; i < index + this.entries; i++)
+      if (!visit(page.keyAt(i), bytes, page.offsetOf(i), page.endOf(i))) return false
+    return true
   }
 
   get count(): number {

@@ -2,12 +2,11 @@
 // mean entry tells nothing about a range. A page of several entries is small, so these estimates err by a page at most.
 
 import { unlessCorrupt } from '../../../base/errors.js'
+import { compareIds, ID_MAX, ID_MIN } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import type { OrderedPages } from '../../../storage/btree/ordered-pages.js'
+import type { EntryTree } from '../../../storage/btree/entry-pages.js'
 import type { Descriptor } from '../../../storage/btree/encoded-descriptors.js'
 import type { WirePage } from '../../../storage/pages/wire-page.js'
-
-type Tree = OrderedPages<StreamId, WirePage>
 
 export interface RangeSize {
   entries: number
@@ -20,15 +19,17 @@ const scratch: Descriptor = { pageNo: 0, count: 0, bodyBytes: 0, summary: 0, del
  * Measures at most `max` entries from `start` on, and stops behind the entry that exceeds `bytesMax`. A corrupt index
  * block ends the range, because the read cannot pass it either.
  * @param extraBytes what each entry counts beside its own bytes
+ * @param until no page beyond this ID counts
  * @throws PageMiss
  */
 export function sizeOfRange(
-  tree: Tree,
+  tree: EntryTree,
   start: StreamId,
   max: number,
   bytesMax: number,
   backwards: boolean,
   extraBytes: number,
+  until: StreamId = backwards ? ID_MIN : ID_MAX,
 ): RangeSize {
   const size = { entries: 0, bytes: 0 }
   const { blocks } = tree
@@ -38,7 +39,9 @@ export function sizeOfRange(
   for (let at = first; at >= 0 && at < blocks.length && goesOn(); at += step) {
     const block = blocks[at]
     const blockBytes = block.bodyBytes + block.count * extraBytes
-    if (at !== first && size.entries + block.count <= max && size.bytes + blockBytes <= bytesMax) {
+    const nextKey = (backwards ? block : blocks[at + 1])?.firstKey ?? ID_MAX
+    const isInside = step * compareIds(nextKey, until) <= 0
+    if (isInside && at !== first && size.entries + block.count <= max && size.bytes + blockBytes <= bytesMax) {
       size.entries += block.count
       size.bytes += blockBytes
       continue
@@ -47,12 +50,14 @@ export function sizeOfRange(
     if (body === undefined) break
     const from = at === first ? body.indexFor(start) : backwards ? body.length - 1 : 0
     for (let i = from; i >= 0 && i < body.length && goesOn(); i += step) {
+      if (!isInside && !backwards && body.compareAt(i, until) > 0) return size
       const { count, bodyBytes } = body.describe(i, scratch)
       const inRange = at === first && i === from ? entriesFrom(body.nodeIfAny(i)?.resident, start, backwards) : count
       const each = bodyBytes / count + extraBytes
       const entries = Math.min(inRange, max - size.entries, Math.floor((bytesMax - size.bytes) / each) + 1)
       size.entries += entries
       size.bytes += entries * each
+      if (!isInside && backwards && body.compareAt(i, until) <= 0) return size
     }
   }
   return size

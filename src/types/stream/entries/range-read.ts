@@ -11,11 +11,11 @@ import type { PageMiss } from '../../../storage/cache/page-misses.js'
 import { Requests } from '../../../storage/cache/requests.js'
 import { NO_CHUNK } from '../../../storage/deltas/stored-chunk.js'
 import { shareBelow } from '../../../storage/pages/stream-id-key.js'
-import { WIRE_BODY_BYTES_MAX } from '../../../storage/pages/wire-page.js'
 import type { WirePage } from '../../../storage/pages/wire-page.js'
 import { cachedChunkPage, coldWindowPage, entriesIn } from '../../../storage/btree/entry-pages.js'
 import type { EntryCursor, EntryTree } from '../../../storage/btree/entry-pages.js'
 import { WINDOW_BYTES, WindowPage } from '../../../storage/cache/window.js'
+import type { RangeOrder } from './entry-reads.js'
 import { EntryRun } from './entry-run.js'
 import { readOnFrom } from './read-ahead.js'
 
@@ -27,10 +27,7 @@ export interface RangeQuery {
   readonly from: StreamId
   readonly until: StreamId
   readonly count: number
-  /** About the most bytes that the caller takes in one piece. One entry may always be longer. */
-  readonly bytesMax: number
-  /** A 'queue' is known to continue after the range, as a consumer group does. */
-  readonly reader: 'forwards' | 'backwards' | 'queue'
+  readonly order: RangeOrder
 }
 
 /** A page of the range, as its descriptor has it. */
@@ -61,37 +58,41 @@ export class RangeRead {
   readonly #spans: Span[] = []
   #left: number
   #bytes = 0
+  #bytesMax = Infinity
 
-  constructor(tree: EntryTree, query: RangeQuery) {
+  constructor(tree: EntryTree, query: RangeQuery, requests: Requests = new Requests(tree.rows)) {
     this.#tree = tree
     this.#query = query
-    this.#isBackwards = query.reader === 'backwards'
-    this.#requests = new Requests(tree.rows)
+    this.#isBackwards = query.order === 'backwards'
+    this.#requests = requests
     this.#cursor = new DescriptorCursor(tree, this.#requests)
     this.#left = query.count
   }
 
-  /** Has the pages of the range read for a later command, and returns what that command would wait for. */
-  request(): PageMiss | undefined {
-    if (this.#seek() && this.#plan(true) && this.#steps[0].inWindow === undefined) this.#take(this.#steps[0], true)
-    return this.#requests.miss
+  /** Has the pages of the range read for a later command. */
+  request(): void {
+    if (!this.#seek()) return
+    this.#plan(true)
+    if (this.#steps[0].inWindow === undefined) this.#take(this.#steps[0], true)
   }
 
   /**
    * Returns the entries, each run ascending and the runs in reading order, valid until the command ends. Otherwise the
-   * miss that the command must wait for, or undefined for a range that is too long.
+   * miss that the command must wait for.
+   * @param bytesMax ends the range early, after two pages at least
    * @throws CorruptionError, and PageMiss for a page that comes from the cache
    */
-  run(): EntryRun[] | PageMiss | undefined {
+  run(bytesMax = Infinity): EntryRun[] | PageMiss {
+    this.#bytesMax = bytesMax
     const [steps, requests] = [this.#steps, this.#requests]
     const { isOpen } = this.#tree.rows.buffers
     let taken = 0
     for (let isOnPage = this.#seek(); isOnPage; isOnPage = this.#left > 0 && this.#step()) {
-      if (!this.#plan(isOpen)) return undefined
+      this.#plan(isOpen)
       if (requests.missingCount > 0) break
       for (; taken < steps.length && this.#left > 0; taken++) this.#take(steps[taken], taken === 0)
     }
-    if (requests.missingCount > 0) return requests.miss
+    if (requests.missingCount > 0) return requests.miss!
     if (steps.some(({ inWindow }) => inWindow !== undefined)) this.#noteUse(taken)
     return this.#spans.map(({ page, from, to }) => new EntryRun(page, from, to - from))
   }
@@ -105,11 +106,12 @@ export class RangeRead {
 
   #step(): boolean {
     const { until } = this.#query
+    if (this.#bytes >= this.#bytesMax && this.#steps.length > 1) return false
     return this.#isBackwards ? this.#cursor.previous(until) : this.#cursor.next(until === ID_MAX ? undefined : until)
   }
 
-  /** Adds the pages from the cursor on that the rest of the range is likely to need. False if they are too long. */
-  #plan(mayUseWindows: boolean): boolean {
+  /** Adds the pages from the cursor on that the rest of the range is likely to need. */
+  #plan(mayUseWindows: boolean): void {
     const [tree, cursor, steps] = [this.#tree, this.#cursor, this.#steps]
     const inWindows: WindowPage[] = []
     let wanted = this.#left + (steps.length === 0 ? this.#entriesPassedOver() : 0)
@@ -117,8 +119,6 @@ export class RangeRead {
       do {
         const { body, index, page } = cursor
         this.#bytes += page.bodyBytes
-        // The range may need only a part of its first and last page.
-        if (steps.length > 0 && this.#bytes > this.#query.bytesMax + 2 * WIRE_BODY_BYTES_MAX) return false
         const inWindow = mayUseWindows ? this.#windowPage() : undefined
         if (inWindow !== undefined) inWindows.push(inWindow)
         steps.push({ body, index, count: page.count, inWindow, from: 0, to: 0 })
@@ -130,7 +130,6 @@ export class RangeRead {
     }
     if (this.#isBackwards) inWindows.reverse()
     if (inWindows.length > 0) this.#requests.waitFor(tree.rows.windows!.request(tree.treeId, inWindows))
-    return true
   }
 
   #windowPage(): WindowPage | undefined {
@@ -200,7 +199,7 @@ export class RangeRead {
   #noteUse(taken: number): void {
     const [tree, steps] = [this.#tree, this.#steps]
     const { attempt, cache } = tree.rows
-    const isQueue = this.#query.reader === 'queue'
+    const isQueue = this.#query.order === 'queue'
     // A stream that the cache cannot hold would be evicted before its next replay.
     const mayCache = this.#bytes < WINDOW_BYTES || tree.bodyBytes < cache.roomBytes
     let hasNew = false
@@ -234,7 +233,7 @@ function placeOf({ body, index, count }: Step, entry: number): number {
 }
 
 /** The first index whose ID is above `id`. */
-function upperBound(page: WirePage, id: StreamId): number {
+export function upperBound(page: WirePage, id: StreamId): number {
   const index = page.lowerBound(id)
   return index < page.count && page.isAt(index, id) ? index + 1 : index
 }

@@ -65,6 +65,14 @@ export class Consumer extends Row implements GroupConsumer, RecentOwner {
     parent.rows.cache.heldBytes += CONSUMER_BYTES + name.length
   }
 
+  override get partOf(): number {
+    return this.parent.object.id
+  }
+
+  override get partNumber(): number {
+    return this.number
+  }
+
   /** It is deleted, or its group dropped. */
   release(): void {
     this.#owned?.release()

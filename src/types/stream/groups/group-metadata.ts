@@ -229,10 +229,6 @@ export abstract class GroupMetadata extends Row {
     return this.ownExtension?.payloadOf(id) !== undefined || this.stream.has(id)
   }
 
-  borrowEntry(id: StreamId): WireSlice | undefined {
-    return this.ownExtension?.payloadOf(id) ?? this.stream.borrow(id)
-  }
-
   /** The stream says that no more than `entriesAdded` were ever added. */
   boundPosition(entriesAdded: Count): void {
     this.isPositionVerified = false

@@ -3,7 +3,8 @@
 import type { StreamId } from '../../../base/stream-id.js'
 import type { StoreObject } from '../../../storage/row.js'
 import type { Entries } from '../entries/entries.js'
-import type { EntryRun, WireSlice } from '../entries/entry-run.js'
+import type { EntryRange, RangeOrder } from '../entries/entry-reads.js'
+import type { EntryRun } from '../entries/entry-run.js'
 import type { PagedExtension } from '../extension.js'
 import type { StreamValue } from '../stream-value.js'
 import type { DroppedReferences } from './dropped-references.js'
@@ -15,9 +16,6 @@ export interface GroupStream extends StreamValue {
   readonly extension: PagedExtension | undefined
   /** What groups have to catch up with. */
   readonly dropped: DroppedReferences
-  /** At most `max` entries from `start` on, for a group that will continue after them. Valid until the command ends. */
-  nextRuns(start: StreamId, max: number): EntryRun[]
+  range(start: StreamId, end: StreamId, count: number, order?: RangeOrder): EntryRange<EntryRun>
   isAboveLast(id: StreamId): boolean
-  /** See StreamGroup.borrowEntry(). */
-  borrow(id: StreamId): WireSlice | undefined
 }

@@ -1,6 +1,6 @@
 // The consumers and pending entries of a consumer group in pages. See StreamGroup.
 
-import { compareIds, getId, ID_MIN, nextId } from '../../../base/stream-id.js'
+import { compareIds, getId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { StreamIdList } from '../../../base/stream-id-list.js'
 import type { LongRead } from '../../long-read.js'
@@ -80,11 +80,6 @@ export abstract class PendingGroup extends GroupMetadata {
     return pending
   }
 
-  nextEntries(max: number): readonly EntryRun[] {
-    const start = nextId(this.lastDeliveredId)
-    return start === undefined || this.stream.isAboveLast(start) ? [] : this.stream.nextRuns(start, max)
-  }
-
   deliverRuns(runs: readonly EntryRun[], consumer: Consumer, nowMs: number, noAck: boolean): void {
     const { firstId } = runs[0]
     let entries = 0
@@ -108,7 +103,9 @@ export abstract class PendingGroup extends GroupMetadata {
       const next = stream.entries.coldIdsOrCount(start, Math.min(max - done, DELIVERY_BATCH))
       if (typeof next === 'number') {
         const deliverSome = (): void => {
-          const runs = stream.nextRuns(start, stream.countFitting(start, next, DELIVERY_BATCH_BYTES))
+          const runs = stream
+            .range(start, ID_MAX, stream.countFitting(start, next, DELIVERY_BATCH_BYTES), 'queue')
+            .read()
           this.deliverRuns(runs, consumer, nowMs, false)
           for (const { entries } of runs) done += entries
         }
@@ -212,7 +209,7 @@ export abstract class PendingGroup extends GroupMetadata {
     const hasPayloads = this.ownExtension?.hasPayloads === true
     return this.held.pel().claimable(
       deliveredMaxMs,
-      id => this.ownExtension?.payloadOf(id) ?? this.stream.entries.peek(id),
+      id => this.ownExtension?.payloadOf(id) ?? this.stream.get(id),
       (first, next) => !hasPayloads && this.#isGone(first, next),
     )
   }

@@ -48,6 +48,10 @@ class CopiedSlice implements WireSlice {
     return new CopiedSlice(this.bytes, this.from, this.from + this.bytesOf(entries), entries)
   }
 
+  every(visit: (id: StreamId, bytes: Buffer, from: number, to: number) => boolean): boolean {
+    return this.singly().every(({ firstId, bytes, from, to }) => visit(firstId, bytes, from, to))
+  }
+
   *singly(): Generator<WireSlice> {
     const cursor = new EntryCursor(this.bytes, this.from, this.to)
     for (let from = cursor.at; from < this.to; from = cursor.at) {

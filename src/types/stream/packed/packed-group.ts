@@ -2,7 +2,6 @@
 
 import { putLatin1 } from '../../../base/copy-bytes.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import type { Requests } from '../../../storage/cache/requests.js'
 import type { Rows } from '../../../storage/rows.js'
 import type { Count } from '../count.js'
 import type { WireSlice } from '../entries/entry-run.js'
@@ -24,9 +23,8 @@ import {
   writeCount,
   writeId,
 } from './layout.js'
-import { idAtRank, preloadRanks, rankOf, sliceOf } from './packed-entries.js'
+import { idAtRank, rankOf } from './packed-entries.js'
 import { PackedPel } from './packed-pel.js'
-import { requestSealed } from './sealed-entries.js'
 import type { EntryHolder } from './sealed-entries.js'
 
 type GroupParent = Omit<StreamValue, 'extension'> &
@@ -188,12 +186,6 @@ export class PackedGroup extends PackedPel implements StreamGroup {
     return this.consumers().filter(consumer => consumer.pendingCount > 0)
   }
 
-  nextEntries(max: number): readonly WireSlice[] {
-    const from = this.#deliveredRank
-    const to = Math.min(from + max, this.stream.length)
-    return to > from ? [sliceOf(this.stream, from, to)] : []
-  }
-
   deliverRuns([{ entries }]: readonly WireSlice[], consumer: GroupConsumer, nowMs: number, noAck: boolean): void {
     this.deliverUnread(consumer, entries, nowMs, noAck)
   }
@@ -211,18 +203,6 @@ export class PackedGroup extends PackedPel implements StreamGroup {
     const entriesRead = entriesReadAfter(stream, this.entriesRead, delivery)
     this.#setProgress(delivery.lastId, entriesRead, positionAfter(stream, this.position, lastDeliveredId, delivery))
     if (owner !== undefined) this.addDelivered(from, to, owner.number, nowMs)
-  }
-
-  /** Loads the chunks that deliver() will read. @throws PageMiss, CorruptionError */
-  preloadNext(max: number): void {
-    const from = this.#deliveredRank
-    preloadRanks(this.stream, from, from + max)
-  }
-
-  /** Requests those chunks, and loads none. */
-  requestNext(max: number, requests: Requests): void {
-    const from = this.#deliveredRank
-    requestSealed(this.stream, from, from + max, requests)
   }
 
   get isIndexed(): boolean {

@@ -7,7 +7,6 @@ import { unlessCorrupt } from '../../../base/errors.js'
 import { compareIds, equalIds, ID_MIN, idOf, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
-import type { CommandBuffers } from '../../../storage/cache/command-buffers.js'
 import { chunkReaderOf } from '../../../storage/chunks.js'
 import type { ChunkReader } from '../../../storage/chunks.js'
 import { NO_CELL } from '../../../storage/packed/cell-arena.js'
@@ -25,7 +24,7 @@ import type { PackedExtension } from '../extension.js'
 import { capacityOf, GroupSums } from '../stream-capacity.js'
 import type { StreamCapacity } from '../stream-capacity.js'
 import { digestStream } from '../stream-digest.js'
-import type { RangeRequest, StoredEntries, StreamGroup, StreamValue } from '../stream-value.js'
+import type { StoredEntries, StreamGroup, StreamValue } from '../stream-value.js'
 import { partialOf } from '../trim/node-rules.js'
 import type { MacroNode, NodeLimits } from '../trim/node-rules.js'
 import type { Trim } from '../trim/trim.js'
@@ -53,7 +52,6 @@ import {
   entryCount,
   findEntry,
   idAtRank,
-  preloadRanks,
   prepareRemoval,
   rankOf,
   removeEntries,
@@ -80,6 +78,10 @@ import { chunkSpans, compactFirstChunk, deadBytes, deleteChunks, duplicateChunks
 import { chunkCount } from './sealed-section.js'
 import { appendEntry, entriesFit, sealIfDue, TAIL_ENTRIES_MAX } from './sealing.js'
 import { tailBytes } from './tail-entries.js'
+import type { LongRead } from '../../long-read.js'
+import type { EntryList, EntryRange, RangeOrder, VisitFound } from '../entries/entry-reads.js'
+import type { IdSource } from '../id-source.js'
+import { openPackedList, PackedList, PackedRange } from './packed-reads.js'
 
 /** Beyond these, searches and moves in one record would cost more than pages do. */
 export const PACKED_LIMITS = { groups: 32, consumers: 128, pending: 512, entriesAndPending: 960 } as const
@@ -278,14 +280,6 @@ export class PackedStream implements StreamValue, GroupsParent {
     return rank === ABSENT ? undefined : sliceOf(this, rank, rank + 1)
   }
 
-  first(): WireSlice | undefined {
-    return this.length === 0 ? undefined : sliceOf(this, 0, 1)
-  }
-
-  last(): WireSlice | undefined {
-    return this.length === 0 ? undefined : sliceOf(this, this.length - 1, this.length)
-  }
-
   rank(id: StreamId): number {
     return rankOf(this.record, id)
   }
@@ -312,10 +306,6 @@ export class PackedStream implements StreamValue, GroupsParent {
     return entryBytes <= bytesMax ? max : Math.min(max, Math.floor((bytesMax * this.length) / entryBytes) + 1)
   }
 
-  countFittingAmong(ids: readonly StreamId[], bytesMax: number, extraBytes = 0): number {
-    return this.countFitting(ID_MIN, ids.length, bytesMax, false, extraBytes)
-  }
-
   countRange(start: StreamId, end: StreamId): number {
     return Math.max(rankOf(this.record, end, true) - this.rank(start), 0)
   }
@@ -324,24 +314,20 @@ export class PackedStream implements StreamValue, GroupsParent {
     return this.length - rankOf(this.record, id, true)
   }
 
-  /** @param buffers as for sliceOf() */
-  range(start: StreamId, end: StreamId, max: number, buffers?: CommandBuffers): WireSlice[] {
-    const from = this.rank(start)
-    const to = Math.min(rankOf(this.record, end, true), from + max)
-    return to <= from ? [] : [sliceOf(this, from, to, buffers)]
+  range(start: StreamId, end: StreamId, count: number, order: RangeOrder = 'forwards'): EntryRange {
+    return new PackedRange(this, start, end, count, order)
   }
 
-  readRange({ start, end, count, reverse }: RangeRequest): WireSlice[] {
-    return reverse ? this.rangeReverse(start, end, count) : this.range(start, end, count, this.rows.buffers)
+  list(ids: readonly StreamId[]): EntryList {
+    return new PackedList(this, ids)
   }
 
-  rangeReverse(start: StreamId, end: StreamId, max: number): WireSlice[] {
-    const slices: WireSlice[] = []
-    const to = rankOf(this.record, end, true)
-    const from = Math.max(this.rank(start), to - max)
-    if (this.rows.misses.armed) preloadRanks(this, from, to)
-    for (let rank = to - 1; rank >= from; rank--) slices.push(sliceOf(this, rank, rank + 1))
-    return slices
+  openList(source: IdSource): LongRead<VisitFound> {
+    return openPackedList(this, source)
+  }
+
+  get mayBeCold(): boolean {
+    return this.hasChunks
   }
 
   idsIn(start: StreamId, end: StreamId, max: number): StreamId[] {

@@ -170,14 +170,19 @@ t.test('a client that takes nothing for too long is closed; one that takes somet
   client.transport.unsentBytes = 1 << 20
   client.send('LONG')
   harness.endTick()
-  harness.clock.advance(59_000)
-  harness.executor.deadlines.run()
-  client.session.onDrain()
-  harness.clock.advance(59_000)
-  harness.executor.deadlines.run()
+  const traffic = { inputBytes: 0, outputBytes: 0, reads: 0, requests: 0, batches: 0 }
+  Object.assign(client.transport, { traffic })
+  const pollAfter = (ms: number): void => {
+    harness.clock.advance(ms)
+    harness.slowReaders.poll()
+  }
+  pollAfter(0)
+  pollAfter(59_000)
+  traffic.outputBytes++
+  pollAfter(0)
+  pollAfter(59_000)
   t.notOk(client.transport.isOutputLost)
-  harness.clock.advance(2000)
-  harness.executor.deadlines.run()
+  pollAfter(2000)
   t.ok(client.transport.isOutputLost)
   t.same(harness.stalled, [client.session.id])
   t.same([harness.executor.streams.count, pieces.closed], [0, 1])
@@ -231,12 +236,19 @@ t.test('a lack of memory or a failed read in the middle ends that connection alo
   }
 })
 
-t.test('inside MULTI and while replies are off, replies are whole', async t => {
+t.test('in a transaction, the replies of later commands wait behind a long one', async t => {
   const harness = setUp(t, new Pieces(3))
   const client = harness.client()
-  client.send('MULTI')
-  client.send('LONG')
-  t.equal(client.ask('EXEC'), '+OK\r\n+QUEUED\r\n*1\r\n*3\r\n+whole\r\n')
+  for (const name of ['MULTI', 'PING', 'LONG', 'PING', 'EXEC', 'PING']) client.send(name)
+  harness.endTick()
+  await turns()
+  const long = `*3\r\n${`$50000\r\n${PIECE}\r\n`.repeat(3)}`
+  t.ok(client.transport.sent === `+OK\r\n${'+QUEUED\r\n'.repeat(3)}*3\r\n+OK\r\n${long}+OK\r\n+OK\r\n`)
+})
+
+t.test('while replies are off, none is long', async t => {
+  const harness = setUp(t, new Pieces(3))
+  const client = harness.client()
   client.session.replyMode = 'off'
   t.equal(client.ask('LONG'), '')
   t.equal(harness.executor.streams.started, 0)

@@ -24,6 +24,7 @@ import { SLOW } from '../../../support/slow.js'
 import { entryWire, textOf, wireOf } from '../../types/stream/stream-fixture.js'
 import { committedTick, openStore } from '../store-fixture.js'
 import { temporaryFolder } from '../wal/journal-fixture.js'
+import { PagedRange } from '../../../../src/types/stream/entries/paged-range.js'
 
 /** A hash, a sorted set and a stream under one metadata record. */
 class Trees extends Row {
@@ -110,7 +111,7 @@ function snapshot({ hash, zset, entries }: Trees, model: Model): () => boolean {
   const reads = [
     hash.longRead(),
     zset.longRead(0, zset.count, false),
-    entries.longRead(0, entries.count, false),
+    new PagedRange(entries, ID_MIN, ID_MAX, Infinity, 'forwards').open(),
   ] as const
   return () => {
     const found: typeof expected = { hash: new Map(), ranked: [], stream: '' }
@@ -176,7 +177,7 @@ t.test(
         } else if (storage.phase === 'committed') stored = inCheckpoint
       }
       for (const read of readers) t.ok(read())
-      t.equal(textOf(trees.entries.range(ID_MIN, ID_MAX, Infinity)), model.stream.join(''))
+      t.equal(textOf(new PagedRange(trees.entries, ID_MIN, ID_MAX, Infinity, 'forwards')), model.stream.join(''))
       await store.close()
       model = stored
       const reopened = openStore(folder)

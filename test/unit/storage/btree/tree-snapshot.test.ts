@@ -87,6 +87,12 @@ t.test(
       const other = tree.snapshot(0, items.length)
       const given: string[] = []
       for (let steps = rng.below(5); steps > 0; steps--) given.push(...take(snapshot, backwards))
+      for (let renewals = rng.below(4); renewals > 0; renewals--) {
+        change(rng.pick([0, 3, 100]))
+        if (rng.below(3) > 0) rng.pick([() => rows.flush(), () => rows.flushAndEvict()])()
+        for (const one of [snapshot, other]) one.renew(rng.pick([0, 100_000, Infinity]))
+        given.push(...take(snapshot, backwards))
+      }
       change(rng.below(2000))
       if (rng.below(2) > 0) rows.flushAndEvict()
       if (rng.below(3) === 0) tree.clear()
@@ -116,6 +122,28 @@ t.test('what is held is let go when it is closed before its end, and pages are n
   t.equal(snapshot.next(), undefined)
   snapshot.close()
   t.end()
+})
+
+t.test('a renewed snapshot keeps only the changed pages that it has yet to give', async t => {
+  const rows = new MemoryRows()
+  const tree = newTree(rows)
+  for (let i = 0; i < 20_000; i++) put(tree, i, 'v'.repeat(100))
+  const snapshot = tree.snapshot(0, tree.count)
+  const given = take(snapshot)
+  rows.flushAndEvict()
+  snapshot.renew(0)
+  t.equal(snapshot.cost.pinnedBytes, 0, 'the store has every page now')
+  const views = t.capture(rows, 'view', rows.view)
+  put(tree, 0, 'passed')
+  put(tree, 19_000, 'ahead')
+  rows.flushAndEvict()
+  snapshot.renew(0)
+  t.equal(views().length, 0, 'it may copy nothing, so it keeps its view')
+  snapshot.renew(Infinity)
+  t.equal(views().length, 1)
+  t.ok(snapshot.cost.pinnedBytes > 0 && snapshot.cost.pinnedBytes <= CODEC.bodyBytesMax)
+  given.push(...(await rest(snapshot, false)))
+  t.same([given.length, given.filter(text => !text.endsWith('vvv'))], [20_000, []])
 })
 
 t.test('a snapshot admits nothing to the page cache', async t => {

@@ -85,7 +85,9 @@ class Run {
     const wire = (entries: typeof found) => entries.map(({ id, fields }) => entryWire(id, fields)).join('')
     this.t.equal(this.stream.countRange(start, end), found.length)
     this.t.equal(textOf(this.stream.range(start, end, max)), wire(found.slice(0, max)))
-    this.t.equal(textOf(this.stream.rangeReverse(start, end, max)), wire(found.reverse().slice(0, max)))
+    const backwards = this.stream.range(start, end, max, 'backwards')
+    const last = wire(found.slice(Math.max(found.length - max, 0)))
+    this.t.same([textOf([...backwards].reverse()), textOf(backwards.read().toReversed())], [last, last])
     const entry = this.model.range(start, start)
     this.t.equal(this.stream.has(start), entry.length === 1)
     const got = this.stream.get(start)
@@ -217,8 +219,8 @@ t.test('a stream never shrinks its IDs and counters', async t => {
   again.setId(idOf(10), undefined, undefined)
   append(again, idOf(11))
   t.equal(again.entriesAdded, 2n ** 63n - 1n)
-  t.equal(again.first()?.entries, 1)
-  t.equal(again.last()?.entries, 1)
+  t.equal(again.range(ID_MIN, ID_MAX, 1).first()?.entries, 1)
+  t.equal(again.range(ID_MIN, ID_MAX, 1, 'backwards').first()?.entries, 1)
 })
 
 t.test('a stream without its head, or with another length, is refused by name', async t => {

@@ -85,12 +85,12 @@ t.test('many deleted entries are looked for once, not at every call, and XAUTOCL
   streams.ask('XTRIM s MAXLEN 2')
   streams.ctx.clock.advance(50)
   let looks = 0
-  const { peek } = Entries.prototype
-  Entries.prototype.peek = function (id) {
+  const { get } = Entries.prototype
+  Entries.prototype.get = function (id) {
     looks++
-    return peek.call(this, id)
+    return get.call(this, id)
   }
-  t.teardown(() => void (Entries.prototype.peek = peek))
+  t.teardown(() => void (Entries.prototype.get = get))
   const claims = () => {
     looks = 0
     return entriesOf(streams.ask('XREADGROUP GROUP g bob CLAIM 10 COUNT 1 STREAMS s >')).length

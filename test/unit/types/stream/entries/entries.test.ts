@@ -5,6 +5,10 @@ import { GROWING_BYTES_MAX, SLAB_BYTES } from '../../../../../src/storage/cache/
 import { Entries } from '../../../../../src/types/stream/entries/entries.js'
 import type { EntryRun } from '../../../../../src/types/stream/entries/entries.js'
 import { entryWire, headIn, textOf, wireOf } from '../stream-fixture.js'
+import type { StreamId } from '../../../../../src/base/stream-id.js'
+import type { RangeOrder } from '../../../../../src/types/stream/entries/entry-reads.js'
+import { PagedRange } from '../../../../../src/types/stream/entries/paged-range.js'
+import { seeded } from '../../../../support/seeded.js'
 
 const COUNT = 1000
 
@@ -22,33 +26,51 @@ const wires = (from: number, to: number) => {
   for (let ms = from; ms <= to; ms += 2) text += wire(ms)
   return text
 }
+const rangeOf = (entries: Entries, start: StreamId, end: StreamId, count: number, order: RangeOrder = 'forwards') =>
+  new PagedRange(entries, start, end, count, order)
 const ids = (runs: Iterable<EntryRun>) => Array.from(runs, run => `${formatId(run.firstId)} ${formatId(run.lastId)}`)
 
 t.test('a range is the bytes of its entries, in as few slices as there are pages', async t => {
   const entries = filled()
-  const all = [...entries.range(ID_MIN, ID_MAX, COUNT)]
+  const all = [...rangeOf(entries, ID_MIN, ID_MAX, COUNT)]
   t.equal(textOf(all), wires(2, 2 * COUNT))
   t.ok(all.length > 3, `${all.length} pages`)
   t.ok(all.length < COUNT / 20)
-  t.equal(textOf(entries.range(idOf(3), idOf(9), COUNT)), wires(4, 8), 'bounds need not exist')
-  t.equal(textOf(entries.range(idOf(500), idOf(1500), COUNT)), wires(500, 1500), 'across pages')
-  t.equal(textOf(entries.range(idOf(500), ID_MAX, 3)), wires(500, 504), 'at most so many')
-  t.same(ids(entries.range(idOf(9), idOf(3), COUNT)), [])
-  t.same(ids(entries.range(idOf(3), idOf(3), COUNT)), [])
-  t.same(ids(entries.range(ID_MIN, ID_MAX, 0)), [])
+  t.equal(textOf(rangeOf(entries, idOf(3), idOf(9), COUNT)), wires(4, 8), 'bounds need not exist')
+  t.equal(textOf(rangeOf(entries, idOf(500), idOf(1500), COUNT)), wires(500, 1500), 'across pages')
+  t.equal(textOf(rangeOf(entries, idOf(500), ID_MAX, 3)), wires(500, 504), 'at most so many')
+  t.same(ids(rangeOf(entries, idOf(9), idOf(3), COUNT)), [])
+  t.same(ids(rangeOf(entries, idOf(3), idOf(3), COUNT)), [])
+  t.same(ids(rangeOf(entries, ID_MIN, ID_MAX, 0)), [])
 })
 
-t.test('runs from an ID are those of its range', async t => {
-  const entries = filled()
-  t.same(entries.runsFrom(idOf(501), 300), [...entries.range(idOf(501), ID_MAX, 300)])
-  t.same(entries.runsFrom(idOf(2 * COUNT + 1), 10), [])
-})
-
-t.test('backwards an entry is a slice of its own', async t => {
-  const entries = filled()
-  t.same(ids(entries.rangeReverse(idOf(3), idOf(9), 2)), ['8-0 8-0', '6-0 6-0'])
-  t.equal(textOf(entries.rangeReverse(idOf(3), idOf(9), COUNT)), [8, 6, 4].map(wire).join(''))
-  t.equal([...entries.rangeReverse(ID_MIN, ID_MAX, COUNT)].length, COUNT)
+t.test('a range is the same whether it is iterated, read at once or opened, in both directions', async t => {
+  const rows = new MemoryRows()
+  const entries = filled(rows)
+  const random = seeded()
+  for (let round = 0; round < 200; round++) {
+    if (round % 10 === 9) rows.flushAndEvict()
+    const [start, end] = [random.below(2 * COUNT + 10), random.below(2 * COUNT + 10)]
+    const [count, order] = [random.pick([1, 3, 300, Infinity]), random.pick(['forwards', 'backwards'] as const)]
+    const all = Array.from({ length: COUNT }, (_, i) => 2 * i + 2).filter(ms => ms >= start && ms <= end)
+    const wanted = (order === 'forwards' ? all.slice(0, count) : all.slice(-count)).map(wire).join('')
+    const range = rangeOf(entries, idOf(start), idOf(end), count, order)
+    const long = range.open()
+    const opened: EntryRun[] = []
+    while (long.next(run => opened.push({ ...run, bytes: Buffer.from(run.bytes) } as EntryRun), 20_000));
+    long.close()
+    const texts = [[...range], [...range.read()], opened].map(runs =>
+      textOf(order === 'forwards' ? runs : runs.reverse()),
+    )
+    t.ok(
+      texts.every(text => text === wanted),
+      `${start} to ${end}, ${count} ${order}`,
+    )
+    t.same(
+      [range.exceeds(wanted.length + 40_000), wanted.length < 40_000 || range.exceeds(wanted.length - 40_000)],
+      [false, true],
+    )
+  }
 })
 
 t.test('counts come without reading entries', async t => {
@@ -69,7 +91,7 @@ t.test('a deleted entry is gone, a slice taken before still has it', async t => 
   t.equal(entries.has(idOf(500)), false)
   t.equal(entries.count, COUNT - 1)
   t.equal(textOf([before]), wire(500))
-  t.equal(textOf(entries.range(idOf(498), idOf(502), 9)), wire(498) + wire(502))
+  t.equal(textOf(rangeOf(entries, idOf(498), idOf(502), 9)), wire(498) + wire(502))
 })
 
 t.test('entries with given IDs that share a page are deleted as one', async t => {
@@ -77,18 +99,19 @@ t.test('entries with given IDs that share a page are deleted as one', async t =>
   const [wanted, deleted] = [[500, 502, 505, 506, 510].map(ms => idOf(ms)), [] as boolean[]]
   t.same([entries.deleteInPage(wanted, 0, deleted), deleted], [5, [true, true, false, true, true]])
   t.equal(entries.count, COUNT - 4)
-  t.equal(textOf(entries.range(idOf(498), idOf(512), 9)), [498, 504, 508, 512].map(wire).join(''))
+  t.equal(textOf(rangeOf(entries, idOf(498), idOf(512), 9)), [498, 504, 508, 512].map(wire).join(''))
   const all = Array.from({ length: COUNT }, (_, i) => idOf(2 * (i + 1)))
   t.ok(entries.deleteInPage(all, 500, []) < COUNT / 2, 'no further than to the end of its page')
 })
 
 t.test('first and last follow what is dropped', async t => {
   const entries = filled()
+  const ends = () =>
+    (['forwards', 'backwards'] as const).flatMap(order => rangeOf(entries, ID_MIN, ID_MAX, 1, order).first() ?? [])
   entries.dropFirst(COUNT - 1)
-  t.same(ids([entries.first()!, entries.last()!]), [`${2 * COUNT}-0 ${2 * COUNT}-0`, `${2 * COUNT}-0 ${2 * COUNT}-0`])
+  t.same(ids(ends()), [`${2 * COUNT}-0 ${2 * COUNT}-0`, `${2 * COUNT}-0 ${2 * COUNT}-0`])
   entries.dropFirst(1)
-  t.equal(entries.first(), undefined)
-  t.equal(entries.last(), undefined)
+  t.same(ends(), [])
 })
 
 t.test('appends that the tree was not told of are stored, also when the root is encoded last', async t => {
@@ -100,7 +123,7 @@ t.test('appends that the tree was not told of are stored, also when the root is 
   t.equal(entries.count, 3000)
   rows.flush()
   const stored = new Entries(head, entries.encodeRoot())
-  t.equal(textOf(stored.range(ID_MIN, ID_MAX, Infinity)), wires(2, 6000))
+  t.equal(textOf(rangeOf(stored, ID_MIN, ID_MAX, Infinity)), wires(2, 6000))
 })
 
 t.test('an append reads a last page that has left the cache only when it is short', async t => {
@@ -114,7 +137,7 @@ t.test('an append reads a last page that has left the cache only when it is shor
     return bytes
   }
   t.same([2, 30, 1].map(residentAfter), [wires(2, 4).length, wires(2, 64).length, wires(66, 66).length])
-  t.equal(textOf(entries.range(ID_MIN, ID_MAX, Infinity)), wires(2, 66))
+  t.equal(textOf(rangeOf(entries, ID_MIN, ID_MAX, Infinity)), wires(2, 66))
 })
 
 t.test('the page after one that was sealed begins with room for as much as seals it', async t => {
@@ -150,7 +173,7 @@ t.test(
         // A cut whose rows are still dirty.
         rows.epoch++
       }
-      const runs = entries.runsFrom(ID_MIN, Infinity)
+      const runs = [...rangeOf(entries, ID_MIN, ID_MAX, Infinity)]
       t.equal(textOf(runs), wires(2, 2 * entries.count))
       return runs.map(run => run.entries)
     }
@@ -168,8 +191,11 @@ for (const [how, end] of Object.entries(ENDS)) {
   t.test(`the memory of pages that are ${how} serves again, once no reply holds them`, async t => {
     const rows = new MemoryRows()
     const [read, pinned, givenUp, unread] = [filled(rows), filled(rows), filled(rows), filled(rows)]
-    const slices = read.runsFrom(ID_MIN, COUNT)
-    const [long, unwanted] = [pinned.longRead(0, COUNT, false), givenUp.longRead(0, COUNT, false)]
+    const slices = [...rangeOf(read, ID_MIN, ID_MAX, COUNT)]
+    const [long, unwanted] = [
+      rangeOf(pinned, ID_MIN, ID_MAX, COUNT).open(),
+      rangeOf(givenUp, ID_MIN, ID_MAX, COUNT).open(),
+    ]
     unread.encodeRoot()
     for (const entries of [read, pinned, givenUp, unread]) end(entries, rows)
     const others = [filled(rows, 'y'), filled(rows, 'y'), filled(rows, 'y')]

@@ -18,7 +18,9 @@ t.test('a long read gives runs of entries, the last run first backwards', t => {
   const stream = streamOf(rows, 2000)
   rows.flushAndEvict()
   const collect = (from: number, to: number, backwards: boolean) => {
-    const read = stream.entries.longRead(from, to, backwards)
+    const read = stream
+      .range(idOf(10 * from + 10), idOf(10 * to), Infinity, backwards ? 'backwards' : 'forwards')
+      .open()
     const texts: string[] = []
     while (read.next(run => texts.push(run.bytes.latin1Slice(run.from, run.to)))) continue
     read.close()
@@ -37,7 +39,7 @@ t.test('entries are found by their IDs, in the order asked for; those that are n
   const stream = streamOf(rows, 5000)
   rows.flushAndEvict()
   const asked = [1, 10, 15, 20, 25_000, 25_005, 25_010, 49_990, 50_000, 50_001, 99_999].map(ms => idOf(ms))
-  const read = stream.entries.longReadOf(listedIds(asked))
+  const read = stream.openList(listedIds(asked))
   const seen: string[] = []
   let pages = 0
   while (read.next((id, bytes, from, to) => seen.push(bytes?.latin1Slice(from, to) ?? `no ${formatId(id)}`))) pages++
@@ -52,7 +54,7 @@ t.test('entries are found by their IDs, in the order asked for; those that are n
 })
 
 t.test('of an empty stream all are missing', t => {
-  const read = Stream.create(new MemoryRows()).entries.longReadOf(listedIds([idOf(1), idOf(2)]))
+  const read = Stream.create(new MemoryRows()).openList(listedIds([idOf(1), idOf(2)]))
   const seen: (Buffer | undefined)[] = []
   t.equal(read.fetch(), undefined)
   t.equal(read.cost.pinnedBytes, 0)

@@ -22,7 +22,7 @@ function trimAcked(stream: Stream, trim: Trim): number {
 
 const idsOf = (stream: Stream) => {
   const ids: string[] = []
-  for (const run of stream.runsFrom(ID_MIN, Infinity)) {
+  for (const run of stream.range(ID_MIN, ID_MAX, Infinity)) {
     for (let i = 0; i < run.entries; i++) ids.push(formatId(run.page.keyAt(run.index + i)))
   }
   return ids

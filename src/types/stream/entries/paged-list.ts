@@ -9,12 +9,18 @@ import type { EntryTree } from '../../../storage/btree/entry-pages.js'
 import type { PageNode } from '../../../storage/btree/page-node.js'
 import { PageMiss } from '../../../storage/cache/page-misses.js'
 import type { RowRef } from '../../../storage/cache/page-misses.js'
+import type { Requests } from '../../../storage/cache/requests.js'
 import { STREAK_MIN } from '../../../storage/cache/sequential-reads.js'
 import type { WirePage } from '../../../storage/pages/wire-page.js'
 import type { MetadataRow } from '../metadata-row.js'
 import { coldIdsOf } from './cold-ids.js'
+import type { EntryList, Exists, Findings } from './entry-reads.js'
 import { EntryRun } from './entry-run.js'
 import { readOnFrom } from './read-ahead.js'
+import { WindowSnapshot } from '../../../storage/btree/window-snapshot.js'
+import { pagesOf } from '../id-source.js'
+import type { IdSource } from '../id-source.js'
+import { ListSnapshot, NO_ENTRIES } from './long-reads.js'
 
 /** The IDs [from, to) of the list, which can only lie in the page of `node`. */
 interface Part {
@@ -23,13 +29,7 @@ interface Part {
   readonly to: number
 }
 
-/** In place of an entry that is not held. */
-type Exists = true | undefined
-
-/** What earlier steps of a command have found in the pages that they read, by the name of the part. */
-export type Findings = Map<string, { readonly ids: readonly StreamId[]; readonly exist: readonly Exists[] }>
-
-export class EntryList {
+export class PagedList implements EntryList {
   readonly #parts: Part[] = []
 
   /** @throws PageMiss, CorruptionError */
@@ -47,17 +47,14 @@ export class EntryList {
     })
   }
 
-  /** About the bytes of the entries. */
   get entryBytes(): number {
     return this.#parts.reduce((sum, { node, from, to }) => sum + ((to - from) * node.bodyBytes) / node.count, 0)
   }
 
-  /** The bytes of the pages that the entries would keep in memory. */
-  get pageBytes(): number {
+  get heldBytes(): number {
     return nodesOf(this.#parts).reduce((sum, node) => sum + node.bodyBytes, 0)
   }
 
-  /** How many of the IDs it takes for their entries to exceed `bytesMax`; all of them if they do not. */
   countFitting(bytesMax: number, extraBytes = 0): number {
     let left = bytesMax
     for (const { node, from, to } of this.#parts) {
@@ -68,18 +65,15 @@ export class EntryList {
     return this.ids.length
   }
 
-  /** How many of the IDs have their cold pages read together. */
   get countInBatch(): number {
     const batch = this.#batch(this.#parts, 0)
     return batch.length === this.#parts.length ? this.ids.length : batch.at(-1)!.to
   }
 
-  /** Has as many cold pages read as the windows hold. Returns what a command must wait for. */
-  request(): RowRef[] {
-    return this.#request(this.#batch(this.#parts, 0))
+  request(requests: Requests): void {
+    requests.waitFor(this.#request(this.#batch(this.#parts, 0)))
   }
 
-  /** The entry of each ID, valid until the command ends. @throws PageMiss, CorruptionError */
   read(): (EntryRun | undefined)[] {
     const entries = this.ids.map((): EntryRun | undefined => undefined)
     this.#visit(this.#parts, (at, page, index) => (entries[at] = new EntryRun(page, index, 1)))
@@ -103,13 +97,6 @@ export class EntryList {
     unlessCorrupt(() => readOnFrom(tree, node.body!, node.index, this.entryBytes, streak), undefined)
   }
 
-  /**
-   * Whether each entry exists. It holds one batch of pages at a time.
-   * @param verifies whether large entries are read too, although their IDs are known
-   * @param findings of earlier calls. With them, it reads one batch, and gives undefined if more are left. Without
-   * them, the batches after the first block the server.
-   * @throws PageMiss, CorruptionError
-   */
   exist(verifies: boolean, findings?: Findings): Exists[] | undefined {
     const { ids, tree } = this
     const { misses, windows } = tree.rows
@@ -183,6 +170,18 @@ export class EntryList {
       }
     })
   }
+}
+
+/** Pages without one of the IDs are not read. */
+export function openPagedList(tree: EntryTree, source: IdSource): ListSnapshot {
+  const { misses, windows } = tree.rows
+  if (tree.count === 0) return new ListSnapshot(NO_ENTRIES, [source.open()])
+  // What may fail comes before the first snapshot is open.
+  const [first, last] = misses.blocking(() => [tree.nodeFor(source.first)!, tree.nodeFor(source.last)!])
+  const [from, to] = [tree.countBefore(first), tree.countBefore(last) + last.count]
+  const ahead = misses.blocking(() => source.open(tree.blocks[0].firstKey))
+  const snapshot = new WindowSnapshot(tree.spans(from, to, false, pagesOf(ahead)), windows)
+  return new ListSnapshot(snapshot, [source.open(), ahead])
 }
 
 /** Each once, in the order of their IDs. */
