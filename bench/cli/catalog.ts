@@ -16,6 +16,7 @@ export const BENCHMARKS: Readonly<Record<string, Entry>> = {
   'beyond-ram': { summary: 'data several times larger than memory', load: () => import('../beyond-ram/main.js') },
   piles: { summary: 'the same backlog in few and in many streams', load: () => import('../piles/main.js') },
   consumers: { summary: 'plain consumer groups beside Redis', load: () => import('../consumers/main.js') },
+  replayers: { summary: 'many slow replays beside a worker', load: () => import('../consumers/replayers.js') },
   mailbox: { summary: 'mailbox delivery at rising rates', load: () => import('../mailbox/main.js') },
   gateway: { summary: 'many listeners on one StreamGateway', load: () => import('../libraries/gateway.js') },
   prefix: { summary: 'the memory bound with millions of streams', load: () => import('../workloads/prefix-memory.js') },
