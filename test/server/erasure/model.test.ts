@@ -19,6 +19,7 @@ import { startNode } from '../replication/harness.js'
 import type { Node } from '../replication/harness.js'
 import { DELIVERY_STORIES } from './delivery-stories.js'
 import { Model, VALUE_STORIES } from './model.js'
+import type { Story } from './model.js'
 import { lastCommitOf, search, storeOf, strayPages } from './search.js'
 
 const QUIET = { out: () => undefined, err: () => undefined }
@@ -30,9 +31,12 @@ function leaks(found: Map<string, string>, removed: Iterable<[string, string]>):
   )
 }
 
-async function afterModel(t: Test, copies: number): Promise<{ node: Node; model: Model; digest: string }> {
+async function afterModel(
+  t: Test,
+  stories: Record<string, Story>,
+): Promise<{ node: Node; model: Model; digest: string }> {
   const [node, model] = [await startNode(t), new Model(seeded())]
-  await model.run(node.client, { ...VALUE_STORIES, ...DELIVERY_STORIES }, copies)
+  await model.run(node.client, stories, sized(1, 4))
   const [{ expirer }] = node.server.keyspace.databases
   await until('all has expired', () => expirer.soonestExpiryMs > Date.now() + 60_000)
   await node.say('SAVE')
@@ -57,7 +61,7 @@ async function opensWhole(t: Test, dir: string, digest: string): Promise<void> {
 }
 
 t.test('after VACUUM, no file holds a removed marker', async t => {
-  const { node, model, digest } = await afterModel(t, sized(1, 4))
+  const { node, model, digest } = await afterModel(t, VALUE_STORIES)
   const removed = model.removed
   const places = new Set(Object.values(leaks(search(node.dir), removed)))
   t.ok(places.has('store/data.mdb') && places.size > 1, `before it, the search finds some in: ${[...places]}`)
@@ -74,16 +78,20 @@ t.test('after VACUUM, no file holds a removed marker', async t => {
   await opensWhole(t, node.dir, digest)
 })
 
-t.test('copies hold no removed marker', SLOW, async t => {
-  const { node, model, digest } = await afterModel(t, sized(1, 4))
+t.test('no copy holds a removed marker, nor does a vacuumed directory, also of delivery state', SLOW, async t => {
+  const { node, model, digest } = await afterModel(t, { ...VALUE_STORIES, ...DELIVERY_STORIES })
   await node.server.close({ save: false })
-  const [backup, compacted, archived, base] = Array.from({ length: 4 }, () => tempDir(t))
+  const [backup, compacted, archived, base, vacuumed] = Array.from({ length: 5 }, () => tempDir(t))
   t.same(await runTool(backupTool, node.dir, backup).then(({ status, err }) => [status, /warning/.test(err)]), [
     0,
     false,
   ])
-  for (const dir of [compacted, archived]) await copyDirectory(node.dir, dir, QUIET)
+  for (const dir of [compacted, archived, vacuumed]) await copyDirectory(node.dir, dir, QUIET)
   await runTool(compactTool, compacted)
+  const vacuuming = await startNode(t, {}, vacuumed)
+  t.equal(await vacuuming.say('VACUUM'), 'OK')
+  await vacuuming.server.close({ save: false })
+  holdsOnlyLive(t, 'the vacuumed directory', vacuumed, model, model.removed)
 
   const [primary, replica] = [await startNode(t, {}, node.dir), await startNode(t)]
   await replica.follow(primary)
