@@ -27,7 +27,8 @@ for (const fixture of fixturesOf('cluster', RECORD_VERSION)) {
     // Nodes refuse an etcd whose revision is lower than they have seen.
     for (let i = 0; i < expected.revision; i++) await until('etcd is filled', () => etcd.transact([], expected.records))
 
-    const values = { clusterEnabled: true, clusterEtcd: urls, clusterNodeTimeout: 60_000 }
+    // The recorded answers show the default of the writing release for a stream without limits.
+    const values = { clusterEnabled: true, clusterEtcd: urls, clusterNodeTimeout: 60_000, streamIdmpMaxsize: 100 }
     const nodes = []
     for (const name of ['node0', 'node1'])
       nodes.push(await startInProcess(t, join(root, name), values, undefined, { clock }))
