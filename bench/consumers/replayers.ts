@@ -1,5 +1,5 @@
-// npm run bench -- replayers: many clients replay a cold log at a steady rate, under the smallest budget, while a worker
-// takes one entry at a time.
+// npm run bench -- replayers: many clients replay a cold log at a steady rate, under the smallest budget, while a
+// worker takes one entry at a time.
 
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'

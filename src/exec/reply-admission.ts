@@ -5,8 +5,8 @@ import type { ReadCost } from '../base/read-cost.js'
 import { ALWAYS_SHORT_BYTES } from '../commands/shared/long-reply.js'
 import { Flag } from '../commands/table/spec.js'
 import type { CommandEntry } from '../commands/table/table.js'
-import { FREE_REPLY_BYTES } from './clients/reply-budget.js'
-import type { ReplyBudget, ReplyMemory, ReplyWait } from './clients/reply-budget.js'
+import { FREE_REPLY_BYTES, ReplyWait, SMALL_REPLY_BYTES } from './clients/reply-budget.js'
+import type { ReplyBudget, ReplyMemory } from './clients/reply-budget.js'
 import type { ClientSession } from './clients/session.js'
 import type { CommandRunner } from './command-runner.js'
 
@@ -27,7 +27,7 @@ export class ReplyAdmission {
   get room(): number {
     const { session, inGroup } = this.#host.context
     const leftBytes = this.budget.room - session.reply.position - this.queuedBytes
-    return Math.max(leftBytes, inGroup ? ALWAYS_SHORT_BYTES : FREE_REPLY_BYTES)
+    return Math.max(leftBytes, inGroup ? ALWAYS_SHORT_BYTES : (session.keeper?.granted.output ?? 0) + FREE_REPLY_BYTES)
   }
 
   /** What the running command must throw or be suspended with, unless it has `bytes` now. */
@@ -41,16 +41,21 @@ export class ReplyAdmission {
   }
 
   /** @throws ReplyWait */
-  reserve(bytes: number, memory?: ReplyMemory): void {
-    const wait = this.waitFor(bytes, memory)
+  reserve(bytes: number): void {
+    const wait = this.waitFor(bytes)
     if (wait !== undefined) throw wait
   }
 
   /** See CommandContext.reserveSnapshot(). */
   reserveSnapshot({ ownBytes, pinnedBytes }: ReadCost): void {
+    const { longCommand, keeper } = this.#host.context.session
     // A long command may begin its reply between two steps, where it cannot run again.
-    if (this.#host.context.session.longCommand !== undefined) return
-    this.reserve(ownBytes + (this.budget.countsPins ? pinnedBytes : 0), 'snapshot')
+    if (longCommand !== undefined) return
+    const wait = this.waitFor(ownBytes + (this.budget.countsPins ? pinnedBytes : 0), 'snapshot')
+    if (wait === undefined) return
+    // A small reply must not wait behind large snapshots. With a turn among small replies, it is written at once.
+    const mayBeSmall = wait.bytes <= SMALL_REPLY_BYTES && (keeper?.granted.output ?? 0) === 0
+    throw mayBeSmall ? new ReplyWait('output', SMALL_REPLY_BYTES) : wait
   }
 
   /** Covers the commands that do not know the size of their reply. See ReplyOwner.grows(). */

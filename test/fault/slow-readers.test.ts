@@ -215,7 +215,7 @@ t.test(
       slow.send('SUBSCRIBE', 'news')
       for (let n = 0; n < 10; n++) slow.send('XRANGE', 's', '-', '+')
     }
-    await until('the memory is short', async () => (await stat('long_replies_running')) > 100)
+    await until('the memory is short', async () => (await stat('replies_waiting')) > 100)
     const fresh = await RespClient.connect(server.port)
     t.teardown(() => fresh.close())
     t.same([await fresh.text('XLEN', 's'), await range()], [':300\r\n', entries(1, 20)])

@@ -6,7 +6,6 @@ import type { Reply } from '../../resp/reply.js'
 import { addCosts, NO_COST } from '../../base/read-cost.js'
 import type { OpenRead, ReadCost } from '../../base/read-cost.js'
 import type { LongRead } from '../../types/long-read.js'
-import type { CommandContext } from '../table/context.js'
 
 /** Shorter replies are written at once: that costs less, and holds no more than this. */
 export const LONG_REPLY_BYTES = 1024 * 1024
@@ -19,7 +18,11 @@ const ITEM_BYTES = 64
 const PARTS_AT_ONCE = 64
 
 /** Whether a reply of about `bytes` is sent as the client takes it. */
-export function isLongReply(ctx: CommandContext, bytes: number, atOnceMax = LONG_REPLY_BYTES): boolean {
+export function isLongReply(
+  ctx: { mayStream: boolean; replyRoom: number },
+  bytes: number,
+  atOnceMax = LONG_REPLY_BYTES,
+): boolean {
   return bytes > ALWAYS_SHORT_BYTES && ctx.mayStream && bytes > Math.min(atOnceMax, ctx.replyRoom)
 }
 

@@ -130,7 +130,7 @@ export interface CommandContext {
    * change. @throws PageMiss, after which the command runs again in its turn
    */
   reserveReply(bytes: number): void
-  /** As reserveReply(), for a long reply. stream() does this itself, unless the command has changed something by then. */
+  /** As reserveReply(), for a long reply. stream() does this too, unless the command has changed something. */
   reserveSnapshot(cost: ReadCost): void
   /**
    * Leaves the rest of the reply to `rest`, which writes it as the client takes it; the last thing a command does. Only

@@ -13,7 +13,7 @@ import type { ClientSession } from './session.js'
 /** Each client may keep this much without a turn, and it does not count. */
 export const FREE_REPLY_BYTES = 32 * 1024
 /** Output up to this size has its own queue and share, so that it never waits for larger output. */
-const SMALL_BYTES_MAX = 256 * 1024
+export const SMALL_REPLY_BYTES = 256 * 1024
 const SMALL_SHARE = 1 / 8
 /** What snapshots may always take, and what they may take while output does not need it. */
 const SNAPSHOT_SHARE = { MIN: 1 / 4, MAX: 1 / 2 } as const
@@ -52,7 +52,7 @@ export class Keeper {
 }
 
 function laneOf(memory: ReplyMemory, bytes: number): Lane {
-  return memory === 'snapshot' ? memory : bytes > SMALL_BYTES_MAX ? 'large' : 'small'
+  return memory === 'snapshot' ? memory : bytes > SMALL_REPLY_BYTES ? 'large' : 'small'
 }
 
 export class ReplyBudget {
@@ -93,7 +93,7 @@ export class ReplyBudget {
     return this.#host.pinnedBytes() > this.bytesMax * SNAPSHOT_SHARE.MIN
   }
 
-  /** Promises `bytes` to the client's next reply or piece, until written(). Otherwise returns what it must wait() for. */
+  /** Promises `bytes` to the client's next reply or piece, until written(). Or returns what to wait() for. */
   take(session: ClientSession, memory: ReplyMemory, bytes: number): ReplyWait | undefined {
     const { keeper, transport } = session
     const grantedBytes = keeper?.granted[memory] ?? 0

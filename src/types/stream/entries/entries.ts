@@ -368,7 +368,7 @@ export class Entries implements RangeSource {
 
   /**
    * Prepares get() for an entry whose neighbours will be needed much later. If its page stays outside the page cache,
-   * `cache` takes the entries that `select` gives by their indexes. A page that cannot be read yet goes into `requests`.
+   * `cache` takes the entries whose indexes `select` gives. A page that cannot be read yet goes into `requests`.
    */
   keep(id: StreamId, requests: Requests, select: (page: WirePage) => number[]): void {
     const tree = this.#tree
