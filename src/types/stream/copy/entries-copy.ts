@@ -1,43 +1,18 @@
 // Copies the entries of a stream that goes on changing: it follows appends, trims and deletions. The copy's logical
 // nodes may not match its entries until the end, so the copy is searched only through its tree.
 
-import { compareIds, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
+import { compareIds, ID_MAX, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import type { CopiedStream } from './copied-stream.js'
-import type { CopyStep, PartCopy } from './copy-step.js'
+import type { CopyStep } from './copy-step.js'
+import { SequenceCopy } from './sequence-copy.js'
 
 /** Dropping a page needs no read. */
 const PAGES_DROPPED_PER_COPIED = 32
 
-export class EntriesCopy implements PartCopy {
-  readonly #source: CopiedStream
-  readonly #target: CopiedStream
-  #isTrimmed = false
-  /** The pass ends here, however fast producers are. */
-  #end = ID_MIN
-
-  constructor(source: CopiedStream, target: CopiedStream) {
-    this.#source = source
-    this.#target = target
-  }
-
-  beginPass(): void {
-    this.#isTrimmed = false
-    this.#end = this.#source.lastId
-  }
-
-  advance(step: CopyStep): boolean {
-    if (!this.#isTrimmed) {
-      this.#isTrimmed = this.#trim(step)
-      return false
-    }
-    const { windows } = this.#source.rows
-    return windows === undefined ? this.#append(step) : windows.briefly(() => this.#append(step))
-  }
-
+export class EntriesCopy extends SequenceCopy {
   /** The source has lost this entry, which the copy may have. */
   remove(id: StreamId, step: CopyStep): void {
-    const tree = this.#target.entries.tree!
+    const tree = this.target.entries.tree!
     const found = tree.find(id)
     if (found === undefined) return
     const { node, index } = found
@@ -49,9 +24,8 @@ export class EntriesCopy implements PartCopy {
     })
   }
 
-  /** True when nothing is left before the source's first entry. */
-  #trim(step: CopyStep): boolean {
-    const [source, { entries }] = [this.#source, this.#target]
+  protected trim(step: CopyStep): boolean {
+    const [source, { entries }] = [this.source, this.target]
     if (entries.count === 0) return true
     const excess = source.length === 0 ? entries.count : entries.tree!.rank(source.firstId)
     const count = Math.min(excess, step.entriesLeft, entries.countCovering(step.bytesLeft * PAGES_DROPPED_PER_COPIED))
@@ -61,10 +35,15 @@ export class EntriesCopy implements PartCopy {
     return count === excess
   }
 
-  #append(step: CopyStep): boolean {
-    const [source, target] = [this.#source, this.#target]
+  protected append(step: CopyStep): boolean {
+    const { windows } = this.source.rows
+    return windows === undefined ? this.#appendRuns(step) : windows.briefly(() => this.#appendRuns(step))
+  }
+
+  #appendRuns(step: CopyStep): boolean {
+    const { source, target } = this
     const start = nextId(target.lastId)
-    if (start === undefined || compareIds(start, this.#end) > 0) return true
+    if (start === undefined || compareIds(start, this.end) > 0) return true
     const count = source.countFitting(start, step.entriesLeft, step.bytesLeft)
     const runs = source.range(start, ID_MAX, count).read()
     for (const run of runs) {
