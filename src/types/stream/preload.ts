@@ -75,6 +75,11 @@ export function rangeAhead({ stream, lastDeliveredId }: StreamGroup, count: numb
   return stream.range(start, ID_MAX, stream.countFitting(start, count, bytesMax), 'queue')
 }
 
+/** An upper bound on what the group can deliver. It reads nothing, so only a packed stream's count is exact. */
+export function waitingAtMost(group: StreamGroup): number {
+  return group instanceof ConsumerGroup ? group.stream.length : group.lag() + group.releasedCount
+}
+
 /** If data are likely to be cold, calls `request` for each index, and waits once for all that is missing. */
 export function requestTogether(rows: Rows, count: number, request: (i: number, requests: Requests) => void): void {
   if (rows.misses.isCold) requestAll(rows, count, request)

@@ -7,7 +7,7 @@ import { deliveryOf } from '../../../types/queue/accessors.js'
 import { statusOf } from '../../../types/queue/delivery/entry-status.js'
 import type { EntryStatus } from '../../../types/queue/delivery/entry-status.js'
 import { isAheadOf } from '../../../types/queue/scheduler/unread-runs.js'
-import { mayBeCold, preloadPending } from '../../../types/stream/preload.js'
+import { preloadPending } from '../../../types/stream/preload.js'
 import { CANCELLED } from '../../../types/queue/scheduler/marks.js'
 import { Router } from '../../../types/queue/scheduler/route.js'
 import { writeValue } from '../../shared/reply-fields.js'
@@ -42,7 +42,7 @@ function parseEntries(a: Args) {
 }
 
 function preloadStatus({ stream, group }: FoundGroup, ids: readonly StreamId[]): void {
-  if (mayBeCold(stream)) stream.rows.misses.readFirst(ids.length, i => void statusOf(stream, group, ids[i]))
+  if (stream.mayBeCold) stream.rows.misses.readFirst(ids.length, i => void statusOf(stream, group, ids[i]))
 }
 
 function statusesOf(ctx: CommandContext, { key, group, ids }: GroupEntries): EntryStatus[] {
@@ -71,7 +71,7 @@ export const xstatus = defineQueueCommand({
 
 function preloadCancel(found: FoundGroup, ids: readonly StreamId[]): void {
   const { stream, group } = found
-  if (!mayBeCold(stream)) return
+  if (!stream.mayBeCold) return
   preloadStatus(found, ids)
   preloadPending(group, ids)
   stream.rows.misses.readFirst(ids.length, i => deliveryOf(group)?.scheduler.preloadRemoval(ids[i]))

@@ -4,7 +4,7 @@ import { unlessCorrupt } from '../../../base/errors.js'
 import { membershipOf } from '../../../types/queue/accessors.js'
 import { profileInEffect } from '../../../types/queue/prefix/counting.js'
 import type { ReadyQueue, Ticket } from '../../../types/queue/prefix/ready-queue.js'
-import { rangeAhead, requestAhead, requestTogether } from '../../../types/stream/preload.js'
+import { rangeAhead, requestAhead, requestTogether, waitingAtMost } from '../../../types/stream/preload.js'
 import type { Requests } from '../../../types/stream/preload.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { FoundGroup } from '../../stream/target.js'
@@ -21,9 +21,7 @@ const READS_AHEAD = 2
 export function turnSize(ctx: CommandContext, { stream, group }: FoundGroup, share: number): number {
   const policy =
     membershipOf(stream) && profileInEffect(queuesOf(ctx.keyspace).prefixes, stream)?.groups.get(group.name)
-  // The lag of a packed stream costs no read.
-  const waiting = stream.record === undefined ? stream.length : group.lag() + group.releasedCount
-  return Math.min(share, waiting, policy?.maxPending ?? Infinity)
+  return Math.min(share, waitingAtMost(group), policy?.maxPending ?? Infinity)
 }
 
 /** @param options has the count of one turn @throws PageMiss */
@@ -66,11 +64,11 @@ function requestRecord({ db }: CommandContext, { key }: Ticket, requests: Reques
   return record === undefined || requests.need(record)
 }
 
-/** Undefined if the key's record has all that a read needs. */
+/** Undefined if all that a read needs is in memory. */
 function groupToLoad({ db }: CommandContext, key: string, name: string): FoundGroup | undefined {
   const entry = db.findEvenExpired(key)
   if (entry?.type !== 'stream' || entry.quarantined) return undefined
   const stream = entry.value as StreamValue
-  const group = entry.isPacked && !stream.mayBeCold ? undefined : stream.group(name)
+  const group = stream.mayBeCold ? stream.group(name) : undefined
   return group && { stream, group }
 }
