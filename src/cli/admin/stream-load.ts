@@ -215,12 +215,13 @@ export class StreamLoad {
   }
 
   async #findExcess(hasOwnOptions: boolean, prefixes: readonly string[]): Promise<Excess> {
-    const options: Reply[] = []
+    let options: Reply[] = []
     for (const { kind, body } of hasOwnOptions ? readStreamFile(this.#file) : []) {
-      if (kind === SECTION.streamOptions) for (const args of readPolicySection(body)) options.push(...args.map(String))
+      if (kind !== SECTION.streamOptions) continue
+      for (const args of readPolicySection(body)) for (const arg of args) options.push(String(arg))
     }
     for (const prefix of prefixes.filter(one => this.#target.latin1Slice().startsWith(one))) {
-      options.push(...((await this.#client.call('XPREFIXGET', latin1(prefix))) as Reply[]))
+      options = options.concat((await this.#client.call('XPREFIXGET', latin1(prefix))) as Reply[])
     }
     return options.length === 0
       ? { limits: [], isTrimmed: false }

@@ -124,7 +124,7 @@ export class WindowSnapshot implements EntrySnapshot {
 
   #unplan(): void {
     for (const { spans, window } of this.#batches.splice(0).reverse()) {
-      this.#unplanned.push(...spans.reverse())
+      for (const span of spans.reverse()) this.#unplanned.push(span)
       if (window !== undefined) this.#windows!.drop(window)
     }
     this.#plannedBytes = 0

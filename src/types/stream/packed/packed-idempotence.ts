@@ -99,7 +99,8 @@ export class PackedIdempotence implements IdempotenceWindow {
   }
 
   get nextExpiryMs(): number {
-    return expiryMsOf(this.limits, Math.min(...this.#offsets().map(offset => this.#lastMs(offset))))
+    const lastMsMin = this.#offsets().reduce((least, offset) => Math.min(least, this.#lastMs(offset)), Infinity)
+    return expiryMsOf(this.limits, lastMsMin)
   }
 
   hasExpired(nowMs: number): boolean {
