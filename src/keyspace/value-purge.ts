@@ -17,7 +17,42 @@ import type { Database, Keyspace } from './keyspace.js'
 
 const KEYS_PER_STEP = 64
 
+type Location = Pick<KeyEntry, 'generation' | 'name'>
+
 const hasSteps = (type: string): boolean => type !== 'string' && type !== 'list'
+
+function hasExpiredProducers(entry: KeyEntry, nowMs: number): boolean {
+  const stream = entry.type === 'stream' ? (entry.value as StreamValue) : undefined
+  return stream?.usesIdempotence === true && stream.idempotence.hasExpired(nowMs)
+}
+
+/**
+ * The values that have got another key during a purge and still need a visit. A value is not noted again after its
+ * visit, so that clients which keep renaming keys cannot keep the purge from ending.
+ */
+class Arrivals {
+  /** The present key, by object id. */
+  readonly paged = new Map<number, Location>()
+  readonly visited = new Set<number>()
+  /** Streams with expired producers. They have no id, so only the last key is sure not to be outdated. */
+  readonly packed: Location[] = []
+  readonly #keyspace: Keyspace
+  readonly #startMs: number
+
+  constructor(keyspace: Keyspace) {
+    this.#keyspace = keyspace
+    this.#startMs = keyspace.nowMs
+  }
+
+  readonly note = (entry: KeyEntry): void => {
+    const { generation, name, type, objectId } = entry
+    if (entry.isPacked) {
+      // The clock may have stepped back.
+      const expiredMs = Math.min(this.#startMs, this.#keyspace.nowMs)
+      if (hasExpiredProducers(entry, expiredMs)) this.packed.push({ generation, name })
+    } else if (hasSteps(type) && !this.visited.has(objectId)) this.paged.set(objectId, { generation, name })
+  }
+}
 
 export class ValuePurge {
   readonly #keyspace: Keyspace
@@ -38,22 +73,29 @@ export class ValuePurge {
   /** @throws CorruptionError */
   *steps(): Steps {
     const keyspace = this.#keyspace
-    const arrived: Pick<KeyEntry, 'generation' | 'name'>[] = []
-    // Clients that keep renaming keys must not keep the purge from ending.
-    const purged = new WeakSet<StoreObject>()
-    const noteArrival = ({ generation, name, type, isPacked }: KeyEntry): void => {
-      if (type === 'stream' || (!isPacked && hasSteps(type))) arrived.push({ generation, name })
-    }
+    const arrivals = new Arrivals(keyspace)
     // SWAPDB exchanges generations, so those are scanned and not the databases.
     const generations = Array.from(keyspace.allDatabases(), db => db.generation)
     for (const { directory } of generations) this.#keys += directory.size
-    keyspace.arrivalListeners.add(noteArrival)
+    keyspace.arrivalListeners.add(arrivals.note)
     try {
       for (const generation of generations) yield* this.#scan(generation)
-      for (let key; (key = arrived.pop()) !== undefined;) yield* this.#purge(key.generation, key.name, purged)
+      yield* this.#visit(arrivals)
       for (const copy of keyspace.copies.all) copy.dropRemoved()
     } finally {
-      keyspace.arrivalListeners.delete(noteArrival)
+      keyspace.arrivalListeners.delete(arrivals.note)
+    }
+  }
+
+  /** Each step looks up where its value is by then. */
+  *#visit({ packed, paged, visited }: Arrivals): Steps {
+    while (packed.length + paged.size > 0) {
+      while (packed.length > 0) yield* step(() => this.#expireProducers(packed.at(-1)!) || packed.pop())
+      for (const id of paged.keys()) {
+        yield* this.#purge(() => paged.get(id)!)
+        paged.delete(id)
+        visited.add(id)
+      }
     }
   }
 
@@ -69,7 +111,7 @@ export class ValuePurge {
       const closed = cold.map(ref => records.name(ref))
       const names = wanted.map(ref => records.name(ref))
       yield* step(() => misses.gather(closed.length, i => void this.#find(generation, closed[i])?.value))
-      for (const name of names) yield* this.#purge(generation, name)
+      for (const name of names) yield* this.#purge(() => ({ generation, name }))
       // They would displace the working set.
       for (const name of closed) {
         const entry = this.#find(generation, name)
@@ -85,23 +127,23 @@ export class ValuePurge {
     return generation.ownsRows(ref) || type === 'stream'
   }
 
-  *#purge(generation: Generation, name: string, purged?: WeakSet<StoreObject>): Steps {
-    while (yield* step(() => this.#expireProducers(generation, name)));
+  *#purge(locate: () => Location): Steps {
+    while (yield* step(() => this.#expireProducers(locate())));
     const { steps, object } = yield* step(() => {
+      const { generation, name } = locate()
       const value = this.#find(generation, name)?.value
       return { steps: value?.purge?.(), object: value?.object }
     })
-    if (steps === undefined || object === undefined || purged?.has(object) === true) return
+    if (steps === undefined || object === undefined) return
     object.pin()
     try {
       yield* untilDropped(object, steps)
-      purged?.add(object)
     } finally {
       object.unpin()
     }
   }
 
-  #expireProducers(generation: Generation, name: string): boolean {
+  #expireProducers({ generation, name }: Location): boolean {
     const entry = this.#find(generation, name)
     return (
       entry?.type === 'stream' && this.#keyspace.producerExpiry.expireSome(this.#db!, name, entry.value as StreamValue)

@@ -24,6 +24,7 @@ import type { Store } from '../../../src/storage/store.js'
 import { policyOf } from '../../../src/types/queue/accessors.js'
 import { JOB_TREE } from '../../../src/types/queue/jobs/job-indexes.js'
 import type { StreamValue } from '../../../src/types/stream/stream-api.js'
+import type { StreamValue } from '../../../src/types/stream/stream-api.js'
 import { needsEtcd, startCluster } from '../../cluster/harness.js'
 import { unpack } from '../../compatibility/formats/archive.js'
 import { blocksOf } from '../../support/document-program.js'
@@ -173,16 +174,33 @@ t.test('a copy whose purge fails is whole, but its tool fails and says what it m
 
 t.test('the purge for a copy ends while clients keep renaming keys', async t => {
   const node = await startNode(t)
-  await node.say('SET text 1', ...times(300, i => `ZADD set ${i} ${filler(200)}`))
+  const streams = { packed: 1, paged: 1000 }
+  const keys = ['text', 'set', 'plain', ...Object.keys(streams)]
+  await node.say('SET text 1', 'XADD plain * f v', ...times(300, i => `ZADD set ${i} ${filler(200)}`))
+  const { keyspace, timers } = node.server
+  // Only the purge is to delete the producers, which have expired because their entries are old.
+  timers.manual = true
+  for (const [key, length] of Object.entries(streams)) {
+    await node.say(...times(length, i => `XADD ${key} 1700000000000-${i} f v`))
+    await node.say(`XIDMPRECORD ${key} shop a 1700000000000-0`)
+  }
+  const nameOf = (key: string, step: number): string => (step === 0 ? key : `${key}:${step}`)
+  const producers = (step: number): number[] =>
+    Object.keys(streams).map(
+      key => (keyspace.databases[0].peek(nameOf(key, step))!.value as StreamValue).idempotence.producerCount,
+    )
+  t.same(producers(0), [1, 1])
   let steps = 0
-  const { keyspace } = node.server
   const run = new BackgroundRun(new ValuePurge(keyspace).steps(), keyspace.rows.attempt)
-  while (!run.isDone) {
-    await keyspace.rows.fetch(run.runSlice(() => true) ?? [])
-    if (++steps === 1000) break
-    if (steps % 3 === 0) await node.say(...['text', 'set'].flatMap(key => [`RENAME ${key} x`, `RENAME x ${key}`]))
+  while (!run.isDone && steps < 1000) {
+    let rows: ReturnType<typeof run.runSlice>
+    node.server.executor.runner.background(() => void (rows = run.runSlice(() => true)))
+    await keyspace.rows.fetch(rows ?? [])
+    await node.say(...keys.map(key => `RENAME ${nameOf(key, steps)} ${nameOf(key, steps + 1)}`))
+    steps++
   }
   t.ok(steps < 1000, `${steps} steps`)
+  t.same(producers(steps), [0, 0], 'it has caught up with the streams')
 })
 
 t.test('it waits for a reader of the old pages, fails if that stays, and runs again for a later caller', async t => {
