@@ -72,7 +72,7 @@ t.test(
       startRedis(t, REDIS8, ['--repl-diskless-sync-delay', '0']),
       startMillrace(t),
     ])
-    await redis.client.lines([
+    const [, , added] = await redis.client.lines([
       'XADD s 1 f v',
       'XCFGSET s IDMP-DURATION 500',
       'XADD s IDMP shop a * f v',
@@ -87,7 +87,8 @@ t.test(
     await replica.client.lines(['REPLICAOF NO ONE'])
     t.same(await differences(redis, replica), [], 'nor after the switch')
     await replica.client.lines(['XCFGSET s IDMP-DURATION 500', 'XCFGSET s IDMP-DURATION 600'])
-    await redis.client.lines(['XIDMPRECORD s shop a 1-0'])
+    // Redis tells an ID's age by its entry, and would forget that of 1-0 within a second.
+    await redis.client.lines([`XIDMPRECORD s shop a ${added.split('\r\n')[1]}`])
     t.match(await differences(redis, replica), [/the number of idempotent IDs is 1 on/])
   },
 )
