@@ -7,7 +7,7 @@ import { build } from 'esbuild'
 
 const REVERSIONS = {
   'tree-id': ['/btree/ordered-pages.ts', 'if (root === undefined) onRootChange()', ''],
-  'producer-release': ['/stream/producer.ts', /(\n {2}release\(\): void \{\n.*\n)/, '$1this.#entries.clear()\n'],
+  'producer-release': ['/stream/producer.ts', /(\n {2}release\(\): void \{\n.*\n)/, '$1this.#ids = new KnownIds(40)\n'],
   'batch-order': ['/delivery/batch-results.ts', 'isSparse && batch.isIndexed', 'true'],
   'ack-retry': [
     '/delivery/answers.ts',

@@ -164,6 +164,7 @@ export class Simulation {
     // A step back would revive what only one server's expire cycle has removed.
     if (model === undefined) await this.#exchange([['PING'], ...this.#keyLookups(), ...this.#hashLookups()], false)
     await this.#disturb()
+    this.#expireProducers()
     const step = this.#wallClock.step([this.#subject.server, this.#reference.server])
     this.#options.note(step.toMs > step.fromMs ? 'clock set forward' : 'clock set back', [
       [`${step.toMs - step.fromMs}`],
@@ -479,7 +480,25 @@ export class Simulation {
 
   async #compare(): Promise<void> {
     await this.#exchange([['FUNCTION', 'LIST', 'WITHCODE'], ...this.#hashLookups()], false)
+    this.#expireProducers()
     assertSameState(this.#subject.server, this.#reference.server)
+  }
+
+  /** A server's timer deletes expired producers only in the streams that have had idempotent adds since its start. */
+  #expireProducers(): void {
+    for (const db of this.#reference.server.keyspace.databases) {
+      for (const { name, type, value } of Array.from(db.scanner.keys())) {
+        if (type !== 'stream' || !(value as StreamValue).usesIdempotence) continue
+        for (const { server } of [this.#subject, this.#reference]) {
+          server.executor.runner.background(() => {
+            const own = server.keyspace.databases[db.index]
+            const entry = own.findEvenExpired(name)
+            if (entry?.type !== 'stream') return
+            while (server.keyspace.producerExpiry.expireSome(own, name, entry.value as StreamValue));
+          })
+        }
+      }
+    }
   }
 
   /** Of all keys, also those that have expired. */
