@@ -89,7 +89,8 @@ t.test(
     await runTool(compactTool, dir)
     t.same(await protection(), { proofs: new Set([Proof.ValueAndPlace]), seals: new Set([true]) })
     t.match(readFileSync(join(dir, 'FORMAT'), 'latin1'), `version ${DATA_FORMAT_VERSION}`)
-    t.same(await contents(dir), { ...before, whole: true })
+    // The purge deletes the expired producer of a packed stream, whose record moves to a new block.
+    t.same(await contents(dir), { ...before, pages: before.pages + 1, whole: true })
 
     const intact = await contents(broken)
     const file = readFileSync(join(broken, 'store/data.mdb'))
