@@ -56,8 +56,9 @@ export interface KeyValue {
   /**
    * Feeds everything a client can see of the value, in pieces and an order that follow from the content alone (members
    * of a set sorted, say); for DEBUG DIGEST.
+   * @param nowMs leaves out the idempotent IDs that have expired by then
    */
-  digest?(feed: (bytes: Uint8Array) => void): void
+  digest?(feed: (bytes: Uint8Array) => void, nowMs?: number): void
   /**
    * Reads all of the value and tells what it owns and what contradicts itself in it. The value must be clean.
    * @throws CorruptionError when nothing of it can be read

@@ -15,7 +15,7 @@ export function digestOfAll(keyspace: Keyspace): string {
     for (const entry of db.scanner.keys()) {
       const hash = createHash('sha1')
       hash.update(`${db.index} ${entry.name.length} `).update(entry.name, 'latin1')
-      hash.update(digestOfValue(entry))
+      hash.update(digestOfValue(entry, keyspace.nowMs))
       const digest = hash.digest()
       for (let i = 0; i < DIGEST_BYTES; i++) sum[i] ^= digest[i]
     }
@@ -24,17 +24,17 @@ export function digestOfAll(keyspace: Keyspace): string {
 }
 
 /** The digest of one key's value and of whether it expires; zeros when there is no such key. */
-export function digestOfKey(db: Database, key: string): string {
+export function digestOfKey(db: Database, key: string, nowMs = 0): string {
   const entry = db.peek(key)
-  return (entry === undefined ? Buffer.alloc(DIGEST_BYTES) : digestOfValue(entry)).toString('hex')
+  return (entry === undefined ? Buffer.alloc(DIGEST_BYTES) : digestOfValue(entry, nowMs)).toString('hex')
 }
 
-function digestOfValue(entry: Pick<KeyEntry, 'value' | 'expireAtMs'>): Buffer {
+function digestOfValue(entry: Pick<KeyEntry, 'value' | 'expireAtMs'>, nowMs: number): Buffer {
   const value: KeyValue = entry.value
   if (value.digest === undefined) throw new ReplyError(`ERR values of type ${value.type} have no digest`)
   const hash = createHash('sha1')
   hash.update(`${value.type} ${entry.expireAtMs > 0 ? 'expires' : 'stays'} `)
   // The lengths keep apart what other pieces would join to the same bytes.
-  value.digest(bytes => void hash.update(`${bytes.length} `).update(bytes))
+  value.digest(bytes => void hash.update(`${bytes.length} `).update(bytes), nowMs)
   return hash.digest()
 }

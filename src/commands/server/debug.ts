@@ -47,8 +47,8 @@ const HANDLERS: Record<string, Handler> = {
   digest: { words: [0, 0], run: ({ reply, keyspace }) => reply.status(digestOfAll(keyspace)) },
   'digest-value': {
     words: [0, Infinity],
-    run({ reply, db }, keys) {
-      const digests = keys.map(key => digestOfKey(db, key))
+    run({ reply, db, nowMs }, keys) {
+      const digests = keys.map(key => digestOfKey(db, key, nowMs))
       reply.array(digests.length)
       for (const digest of digests) reply.status(digest)
     },

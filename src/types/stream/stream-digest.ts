@@ -2,12 +2,13 @@
 // macro nodes they lie in.
 
 import { formatId, ID_MAX, ID_MIN } from '../../base/stream-id.js'
+import { addedMsMin } from './idempotence-window.js'
 import type { IdempotenceWindow } from './idempotence-window.js'
 import type { StreamGroup, StreamValue } from './stream-value.js'
 
 type Feed = (bytes: Uint8Array) => void
 
-export function digestStream(stream: StreamValue, feed: Feed): void {
+export function digestStream(stream: StreamValue, feed: Feed, nowMs: number): void {
   say(feed, formatId(stream.lastId), formatId(stream.maxDeletedId), stream.entriesAdded, stream.length)
   // An entry a piece: where longer slices end depends on the pages.
   for (const run of stream.range(ID_MIN, ID_MAX, stream.length, 'backwards')) {
@@ -15,7 +16,7 @@ export function digestStream(stream: StreamValue, feed: Feed): void {
   }
   stream.extension?.digest(feed)
   for (const group of stream.eachGroup()) digestGroup(group, feed)
-  if (stream.usesIdempotence) digestIdempotence(stream.idempotence, feed)
+  if (stream.usesIdempotence) digestIdempotence(stream.idempotence, feed, nowMs)
 }
 
 function digestGroup(group: StreamGroup, feed: Feed): void {
@@ -31,12 +32,15 @@ function digestGroup(group: StreamGroup, feed: Feed): void {
   for (const { id, owner } of group.oldestPending(0)) if (owner === undefined) say(feed, formatId(id))
 }
 
-function digestIdempotence(idempotence: IdempotenceWindow, feed: Feed): void {
+/** Without expired IDs, which each copy of a stream deletes at a time of its own. */
+function digestIdempotence(idempotence: IdempotenceWindow, feed: Feed, nowMs: number): void {
   const { durationS, sizeMax, added, duplicates } = idempotence.figures(0, { durationS: 0, sizeMax: 0 })
   say(feed, durationS, sizeMax, added, duplicates)
+  const knownFromMs = addedMsMin({ durationS, sizeMax }, nowMs)
   for (const producer of idempotence.producers()) {
-    say(feed, producer.name)
-    for (const { digest, id, addedMs } of producer.contents()) say(feed, digest, formatId(id), addedMs)
+    const known = Array.from(producer.contents()).filter(({ addedMs }) => addedMs >= knownFromMs)
+    if (known.length > 0) say(feed, producer.name)
+    for (const { digest, id, addedMs } of known) say(feed, digest, formatId(id), addedMs)
   }
 }
 

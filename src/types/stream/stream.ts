@@ -488,8 +488,8 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     })
   }
 
-  digest(feed: (bytes: Uint8Array) => void): void {
-    digestStream(this, feed)
+  digest(feed: (bytes: Uint8Array) => void, nowMs = 0): void {
+    digestStream(this, feed, nowMs)
   }
 }
 

@@ -9,6 +9,7 @@ import { backupTool } from '../../../src/cli/admin/backup.js'
 import { checkTool } from '../../../src/cli/admin/check.js'
 import { compactTool } from '../../../src/cli/admin/compact.js'
 import { copyDirectory } from '../../../src/cli/admin/directory-copy.js'
+import { queuesOf } from '../../../src/commands/queue/queues-of.js'
 import { pagesOf } from '../../support/lmdb-layout.js'
 import { seeded, sized } from '../../support/seeded.js'
 import { SLOW } from '../../support/slow.js'
@@ -38,7 +39,9 @@ async function afterModel(
   const [node, model] = [await startNode(t), new Model(seeded())]
   await model.run(node.client, stories, sized(1, 4))
   const [{ expirer }] = node.server.keyspace.databases
-  await until('all has expired', () => expirer.soonestExpiryMs > Date.now() + 60_000)
+  const { timers } = queuesOf(node.server.keyspace)
+  // A timer that is left, such as the one that forgets a schedule's receipt, would change the digest of a copy.
+  await until('all has expired', () => Math.min(expirer.soonestExpiryMs, timers.soonestMs) > Date.now() + 60_000)
   await node.say('SAVE')
   return { node, model, digest: await node.say('DEBUG DIGEST') }
 }

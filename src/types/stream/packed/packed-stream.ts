@@ -443,8 +443,8 @@ export class PackedStream implements StreamValue, GroupsParent {
     return PACKED_VALUE_BYTES + this.record.length + this.entryBytes - tailBytes(this.record)
   }
 
-  digest(feed: (bytes: Uint8Array) => void): void {
-    digestStream(this, feed)
+  digest(feed: (bytes: Uint8Array) => void, nowMs = 0): void {
+    digestStream(this, feed, nowMs)
   }
 
   check(inspection: Inspection): void {

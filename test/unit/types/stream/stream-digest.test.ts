@@ -5,9 +5,9 @@ import { Stream } from '../../../../src/types/stream/stream.js'
 import { append, LIMITS, reopened } from './stream-fixture.js'
 import { deliver } from '../../../support/deliver.js'
 
-function digestOf(stream: Stream): string {
+function digestOf(stream: Stream, nowMs?: number): string {
   const pieces: string[] = []
-  stream.digest(bytes => void pieces.push(Buffer.from(bytes).toString('latin1')))
+  stream.digest(bytes => void pieces.push(Buffer.from(bytes).toString('latin1')), nowMs)
   return pieces.join('|')
 }
 
@@ -32,6 +32,16 @@ t.test('a poll that is not journaled leaves it alone', async t => {
   const stream = filled()
   stream.group('g')!.consumer('alice')!.setSeen(6)
   t.equal(digestOf(stream), digestOf(filled()))
+})
+
+t.test('an expired producer leaves it alone, whether it has been deleted or not', async t => {
+  const [kept, deleted] = [filled(), filled()]
+  for (const { idempotence } of [kept, deleted]) {
+    idempotence.add('shop', 'a'.repeat(16), idOf(1), 5000, { durationS: 1, sizeMax: 10 })
+  }
+  deleted.idempotence.expire(6000)
+  t.not(digestOf(kept, 5999), digestOf(deleted, 5999))
+  t.equal(digestOf(kept, 6000), digestOf(deleted, 6000))
 })
 
 t.test('whatever else a client can see changes it', async t => {
