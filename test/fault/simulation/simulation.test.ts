@@ -63,7 +63,7 @@ t.test('the same holds with a bound at which most streams have chunks', SLOW, as
 // Seeds are tried in turn, from the first that showed the fault. Both faults are in pages.
 for (const { fix, seeds, row, finding } of [
   { fix: 'tree-id', seeds: [28, 180], row: '(Stream|Consumer(Group)?)', finding: /in use before it was given out/ },
-  { fix: 'producer-release', seeds: [18, 47], row: 'Producer', finding: /has lost its idempotent IDs/ },
+  { fix: 'producer-release', seeds: [18, 85], row: 'Producer', finding: /has lost its idempotent IDs/ },
 ]) {
   const [verified, unverified] = seeds.map(seed => [
     '--crashes',
