@@ -382,6 +382,7 @@ export class ExecContext implements CommandContext {
 
   get mayStream(): boolean {
     const { session } = this
+    if (this.replaying) return false
     return (this.isTopLevel || this.isWoken || session.multi?.isRunning === true) && session.replyMode === 'on'
   }
 

@@ -209,6 +209,7 @@ export class Store implements Rows {
         dirty: this.#dirty,
         ids: this.#ids,
         refreshReaders,
+        outdateViews: () => this.#views.refresh(),
         sweep: () => this.#sweep(),
       },
       position,

@@ -123,7 +123,15 @@ t.test('restore onto a mount point, and tools on a full disk', async t => {
   disk.fill(20_000)
   await t.rejects(runTool(backupTool, original, join(disk.outside, 'backup')), /No space left/)
   await t.rejects(runTool(compactTool, disk.outside), /Compacting needs \d+ bytes/)
-  t.same(fs.readdirSync(disk.outside).sort(), ['FORMAT', 'LOCK', 'filler', 'journal', 'lost+found', 'store'])
+  t.same(fs.readdirSync(disk.outside).sort(), [
+    'FORMAT',
+    'LOCK',
+    'RETENTION-PAUSED',
+    'filler',
+    'journal',
+    'lost+found',
+    'store',
+  ])
   t.equal((await runTool(checkTool, disk.outside)).status, 0)
 })
 

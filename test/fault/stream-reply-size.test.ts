@@ -5,12 +5,13 @@ import { startInProcess } from '../support/in-process.js'
 import { SLOW } from '../support/slow.js'
 import { tempDir } from '../support/temp-dir.js'
 
-t.test('reads in a transaction without free memory', SLOW, async t => {
+t.test('reads in a script without free memory', SLOW, async t => {
   const client = await (await startInProcess(t, tempDir(t))).connect()
   await client.text('EVAL', "for i = 1, 60 do redis.call('XADD', 's', i, 'f', ('x'):rep(100000)) end", 0)
   await client.lines(['XADD a 1 f v', 'XGROUP CREATE a g 0', 'XGROUP CREATE s g 0'])
   t.capture(process, 'constrainedMemory', () => 1)
-  const headOf = async (line: string) => (await client.lines(['MULTI', line, 'EXEC']))[2].slice(4, 8).trim()
+  const script = 'return redis.pcall(unpack(ARGV))'
+  const headOf = async (line: string) => (await client.text('EVAL', script, 0, ...line.split(' '))).slice(0, 4).trim()
   const read = 'XREADGROUP GROUP g c'
   for (const line of ['XRANGE s - +', 'XREVRANGE s + -', 'XREAD STREAMS s 0', `${read} NOACK STREAMS a s > >`]) {
     t.equal(await headOf(line), '-OOM', line)
@@ -19,6 +20,10 @@ t.test('reads in a transaction without free memory', SLOW, async t => {
     t.match(await headOf(line), line.startsWith(read) ? '*2' : '*1', line)
   }
   t.match((await client.lines([`${read} STREAMS s >`]))[0].slice(0, 30), '*60', 'a streamed reply has no limit')
+  for (const line of ['XRANGE s - +', 'XREVRANGE s + -', 'XREAD STREAMS s 0']) {
+    const [[alone], [, , inTransaction]] = [await client.lines([line]), await client.lines(['MULTI', line, 'EXEC'])]
+    t.ok(alone.length > 6e6 && inTransaction === `*1\r\n${alone}`, `a transaction streams ${line}`)
+  }
   t.equal(await headOf(`${read} STREAMS s 0`), '-OOM')
   t.equal(await headOf(`${read} STREAMS s 58`), '*1')
   const ids = Array.from({ length: 60 }, (_, i) => i + 1).join(' ')

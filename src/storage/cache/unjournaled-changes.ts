@@ -10,6 +10,7 @@ import type { StoreObject } from '../row.js'
  * - `emptied-key`: the removal of a key whose last member has gone, which the replay of that command repeats.
  * - `prefix-state`: the ready sets, counts and adoption passes of prefixes, which a replay derives from the streams.
  * - `idle-timer`: cancelling a timer that has no work left. Each server keeps its own timers.
+ * - `crowd-timer`: the timer that tells many groups of a removal, which the replay of that removal sets too.
  * - `dropped-references`: a group catches up with a DELREF that was journaled earlier.
  * - `empty-nodes`: a trim removes no entry, but logical nodes that have none left. Redis does not propagate it either.
  */
@@ -18,6 +19,7 @@ export type Exemption =
   | 'emptied-key'
   | 'prefix-state'
   | 'idle-timer'
+  | 'crowd-timer'
   | 'dropped-references'
   | 'empty-nodes'
 

@@ -60,6 +60,8 @@ export interface CoordinatorParts extends CheckpointEvents {
   readonly packed: PackedStore
   /** Makes readers see the transaction that was just committed. */
   refreshReaders(): void
+  /** A long read that renewed its view while rows were being marked clean still holds them, until it renews again. */
+  outdateViews(): void
   /** Called once a second, between commands. */
   sweep(): void
 }
@@ -371,7 +373,10 @@ export class CheckpointCoordinator {
         cache.reserve(copyBytes)
       },
       onCommitted: () => this.#committed(),
-      onCleaned: () => cache.cleaned(),
+      onCleaned: areAll => {
+        cache.cleaned()
+        if (areAll) this.#parts.outdateViews()
+      },
       onReclaimed: reclaimed => {
         ids.pendingDeletionCount -= reclaimed.ids
         this.backlog.over()

@@ -66,8 +66,8 @@ export interface CheckpointHost {
   onEncoded(copyBytes: number): void
   /** The snapshot is durable. */
   onCommitted(): void
-  /** Rows of the snapshot have become clean. */
-  onCleaned(): void
+  /** Rows of the snapshot have become clean. @param areAll these were the last ones */
+  onCleaned(areAll: boolean): void
   /** Rows of dropped objects were deleted. */
   onReclaimed(reclaimed: Reclaimed): void
   /** Nothing was written; what onSnapshot() gave must be in the next one. */
@@ -356,7 +356,7 @@ export class Checkpoints {
     const fromUs = this.#clock.monotonicUs()
     let more = this.#cleanSome()
     while (more && !isOver()) more = this.#cleanSome()
-    this.#host.onCleaned()
+    this.#host.onCleaned(!more)
     this.#host.took('checkpoint-slice', this.#clock.monotonicUs() - fromUs)
     if (more) return 0
     this.#snapshot = undefined

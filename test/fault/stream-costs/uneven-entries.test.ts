@@ -77,7 +77,13 @@ t.test('reads are sized by the entries that they take', { ...SLOW, timeout: 600_
   }
 
   const manyKeys = `XREAD COUNT 1 MAXCOUNT ${LARGE} STREAMS ${'s '.repeat(LARGE)}${'0 '.repeat(LARGE)}`
-  const atomic = [...ranges, unread, history].map(line => `MULTI; ${line}; EXEC`)
+  for (const line of ranges) {
+    t.ok(
+      (await drain(server.port, `MULTI; ${line}; EXEC`)).bytes > LARGE * LARGE_BYTES,
+      `a transaction streams ${line}`,
+    )
+  }
+  const atomic = [unread, history].map(line => `MULTI; ${line}; EXEC`)
   for (const line of [...atomic, `XREAD MAXCOUNT ${LARGE} STREAMS s 0`, manyKeys]) {
     t.match((await drain(server.port, line)).head, /-OOM /, `${line.slice(0, 60)} is refused`)
   }

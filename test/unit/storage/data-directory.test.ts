@@ -48,8 +48,8 @@ t.test('the empty root of a fresh file system is taken', async t => {
 
 t.test('an unknown version, a FORMAT that is not ours, and a file in place of the folder are refused', async t => {
   const path = temporaryFolder(t)
-  writeFileSync(join(path, 'FORMAT'), 'millrace data folder, version 18\n')
-  t.throws(() => new DataDirectory(path), /has format version 18; this program reads versions 1 to 17\.$/)
+  writeFileSync(join(path, 'FORMAT'), 'millrace data folder, version 19\n')
+  t.throws(() => new DataDirectory(path), /has format version 19; this program reads versions 1 to 18\.$/)
   writeFileSync(join(path, 'FORMAT'), 'tar\n')
   t.throws(() => new DataDirectory(path), /is not that of a Millrace data folder\.$/)
   t.throws(() => new DataDirectory(join(path, 'FORMAT')), UsageError)

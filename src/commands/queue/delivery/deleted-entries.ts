@@ -110,7 +110,7 @@ export class HeldEntries implements RemovalObserver {
     ctx.journalRequest()
     for (const group of this.groups) ifPossible(() => PolicyOutcome.record(ctx, { key, stream, group }, work))
     const policy = policyOf(stream)!
-    if (policy.crowd !== undefined) policy.wakeAt(ctx.nowMs)
+    if (policy.crowd !== undefined) stream.rows.attempt.changes.exempt('crowd-timer', () => policy.wakeAt(ctx.nowMs))
   }
 }
 

@@ -2,11 +2,12 @@
 
 import { compareIds, ID_MAX, nextId, previousId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { DescriptorCursor } from '../../../storage/btree/descriptor-cursor.js'
 import { mayHold } from '../../../storage/btree/entry-pages.js'
 import type { EntryTree } from '../../../storage/btree/entry-pages.js'
 import { WindowSnapshot } from '../../../storage/btree/window-snapshot.js'
 import { PageMiss } from '../../../storage/cache/page-misses.js'
-import type { Requests } from '../../../storage/cache/requests.js'
+import { Requests } from '../../../storage/cache/requests.js'
 import { WIRE_BODY_BYTES_MAX } from '../../../storage/pages/wire-page.js'
 import type { WirePage } from '../../../storage/pages/wire-page.js'
 import type { EntryRange, LongRange, RangeOrder } from './entry-reads.js'
@@ -41,6 +42,8 @@ export class PagedRange implements EntryRange<EntryRun>, RangeQuery {
   readonly count: number
   readonly order: RangeOrder
   #runs: readonly EntryRun[] | undefined = undefined
+  /** Of the index block without which the range's size is unknown. */
+  #miss: PageMiss | undefined = undefined
 
   constructor(source: RangeSource, start: StreamId, end: StreamId, count: number, order: RangeOrder) {
     this.#source = source
@@ -55,11 +58,16 @@ export class PagedRange implements EntryRange<EntryRun>, RangeQuery {
     if (source.bodyBytes <= bytes || this.count <= 0) return false
     const tail = isBackwards ? undefined : source.tailFrom(this.from)
     if (tail !== undefined && tail.bodyBytes <= bytes) return false
+    if (!source.isResident) {
+      const requests = new Requests(source.tree.rows)
+      new DescriptorCursor(source.tree, requests).seek(this.from)
+      if ((this.#miss = requests.miss) !== undefined) return false
+    }
     return sizeOfRange(source.tree, this.from, this.count, bytes, isBackwards, 0, this.until).bytes > bytes
   }
 
   fetch(): PageMiss | undefined {
-    const runs = this.#runs ?? this.#atHand() ?? new RangeRead(this.#source.tree, this).run()
+    const runs = this.#miss ?? this.#runs ?? this.#atHand() ?? new RangeRead(this.#source.tree, this).run()
     if (runs instanceof PageMiss) return runs
     this.#runs = runs
     return undefined
