@@ -102,3 +102,21 @@ t.test('the only copy of a value arrives, although its view fills the disk', SLO
   }
   t.equal(server.stats.slowReaderDisconnections, 0)
 })
+
+t.test('a reply frees its stored pages, also if it renews its view before they are marked clean', async t => {
+  const { server, client, say, reader } = await started(t)
+  await client.text('SET', 'string', noise(3e6))
+  await run(client, adding('paged', 1, 900))
+  for (const line of ['GET string', 'XRANGE paged - +']) await reader(line)
+  const replies = Array.from(server.registry).flatMap(({ longReply }) => longReply ?? [])
+  const pinned = (): boolean[] => replies.map(({ cost }) => cost.pinnedBytes > 1e6)
+  const renew = (): void => replies.forEach(reply => reply.renew(0))
+  t.same(pinned(), [true, true])
+  const { checkpoints, disk } = server.dataset.store
+  const { committed } = disk.output
+  disk.output.committed = () => (renew(), committed.call(disk.output))
+  await say('SAVE')
+  await until('the records are clean', () => checkpoints.cleaned === checkpoints.completed)
+  renew()
+  t.same(pinned(), [false, false])
+})
