@@ -391,7 +391,7 @@ export class ExecContext implements CommandContext {
   }
 
   reserveReply(bytes: number): void {
-    this.#parts.replies.reserve(bytes)
+    if (!this.replaying) this.#parts.replies.reserve(bytes)
   }
 
   reserveSnapshot(cost: ReadCost): void {

@@ -32,8 +32,8 @@ export class ReplyAdmission {
 
   /** What the running command must throw or be suspended with, unless it has `bytes` now. */
   waitFor(bytes: number, memory: ReplyMemory = 'output'): ReplyWait | undefined {
+    if (bytes <= FREE_REPLY_BYTES) return undefined
     const { context, keyspace } = this.#host
-    if (bytes <= FREE_REPLY_BYTES || context.replaying) return undefined
     const { session } = context
     const client = session.runner?.client ?? (context.isTopLevel ? session : undefined)
     const mayWait = client !== undefined && keyspace.rows.misses.armed && !context.hasChanged
