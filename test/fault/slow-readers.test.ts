@@ -56,8 +56,8 @@ t.test(
   async t => {
     const { server, client, stat, churn, reader } = await started(t, '--reply-stall-timeout 0')
     let peakBytes = 0
-    for (let i = 0; i < sized(9, 30); i++) {
-      await client.text('SAVE')
+    // A reader keeps only the pages that no checkpoint has stored, so the number that fills the bound varies.
+    for (let i = 0; i < sized(9, 30) || (i < 60 && (await stat('replies_waiting')) === 0); i++) {
       t.same(await churn('feed MAXLEN 1500 *', 15), [])
       await reader('XRANGE feed - +')
       await until(async () => (await stat('long_replies_started')) + (await stat('replies_waiting')) > i)
