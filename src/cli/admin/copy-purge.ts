@@ -7,7 +7,6 @@ import { stopIfInvariantBroken } from '../../base/assert.js'
 import { withFile, writeAll } from '../../base/durable-file.js'
 import { unlessCorrupt } from '../../base/errors.js'
 import { silentLog } from '../../base/log.js'
-import type { ToolOutput } from '../../base/tool.js'
 import { buffersMayGrow } from '../../base/working-memory.js'
 import { queuesOf, withQueues } from '../../commands/queue/queues-of.js'
 import { Purge } from '../../integrity/purge.js'
@@ -32,7 +31,7 @@ export function unpurgedText(path: string, cause: string): string {
   return (
     `${path} is complete, but may hold removed data: deleted, trimmed or overwritten values, and the names of ` +
     `deleted keys, fields and producers. It could not be purged: ${cause.replace(/\.$/, '')}. ` +
-    'Once that is remedied, "millrace compact" purges it.\n'
+    'Once that no longer holds, "millrace compact" purges it.\n'
   )
 }
 
@@ -40,12 +39,10 @@ export function unpurgedText(path: string, cause: string): string {
  * For a backup that has all its files. One of an earlier format keeps that format, and so its rows.
  * Returns the cause if the purge has failed.
  */
-export async function purgeBackup(draft: string, output: ToolOutput): Promise<string | undefined> {
+export async function purgeBackup(draft: string): Promise<string | undefined> {
   const store = join(draft, 'store')
   if (!existsSync(join(store, DATA_FILE))) return undefined
-  const isCurrent = hasCurrentFormat(draft)
-  if (!isCurrent) output.err('warning: the copy keeps the format of an earlier release, so it may hold removed data\n')
-  const failure = isCurrent ? await purgeRows(draft) : undefined
+  const failure = hasCurrentFormat(draft) ? await purgeRows(draft) : 'it must keep the format of an earlier release'
   for (const path of [join(draft, LOCK_NAME), join(store, RESERVE_NAME)]) rmSync(path, { force: true })
   const isFiltered = await filterDraft(store)
   return failure ?? (isFiltered ? undefined : 'the trees of its store are corrupt')

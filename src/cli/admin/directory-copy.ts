@@ -93,7 +93,7 @@ export async function backUpDirectory(from: string, to: string, output: ToolOutp
   const places = placesIn(from)
   return buildDirectory(to, async draft => {
     const report = await copyInto(draft, places, output)
-    const purgeFailure = await purgeBackup(draft, output)
+    const purgeFailure = await purgeBackup(draft)
     const storeBytes = fileBytes(join(draft, 'store', DATA_FILE))
     return { ...report, storeBytes, ...(purgeFailure !== undefined && { purgeFailure }) }
   })

@@ -171,6 +171,17 @@ t.test('a copy whose purge fails is whole, but its tool fails and says what it m
   t.equal(await (await startNode(t, {}, copy)).say('GET key'), 'value')
 })
 
+t.test('a backup that keeps an earlier format is whole, but its tool fails and says what it may hold', async t => {
+  const [node, copy] = [await startNode(t), tempDir(t)]
+  await node.say('SET key value')
+  await node.server.close({ save: true })
+  writeFileSync(join(node.dir, 'FORMAT'), 'millrace data folder, version 17\n')
+  const err = /may hold removed data: .*: it must keep the format of an earlier release\./
+  t.match(await runTool(backupTool, node.dir, copy), { status: 3, err })
+  t.match(await runTool(compactTool, copy), { status: 0 })
+  t.equal(await (await startNode(t, {}, copy)).say('GET key'), 'value')
+})
+
 t.test('the purge for a copy ends while clients keep renaming keys', async t => {
   const node = await startNode(t)
   const streams = { packed: 1, paged: 1000 }
