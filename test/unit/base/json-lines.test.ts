@@ -1,0 +1,57 @@
+// An entry as a line of JSON, and back.
+
+import t from 'tap'
+import { jsonLines, parseJsonLine } from '../../../src/base/json-lines.js'
+import { fc } from '../../support/fast-check.js'
+
+const bytesOf = (words: readonly (string | Buffer)[]): Buffer[] => words.map(word => Buffer.from(word))
+const lineOf = (...fields: (string | Buffer)[]): string =>
+  jsonLines([{ stream: Buffer.from('orders'), id: '1-0', fields: bytesOf(fields) }]).toString()
+const withFields = (fields: string): string => `{"stream":"orders","id":"1-0","fields":${fields}}\n`
+
+t.test('text is a string, other bytes are base64, and names that an object cannot hold make pairs', async t => {
+  t.equal(lineOf('order', '17'), withFields('{"order":"17"}'))
+  t.equal(lineOf('2', 'é\n"\\\x1b', '1', ''), withFields(String.raw`{"2":"é\n\"\\\u001b","1":""}`))
+  t.equal(lineOf('a', Buffer.of(0xff)), withFields('{"a":{"base64":"/w=="}}'))
+  t.equal(lineOf('a', '1', 'a', '2'), withFields('[["a","1"],["a","2"]]'))
+  t.equal(lineOf(Buffer.of(0xff), '1'), withFields('[[{"base64":"/w=="},"1"]]'))
+  const many = Array.from({ length: 40 }, (_, i) => [`name${i % 39}`, 'x']).flat()
+  t.equal(JSON.parse(lineOf(...many)).fields.length, 40)
+})
+
+t.test('any entry comes back from its line', async t => {
+  const word = fc.oneof(
+    fc.constantFrom('a', '1', '__proto__', 'base64', '{"base64":"AA=="}', '\\', '\ufeffa'),
+    fc.string({ unit: 'binary' }),
+    fc.uint8Array().map(bytes => Buffer.from(bytes)),
+  )
+  const comesBack = (words: (string | Buffer)[]): void => {
+    const { id, fields } = parseJsonLine(lineOf(...words))
+    const hex = (all: (string | Buffer)[]): string => String(bytesOf(all).map(one => one.toString('hex')))
+    if (id !== '1-0' || hex(fields) !== hex(words)) throw new Error('the entry has changed')
+  }
+  const entry = fc.array(fc.tuple(word, word), { minLength: 1 }).map(pairs => pairs.flat())
+  t.doesNotThrow(() => fc.assert(fc.property(entry, comesBack)))
+  t.doesNotThrow(() => comesBack(['a', '\0é'.repeat(50_000), 'b', Buffer.alloc(100_001, 0xfe)]))
+})
+
+t.test('the members of any other object are the fields, as they are written', async t => {
+  const line = String.raw` { "9" : 12345678901234567890.10, "1":"\u00e9\\", "n": {"a": [1e3, "}"]}, "9":null }` + '\r'
+  t.strictSame(parseJsonLine(line), {
+    id: undefined,
+    fields: ['9', '12345678901234567890.10', '1', 'é\\', 'n', '{"a": [1e3, "}"]}', '9', 'null'],
+  })
+  t.strictSame(parseJsonLine('{"id":"rec7","fields":{"a":1}}').fields, ['id', 'rec7', 'fields', '{"a":1}'])
+  t.strictSame(parseJsonLine('{"id":"1-0","fields":{},"b":2}').fields, ['id', '1-0', 'fields', '{}', 'b', '2'])
+  t.strictSame(parseJsonLine('{"a":{"base64":"AA=="}}').fields, ['a', '{"base64":"AA=="}'])
+  t.strictSame(parseJsonLine('{"fields":{"a":1.0},"id":"1-0"}'), { id: '1-0', fields: ['a', '1.0'] })
+})
+
+t.test('a line that gives no entry is refused with the reason', async t => {
+  t.throws(() => parseJsonLine('{"a":1'), /not JSON/)
+  t.throws(() => parseJsonLine('[{"a":1}]'), /an array/)
+  t.throws(() => parseJsonLine('null'), /a single value/)
+  t.throws(() => parseJsonLine('{ }'), /no field/)
+  t.throws(() => parseJsonLine('{"a":"\\ud800"}'), /surrogate/)
+  t.throws(() => parseJsonLine(withFields('{"a":{"base64":"*"}}')), /not valid base64/)
+})
