@@ -133,10 +133,7 @@ t.test('expired keys and fields whose value is damaged go in the background, and
   await client.text('DEL', 'elsewhere')
   await client.text('SELECT', 0)
   await client.text('DEL', 'k'.repeat(600))
-  let size = ''
-  const look = setInterval(() => void client.text('DBSIZE').then(text => (size = text)), 5)
-  await until(() => size === ':0\r\n')
-  clearInterval(look)
+  await until(async () => (await client.text('DBSIZE')) === ':0\r\n')
   t.equal(await client.text('SAVE'), '+OK\r\n')
   t.same(stopped, [])
   await server.close({ save: true })

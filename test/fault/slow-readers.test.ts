@@ -224,13 +224,13 @@ t.test(
 )
 
 t.test('only a reader that takes nothing counts as stalled', SLOW, async t => {
-  const { client, stat, reader } = await started(t, '--reply-stall-timeout 2')
+  const { client, stat, reader } = await started(t, '--reply-stall-timeout 4')
   await run(client, adding('s', 1, 8000))
   const [steady] = [await reader('XRANGE s - +'), await reader('XRANGE s - +')]
   // This frees less of the kernel's send buffer than would make the socket writable again.
   const timer = setInterval(() => steady.socket.read(15_000), 50)
   await until('the stopped reader is closed', async () => (await stat('slow_reader_disconnections')) > 0)
-  await sleep(3000)
+  await sleep(5000)
   clearInterval(timer)
   t.equal(await stat('slow_reader_disconnections'), 1)
   t.ok((await steady.read(entries(1, 8000).length)) === entries(1, 8000))

@@ -9,8 +9,6 @@ import type { ClientSession } from './session.js'
 const POLL_MS = 50
 /** Of one poll. The other clients are visited by the next ones. */
 const VISITING_MS = 2
-/** A socket becomes writable only when a third of its buffer is free, which takes a slow reader minutes. */
-const KERNEL_POLL_MS = 1000
 /** No turn can hold back what a client sends without reading, so such a client gets less time beyond the bound. */
 const FLOOD_BYTES = 1 << 20
 const FLOOD_MS = 10_000
@@ -30,11 +28,10 @@ export interface SlowReadersHost {
 
 /** When a client last took something, and its counters then. */
 interface Progress {
-  atMs: number
-  inputBytes: number
-  sentBytes: number
-  kernelBytes: number | undefined
-  kernelAtMs: number
+  readonly atMs: number
+  readonly inputBytes: number
+  readonly sentBytes: number
+  readonly kernelBytes: number
 }
 
 export class SlowReaders {
@@ -110,15 +107,13 @@ export class SlowReaders {
   #progressOf(keeper: Keeper): Progress {
     const { transport } = keeper.session
     const { inputBytes = 0, outputBytes = 0 } = transport.traffic ?? {}
-    const [nowMs, sentBytes] = [this.#nowMs, outputBytes - transport.unsentBytes]
+    const sentBytes = outputBytes - transport.unsentBytes
+    // A socket becomes writable only when a third of its buffer is free, which takes a slow reader minutes.
+    const kernelBytes = transport.unsentBytes > 0 ? (transport.kernelOutputBytes?.() ?? 0) : 0
     let progress = this.#progress.get(keeper)
-    if (progress?.sentBytes !== sentBytes || transport.unsentBytes === 0) {
-      progress = { atMs: nowMs, inputBytes, sentBytes, kernelBytes: undefined, kernelAtMs: nowMs }
+    if (progress?.sentBytes !== sentBytes || progress.kernelBytes !== kernelBytes || transport.unsentBytes === 0) {
+      progress = { atMs: this.#nowMs, inputBytes, sentBytes, kernelBytes }
       this.#progress.set(keeper, progress)
-    } else if (nowMs - progress.kernelAtMs >= KERNEL_POLL_MS) {
-      const kernelBytes = transport.kernelOutputBytes?.() ?? 0
-      if (kernelBytes !== (progress.kernelBytes ?? kernelBytes)) Object.assign(progress, { atMs: nowMs, inputBytes })
-      Object.assign(progress, { kernelBytes, kernelAtMs: nowMs })
     }
     return progress
   }

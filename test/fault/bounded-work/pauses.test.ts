@@ -108,6 +108,8 @@ for (const value of VALUES.filter(({ name }) => IS_FULL || !ONLY_IN_FULL.include
       if (work > wholeWork * 0.75) whole.set(request.command, `${lineOf(request)}: ${work} of ${wholeWork}`)
       if (!(await isIntact(client, filled, request, reply))) await restore()
     }
+    // No CLIENT UNBLOCK may be on its way when the connection is closed.
+    await other.text('PING')
     t.ok(whole.has('dump'), 'the count sees a command that takes the whole value')
     for (const name of [...WHOLE_OF_ANY_TYPE, ...WHOLE[value.type].split(' ')]) whole.delete(name)
     t.same([...whole.values()], [])

@@ -103,6 +103,8 @@ async function sweep(t: Test, meter: Meter, shape: Shape, size: number, isCold: 
     if (work.journalBytes > 0)
       await client.lines(['FLUSHDB', 'XPREFIXDEL other:', 'SELECT 1', 'COPY s s DB 0', 'SELECT 0'])
   }
+  // No CLIENT UNBLOCK may be on its way when the connection is closed.
+  await other.text('PING')
   await server.close({ save: false })
   return results
 }
