@@ -15,7 +15,7 @@ and complexity of any command, and \`COMMAND INFO name\` its arity, flags and ke
 const OWN = new RegExp(
   '^(mb|xcancel|xcfgget|xcfgrestore|xdelletters|xextend|xjob|xprefix|xreadprefix|xredrive|xschedule|xstatus|xtenant|' +
     String.raw`mq|x(un)?follow|xreadfollowed|xmn?ack|xunschedule|scrub|vacuum|slotmove|cluster\|(evidence|relay)|` +
-    'retention)',
+    'retention|xscan)',
 )
 const EXTENDED = new Set(['xcfgset', 'xnack', 'xreadgroup'])
 /** Own commands that this page only names, because another page has their syntax or applications do not send them. */

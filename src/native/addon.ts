@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { UsageError } from '../base/errors.js'
 import { NATIVE_BUILD } from './build-directory.js'
 import type { BusErrorAddon } from './bus-error.js'
+import type { EntryFilterAddon } from './entry-filter.js'
 import type { FileCacheAddon } from './file-cache.js'
 import type { LibmAddon } from './libm.js'
 import type { LmdbPageAddon } from './lmdb-page.js'
@@ -23,6 +24,7 @@ import type { LoopCpuMeterAddon } from './loop-cpu-meter.js'
 export interface Addon
   extends
     BusErrorAddon,
+    EntryFilterAddon,
     FileCacheAddon,
     LibmAddon,
     LmdbPageAddon,

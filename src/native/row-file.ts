@@ -17,7 +17,7 @@ export interface RowFileAddon {
   ): unknown
   rowFileRead(handle: unknown, key: Buffer, target: Buffer, mayWait: 0 | 1): number | undefined
   rowFileReadWindow(handle: unknown, plan: Buffer, target: Buffer, mayWait: 0 | 1): number | undefined
-  rowFileSubmit(handle: unknown, key: Buffer, target: Buffer, kind: number, id: number): number
+  rowFileSubmit(handle: unknown, key: Buffer, target: Buffer, kind: number, id: number, filter: Buffer): number
   rowFileReadsWithoutWaiting(handle: unknown): number
   rowFileDirectReads(handle: unknown): number
   rowFileClose(handle: unknown): void
@@ -73,10 +73,12 @@ export interface WindowQuery {
   readonly tables: readonly [Tree | null, Tree | null, Tree | null]
   readonly treeId: number
   readonly pages: readonly StoredPage[]
+  /** EntryFilter.encoded, for submitWindow() to mark the entries that match. */
+  readonly filter?: Buffer | undefined
 }
 
 export const WINDOW_PAGES_MAX = 256
-/** A window's target holds the index of its entries, this margin, the bodies, and the margin again. */
+/** A window's target holds the index of its entries, this margin, the bodies, the margin again, and any marks. */
 export const WINDOW_MARGIN_BYTES = 16
 
 /** @param result as that of RowFile.read() @param us since the read was submitted */
@@ -130,8 +132,8 @@ const planBytes = Buffer.from(plan.buffer)
 export class NativeRowFile implements RowFile {
   readonly #handle: unknown
   readonly #control = new Float64Array(CONTROL.COMPLETIONS + COMPLETIONS_MAX * COMPLETION.WORDS)
-  /** By id. A job keeps its target alive while a thread writes to it. */
-  readonly #jobs: ({ readonly target: Buffer; readonly done: ReadDone } | undefined)[] = []
+  /** By id. A job keeps its buffers alive while a thread uses them. */
+  readonly #jobs: ({ readonly target: Buffer; readonly filter: Buffer; readonly done: ReadDone } | undefined)[] = []
   readonly #freeIds: number[] = []
 
   /** @throws StoreError */
@@ -172,7 +174,7 @@ export class NativeRowFile implements RowFile {
   }
 
   submitWindow(query: WindowQuery, target: Buffer, done: ReadDone): void {
-    this.#submit(JobKind.ReadWindow, planOf(query), target, done)
+    this.#submit(JobKind.ReadWindow, planOf(query), target, done, query.filter)
   }
 
   readAhead({ tree, key, flags, from }: RowQuery, bytes: number, done: () => void): void {
@@ -196,10 +198,10 @@ export class NativeRowFile implements RowFile {
   }
 
   /** A root of 0 is that of no tree, so the pages that need such a table fail. */
-  #submit(kind: number, key: Buffer, target: Buffer, done: ReadDone): void {
+  #submit(kind: number, key: Buffer, target: Buffer, done: ReadDone, filter: Buffer = NOTHING): void {
     const id = this.#freeIds.pop() ?? this.#jobs.length
-    this.#jobs[id] = { target, done }
-    assert(addon.rowFileSubmit(this.#handle, key, target, kind, id) === 0, 'a file is read while it is open')
+    this.#jobs[id] = { target, filter, done }
+    assert(addon.rowFileSubmit(this.#handle, key, target, kind, id, filter) === 0, 'a file is read while it is open')
   }
 
   #complete(count: number): void {

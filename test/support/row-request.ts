@@ -152,6 +152,7 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
   xpending: 'K g',
   xrange: 'K - +',
   xrevrange: 'K + -',
+  xscan: 'K - +',
   xread: 'STREAMS K 0',
   xreadgroup: 'GROUP g c STREAMS K >',
   xsetid: 'K 9-9',

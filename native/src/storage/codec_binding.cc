@@ -1,7 +1,8 @@
-// Bindings of the byte loops over stored data: checksums, Huffman coding and the indexing of pages.
+// Bindings of the byte loops over stored data: checksums, Huffman coding, and the indexing and search of pages.
 
 #include "binding.h"
 #include "storage/crc32c.h"
+#include "storage/entry_filter.h"
 #include "storage/huffman.h"
 #include "storage/wire_entries.h"
 
@@ -25,8 +26,16 @@ int IndexEntries(Bytes bytes, size_t from, size_t to, size_t count, std::span<ui
   return PlaceEntries(bytes.data(), from, to, words.data(), count) ? 0 : -EINVAL;
 }
 
+int Mark(std::string_view filter, Slice entries, Bytes marks) {
+  static thread_local Scratch scratch;
+  const std::string_view text(reinterpret_cast<const char*>(entries.data()), entries.size());
+  const int status = MarkEntries(filter, text, marks.data(), marks.size(), scratch);
+  scratch.Shrink();
+  return status;
+}
+
 const Exports kExports = {{"crc32c", Bind<Checksum>}, {"huffmanEncode", Bind<Encode>}, {"huffmanDecode", Bind<Decode>},
-                          {"placeEntries", Bind<IndexEntries>}};
+                          {"placeEntries", Bind<IndexEntries>}, {"markEntries", Bind<Mark>}};
 
 }  // namespace
 }  // namespace millrace

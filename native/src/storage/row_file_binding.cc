@@ -73,13 +73,13 @@ RowQuery QueryOf(const ControlBlock& control, std::string_view key, Bytes target
 }
 
 // False if `key` is no valid plan for that target.
-bool ReadPlan(std::string_view key, Bytes target, WindowQuery& query) {
+bool ReadPlan(std::string_view key, Bytes target, std::string_view filter, WindowQuery& query) {
   const auto whole = [](double number) { return static_cast<uint64_t>(number); };
   const bool is_aligned = reinterpret_cast<uintptr_t>(key.data()) % alignof(WindowPlan) == 0;
   if (key.size() != sizeof(WindowPlan) || !is_aligned) return false;
   const auto& plan = *reinterpret_cast<const WindowPlan*>(key.data());
   query = {whole(plan.transaction), whole(plan.pages_root), whole(plan.deltas_root), whole(plan.records_root),
-           whole(plan.tree_id), {}, target.data()};
+           whole(plan.tree_id), {}, target.data(), filter};
   if (!(plan.page_count >= 1 && plan.page_count <= kWindowPagesMax)) return false;
   query.pages.reserve(whole(plan.page_count));
   for (size_t i = 0; i < plan.page_count; i++) {
@@ -152,17 +152,17 @@ int64_t Read(Binding* binding, std::string_view key, Bytes target, bool may_wait
 // As WindowReader::Read, or undefined for an invalid plan.
 napi_value ReadWindow(Binding* binding, std::string_view plan, Bytes target, bool may_wait) {
   WindowQuery query;
-  if (!ReadPlan(plan, target, query)) return nullptr;
+  if (!ReadPlan(plan, target, {}, query)) return nullptr;
   const int64_t result = binding->windows->Read(query, ModeOf(may_wait));
   binding->scratch.Shrink();
   return Number(binding->env, result);
 }
 
-// The target must stay alive until the completion.
-int Submit(Binding* binding, std::string_view key, Bytes target, size_t kind, uint32_t id) {
+// The target, and the filter of a window, must stay alive until the completion.
+int Submit(Binding* binding, std::string_view key, Bytes target, size_t kind, uint32_t id, std::string_view filter) {
   const bool is_window = kind == ReadJob::kReadWindow;
   WindowQuery window;
-  if (kind > ReadJob::kReadWindow || (is_window && !ReadPlan(key, target, window))) return -EINVAL;
+  if (kind > ReadJob::kReadWindow || (is_window && !ReadPlan(key, target, filter, window))) return -EINVAL;
   RowQuery query = QueryOf(*binding->control, is_window ? "" : key, target);
   if (kind == ReadJob::kReadAhead) query.capacity = static_cast<size_t>(binding->control->bytes);
   auto* job = new ReadJob{id, static_cast<ReadJob::Kind>(kind), std::string(query.key), query, std::move(window)};

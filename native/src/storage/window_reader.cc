@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "storage/crc32c.h"
+#include "storage/entry_filter.h"
 #include "storage/lmdb_page.h"
 #include "storage/wire_entries.h"
 
@@ -88,14 +89,16 @@ bool HoldsPage(const uint8_t* row, size_t length, const WindowPage& page) {
 
 }  // namespace
 
-size_t WindowQuery::IndexBytes() const {
+size_t WindowQuery::Entries() const {
   size_t entries = 0;
   for (const WindowPage& page : pages) entries += page.entries;
-  return entries * kEntryWords * sizeof(uint32_t);
+  return entries;
 }
 
+size_t WindowQuery::IndexBytes() const { return Entries() * kEntryWords * sizeof(uint32_t); }
+
 size_t WindowQuery::TargetBytes() const {
-  size_t bytes = IndexBytes() + 2 * kWindowMarginBytes;
+  size_t bytes = IndexBytes() + 2 * kWindowMarginBytes + (filter.empty() ? 0 : Entries());
   for (const WindowPage& page : pages) bytes += page.body_bytes;
   return bytes;
 }
@@ -103,7 +106,20 @@ size_t WindowQuery::TargetBytes() const {
 WindowReader::WindowReader(RowFile& file, Scratch& scratch, std::function<void()> before_waiting)
     : file_(file), scratch_(scratch), before_waiting_(std::move(before_waiting)) {}
 
-int64_t WindowReader::Read(WindowQuery& query, Mode allowed) {
+int64_t WindowReader::Read(WindowQuery& query, Mode mode) {
+  const int64_t intact = Fill(query, mode);
+  if (intact <= 0 || query.filter.empty()) return intact;
+  size_t entries = 0, bytes = 0;
+  for (int64_t i = 0; i < intact; i++) {
+    entries += query.pages[i].entries;
+    bytes += query.pages[i].body_bytes;
+  }
+  const auto* bodies = reinterpret_cast<const char*>(query.target + query.IndexBytes() + kWindowMarginBytes);
+  uint8_t* const marks = query.target + query.TargetBytes() - query.Entries();
+  return MarkEntries(query.filter, {bodies, bytes}, marks, entries, scratch_) == 0 ? intact : 0;
+}
+
+int64_t WindowReader::Fill(WindowQuery& query, Mode allowed) {
   const int64_t located = LocateAll(query, allowed);
   if (located < 0) return located;
   const auto count = static_cast<size_t>(located);

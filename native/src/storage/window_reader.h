@@ -24,8 +24,8 @@ struct WindowPage {
   uint32_t salt = 0;
 };
 
-// The target holds the index of all entries (wire_entries.h), this margin, the bodies, and the margin again.
-// src/native/row-file.ts repeats this number.
+// The target holds the index of all entries (wire_entries.h), this margin, the bodies, and the margin again. With
+// a filter, a mark for each entry follows (entry_filter.h). src/native/row-file.ts repeats this number.
 constexpr size_t kWindowMarginBytes = 16;
 
 struct WindowQuery {
@@ -35,7 +35,10 @@ struct WindowQuery {
   uint64_t tree_id = 0;
   std::vector<WindowPage> pages;
   uint8_t* target = nullptr;
+  // Empty unless the entries are to be searched.
+  std::string_view filter = {};
 
+  size_t Entries() const;
   size_t IndexBytes() const;
   size_t TargetBytes() const;
 };
@@ -52,6 +55,8 @@ class WindowReader {
  private:
   static constexpr size_t kCodesKept = 4;
 
+  // As Read(), without the search.
+  int64_t Fill(WindowQuery& query, RowFile::Mode mode);
   // Returns the number of pages that were located, or kRowNotCached.
   int64_t LocateAll(WindowQuery& query, RowFile::Mode mode);
   int64_t Locate(const WindowQuery& query, WindowPage& page, RowFile::Mode mode);

@@ -12,6 +12,7 @@ import { xreadgroup } from './groups/read-group.js'
 import { xinfo } from './info/info.js'
 import { xpending } from './info/pending.js'
 import { xlen, xrange, xrevrange } from './read/read.js'
+import { xscan } from './read/scan.js'
 import { xread } from './read/xread.js'
 import { xadd } from './write/add.js'
 import { xackdel, xdel, xdelex } from './write/delete.js'
@@ -39,6 +40,7 @@ export const streamCommands: readonly CommandSpec<never>[] = [
   xreadfollowed,
   xreadgroup,
   xrevrange,
+  xscan,
   xsetid,
   xtrim,
   xunfollow,

@@ -5,6 +5,7 @@
 
 import { assert } from '../../base/assert.js'
 import { capacityFor, Holder, PooledBuffer } from '../../base/buffer-pool.js'
+import type { EntryFilter } from '../../native/entry-filter.js'
 import { ENTRY_INDEX_BYTES, placeEntries } from '../../native/page-items.js'
 import { WINDOW_MARGIN_BYTES, WINDOW_PAGES_MAX } from '../../native/row-file.js'
 import type { StoredPage } from '../../native/row-file.js'
@@ -68,6 +69,8 @@ export class WindowPage implements StoredPage {
 export class Window {
   state = WindowState.Queued
   readonly pages: WindowPage[] = []
+  /** It was planned for a search, and has room for a mark for each entry. */
+  readonly isSearched: boolean
   bodyBytes = 0
   /** A reader waits for it, or is about to use it. */
   isAwaited = false
@@ -84,11 +87,17 @@ export class Window {
   #count = 0
   #arrival: PromiseWithResolvers<void> | undefined = undefined
 
-  /** @param snapshot for a window of one reader, who sees the store as it was */
+  /**
+   * @param snapshot for a window of one reader, who sees the store as it was
+   * @param filter with which its job marks the entries. It is reset if the window is filled without a job.
+   */
   constructor(
     readonly treeId: number,
     readonly snapshot: ReadSnapshot | undefined = undefined,
-  ) {}
+    public filter: EntryFilter | undefined = undefined,
+  ) {
+    this.isSearched = filter !== undefined
+  }
 
   /** Whether so much fits one window. */
   static holds(pages: number, entries: number, bodyBytes: number): boolean {
@@ -99,7 +108,16 @@ export class Window {
 
   /** The memory that it takes from the start of its read. */
   get bytes(): number {
-    return capacityFor(this.bodiesAt + this.bodyBytes + WINDOW_MARGIN_BYTES)
+    return capacityFor(this.#marksAt + (this.isSearched ? this.#count : 0))
+  }
+
+  get #marksAt(): number {
+    return this.bodiesAt + this.bodyBytes + WINDOW_MARGIN_BYTES
+  }
+
+  /** As EntryFilter.mark() of its intact pages, if its job has used an equal filter. */
+  marksFor(filter: EntryFilter): Uint8Array | undefined {
+    return filter.equals(this.filter) ? this.buffer.bytes.subarray(this.#marksAt) : undefined
   }
 
   get buffer(): PooledBuffer {
@@ -120,7 +138,9 @@ export class Window {
   /** False if the page belongs in another window. Pages are added in the order of their IDs. */
   add(page: WindowPage): boolean {
     const { pages } = this
-    const fits = Window.holds(pages.length + 1, this.#count + page.count, this.bodyBytes + page.bodyBytes)
+    const entries = this.#count + page.count
+    const markBytes = this.isSearched ? entries : 0
+    const fits = Window.holds(pages.length + 1, entries, this.bodyBytes + page.bodyBytes + markBytes)
     if (pages.length > 0 && (!fits || (page.source === undefined) !== (pages[0].source === undefined))) return false
     page.window = this
     page.firstEntry = this.#count
@@ -143,6 +163,7 @@ export class Window {
   copySources(): void {
     const { bytes, words } = this.buffer
     let at = this.bodiesAt
+    this.filter = undefined
     for (const page of this.pages) {
       at = page.source!.copyBodyTo(bytes, at)
       page.source = undefined

@@ -5,6 +5,7 @@
 // forget() before any other change than a trim; (2) a window that a thread is writing to is not dropped.
 
 import { assert } from '../../base/assert.js'
+import type { EntryFilter } from '../../native/entry-filter.js'
 import { RowStatus } from '../../native/row-file.js'
 import type { Attempt } from './attempt.js'
 import { CommandEnd } from './command-buffers.js'
@@ -101,10 +102,11 @@ export class Windows {
    * Has the pages read that lack a window, and returns what the caller must wait for. Without a wait, each page is
    * ready or has failed, and in a command it stays so until the command ends.
    * @param pages in the order of their IDs
+   * @param filter for the jobs of new windows
    */
-  request(treeId: number, pages: readonly WindowPage[]): RowRef[] {
+  request(treeId: number, pages: readonly WindowPage[], filter?: EntryFilter): RowRef[] {
     const { attempt } = this.#parts
-    const windows = this.#plan(treeId, pages, undefined)
+    const windows = this.#plan(treeId, pages, undefined, filter)
     const waits: RowRef[] = []
     // Making room must not drop what the caller already has.
     for (const window of windows) if (window.state === WindowState.Ready) this.hold(window)
@@ -153,8 +155,8 @@ export class Windows {
   }
 
   /** Has a thread read the pages, after hasRoomAhead(). */
-  readAhead(treeId: number, pages: readonly WindowPage[]): void {
-    for (const window of this.#plan(treeId, pages, undefined)) this.#submit(window)
+  readAhead(treeId: number, pages: readonly WindowPage[], filter?: EntryFilter): void {
+    for (const window of this.#plan(treeId, pages, undefined, filter)) this.#submit(window)
   }
 
   /** Has a thread read pages that fit one window. It is the caller's alone, but may be dropped unless it is awaited. */
@@ -189,7 +191,7 @@ export class Windows {
   }
 
   /** Gives the pages without a window a new one, and returns the windows of all. */
-  #plan(treeId: number, pages: readonly WindowPage[], snapshot: ReadSnapshot | undefined): Window[] {
+  #plan(treeId: number, pages: readonly WindowPage[], snapshot?: ReadSnapshot, filter?: EntryFilter): Window[] {
     const windows: Window[] = []
     let open: Window | undefined
     let known: Map<number, WindowPage> | undefined
@@ -199,7 +201,7 @@ export class Windows {
         continue
       }
       if (open?.add(page) !== true) {
-        windows.push((open = new Window(treeId, snapshot)))
+        windows.push((open = new Window(treeId, snapshot, filter)))
         open.add(page)
       }
       if (snapshot !== undefined) continue
@@ -226,8 +228,9 @@ export class Windows {
     const intact = unlessUnreadable(() => reader.readWindow(window, target, mustBlock))
     this.#skipsLeft = this.#backOff =
       intact === RowStatus.NotCached ? Math.min(2 * this.#backOff + 1, DIRECT_SKIPS_MAX) : 0
-    if (intact === RowStatus.NotCached) this.#send(window)
-    else window.complete(intact)
+    if (intact === RowStatus.NotCached) return this.#send(window)
+    window.filter = undefined
+    window.complete(intact)
   }
 
   #enqueue(window: Window): void {

@@ -370,7 +370,7 @@ function queryOf({ table, key, from }: RowRef, tree: Tree): RowQuery {
   return { tree, key, flags, from: 0 }
 }
 
-function windowQueryOf({ treeId, pages }: Window, snapshot: ReadSnapshot): WindowQuery {
+function windowQueryOf({ treeId, pages, filter }: Window, snapshot: ReadSnapshot): WindowQuery {
   const treeOf = (table: Table, isNeeded: boolean): Tree | null => (isNeeded ? snapshot.tree(table) : null)
   const hasRows = pages.some(({ chunkId }) => chunkId === 0)
   const hasChunks = pages.some(({ chunkId }) => chunkId !== 0)
@@ -379,7 +379,7 @@ function windowQueryOf({ treeId, pages }: Window, snapshot: ReadSnapshot): Windo
     treeOf(Table.Deltas, hasChunks),
     treeOf(Table.Records, hasChunks),
   ] as const
-  return { tables, treeId, pages }
+  return { tables, treeId, pages, filter: filter?.encoded }
 }
 
 function failureOf(status: number, table: Table, key: Buffer): Error {

@@ -44,6 +44,7 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       2x XTRIM $stream $trim $policy; XDEL $stream *$id; XDELEX $stream $policy IDS #$id
       XSETID $stream $id|$soonMs |ENTRIESADDED,100000; XLEN $stream; XINFO STREAM $stream |FULL
       XRANGE $stream -|$id + |COUNT,$count; XREVRANGE $stream +|$id - |COUNT,$count
+      XSCAN $stream -|$id + |COUNT,$count |CONTAINS,1|IDSONLY
       XREAD COUNT $count |BLOCK,0 STREAMS $stream 0|$id|$
       COPY $stream $stream REPLACE; DEL $stream`,
   },

@@ -8,6 +8,7 @@ import type { PageMiss } from '../../../storage/cache/page-misses.js'
 import type { Requests } from '../../../storage/cache/requests.js'
 import type { LongRead } from '../../long-read.js'
 import type { WireSlice } from './entry-run.js'
+import type { EntrySearch } from './entry-search.js'
 
 /** A 'queue' goes forwards, and is known to continue after the range, as a consumer group does. */
 export type RangeOrder = 'forwards' | 'backwards' | 'queue'
@@ -36,6 +37,10 @@ export interface EntryRange<S extends WireSlice = WireSlice> extends Iterable<S>
   /** The slice that read() would give first. */
   first(): S | undefined
   open(): LongRange
+  /**
+   * Offers its first entries to the search, and caches none. Returns whether all have been examined, or as fetch().
+   */
+  search(search: EntrySearch): boolean | PageMiss
 }
 
 /** In place of an entry that is not held. */

@@ -12,6 +12,7 @@ import { WIRE_BODY_BYTES_MAX } from '../../../storage/pages/wire-page.js'
 import type { WirePage } from '../../../storage/pages/wire-page.js'
 import type { EntryRange, LongRange, RangeOrder } from './entry-reads.js'
 import { EntryRun } from './entry-run.js'
+import type { EntrySearch } from './entry-search.js'
 import { sizeOfRange } from './entry-sizes.js'
 import { NO_ENTRIES, RangeSnapshot } from './long-reads.js'
 import { RangeRead, upperBound } from './range-read.js'
@@ -112,6 +113,10 @@ export class PagedRange implements EntryRange<EntryRun>, RangeQuery {
     if (count <= 0) return new RangeSnapshot(NO_ENTRIES, 0)
     const spans = isBackwards ? tree.spans(to - count, to, true) : tree.spans(from, from + count)
     return new RangeSnapshot(new WindowSnapshot(spans, tree.rows.windows), count)
+  }
+
+  search(search: EntrySearch): boolean | PageMiss {
+    return new RangeRead(this.#source.tree, this).search(search)
   }
 
   /** The entries if they need no window: they are in the last page, or few and in memory. */

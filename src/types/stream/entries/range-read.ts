@@ -3,8 +3,9 @@
 // a place in the cache until they are read again.
 
 import { CorruptionError, unlessCorrupt } from '../../../base/errors.js'
-import { ID_MAX } from '../../../base/stream-id.js'
+import { compareIds, ID_MAX, previousId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import type { EntryFilter } from '../../../native/entry-filter.js'
 import type { BlockBody } from '../../../storage/btree/block-body.js'
 import { DescriptorCursor } from '../../../storage/btree/descriptor-cursor.js'
 import type { PageMiss } from '../../../storage/cache/page-misses.js'
@@ -15,9 +16,11 @@ import type { WirePage } from '../../../storage/pages/wire-page.js'
 import { cachedChunkPage, coldWindowPage, entriesIn } from '../../../storage/btree/entry-pages.js'
 import type { EntryCursor, EntryTree } from '../../../storage/btree/entry-pages.js'
 import { WINDOW_BYTES, WindowPage } from '../../../storage/cache/window.js'
+import type { Window } from '../../../storage/cache/window.js'
 import type { RangeOrder } from './entry-reads.js'
 import { EntryRun } from './entry-run.js'
-import { readOnFrom } from './read-ahead.js'
+import type { EntrySearch } from './entry-search.js'
+import { readOnFrom, searchOnFrom } from './read-ahead.js'
 
 /** The reader of a longer range is likely to go on. */
 const SHORT_BYTES_MAX = 64 * 1024
@@ -59,6 +62,7 @@ export class RangeRead {
   #left: number
   #bytes = 0
   #bytesMax = Infinity
+  #filter: EntryFilter | undefined = undefined
 
   constructor(tree: EntryTree, query: RangeQuery, requests: Requests = new Requests(tree.rows)) {
     this.#tree = tree
@@ -97,6 +101,57 @@ export class RangeRead {
     return this.#spans.map(({ page, from, to }) => new EntryRun(page, from, to - from))
   }
 
+  /** See EntryRange.search(). @throws as run() */
+  search(search: EntrySearch): boolean | PageMiss {
+    const [tree, steps, requests] = [this.#tree, this.#steps, this.#requests]
+    const { filter, limits } = search
+    this.#filter = filter
+    this.#bytesMax = Math.min(limits.bytes, (tree.rows.windows?.rangeBytesMax ?? Infinity) / 2)
+    if (!this.#seek()) return requests.miss ?? true
+    this.#plan(tree.rows.buffers.isOpen)
+    const last = steps.at(-1)!
+    const readOn = (): void => searchOnFrom(tree, last.body, last.index, this.#query, search)
+    if (requests.missingCount > 0) {
+      unlessCorrupt(readOn, undefined)
+      return requests.miss!
+    }
+    const examined = this.#examine(search)
+    // What another reader has had read stays for that reader.
+    for (const [i, { inWindow }] of steps.entries()) {
+      if (inWindow?.isReady !== true) continue
+      const window = inWindow.window!
+      window.stays = i >= examined || inWindow !== window.pages.at(this.#isBackwards ? 0 : -1) || !window.isSearched
+    }
+    if (examined < steps.length) return false
+    unlessCorrupt(readOn, undefined)
+    const { next } = search
+    return next === undefined || (this.#isBackwards ? -1 : 1) * compareIds(next, this.#query.until) > 0
+  }
+
+  /** Returns how many of the planned pages the search has examined to their end. */
+  #examine(search: EntrySearch): number {
+    let [window, marks]: [Window | undefined, Uint8Array | undefined] = [undefined, undefined]
+    for (const [i, step] of this.#steps.entries()) {
+      const current = step.inWindow?.isReady === true ? step.inWindow.window : undefined
+      if (current !== window) marks = (window = current)?.marksFor(search.filter)
+      if (!search.goesOn(marks)) return i
+      this.#take(step, i === 0)
+      const span = this.#spans.pop()
+      const run = span && new EntryRun(span.page, span.from, span.to - span.from)
+      if (run !== undefined && !search.examine(run, this.#isBackwards, marks)) return i
+      // An ID before the border would have the next step read this page again.
+      search.next = this.#borderAfter(step)
+    }
+    return this.#steps.length
+  }
+
+  /** The first ID in reading order that belongs to a further page, if there is one. */
+  #borderAfter({ body, index }: Step): StreamId | undefined {
+    if (this.#isBackwards) return index + body.block.index === 0 ? undefined : previousId(body.keyAt(index))
+    this.#cursor.moveTo(body, index)
+    return this.#cursor.nextKey
+  }
+
   /** False for a range that lies before the first page of the tree. */
   #seek(): boolean {
     const [cursor, { from, until }] = [this.#cursor, this.#query]
@@ -106,7 +161,7 @@ export class RangeRead {
 
   #step(): boolean {
     const { until } = this.#query
-    if (this.#bytes >= this.#bytesMax && this.#steps.length > 1) return false
+    if (this.#bytes >= this.#bytesMax && (this.#steps.length > 1 || this.#filter !== undefined)) return false
     return this.#isBackwards ? this.#cursor.previous(until) : this.#cursor.next(until === ID_MAX ? undefined : until)
   }
 
@@ -129,7 +184,7 @@ export class RangeRead {
       if (!(error instanceof CorruptionError)) throw error
     }
     if (this.#isBackwards) inWindows.reverse()
-    if (inWindows.length > 0) this.#requests.waitFor(tree.rows.windows!.request(tree.treeId, inWindows))
+    if (inWindows.length > 0) this.#requests.waitFor(tree.rows.windows!.request(tree.treeId, inWindows, this.#filter))
   }
 
   #windowPage(): WindowPage | undefined {
@@ -182,7 +237,8 @@ export class RangeRead {
 
   #cachedPage({ body, index }: Step): WirePage {
     const tree = this.#tree
-    return tree.page(tree.nodeAt(body.block, index), this.#isBackwards ? -this.#left : this.#left, this.#query.until)
+    const items = this.#filter !== undefined ? 0 : this.#isBackwards ? -this.#left : this.#left
+    return tree.page(tree.nodeAt(body.block, index), items, this.#query.until)
   }
 
   /** Keeps the windows with entries for the next range, or for another reader. */

@@ -8,6 +8,8 @@ import type { WirePage } from '../../../storage/pages/wire-page.js'
 import { coldWindowPage } from '../../../storage/btree/entry-pages.js'
 import type { EntryTree } from '../../../storage/btree/entry-pages.js'
 import type { WindowPage } from '../../../storage/cache/window.js'
+import type { EntrySearch } from './entry-search.js'
+import type { RangeQuery } from './range-read.js'
 
 /** A reader gets further ahead with each read, up to this much or its next read. */
 const AHEAD_BYTES_MAX = 1 << 20
@@ -42,4 +44,29 @@ export function readOnFrom(
     else pages.push(page)
   }
   if (pages.length > 0) windows.readAhead(tree.treeId, pages)
+}
+
+/** As readOnFrom(), for a search: the jobs also match the entries. @throws CorruptionError */
+export function searchOnFrom(
+  tree: EntryTree,
+  body: BlockBody<StreamId, WirePage>,
+  index: number,
+  { order, until }: Pick<RangeQuery, 'order' | 'until'>,
+  { filter, limits: { aheadBytes } }: EntrySearch,
+): void {
+  const { windows } = tree.rows
+  if (windows === undefined) return
+  const cursor = new DescriptorCursor(tree, new Requests(tree.rows, true))
+  cursor.moveTo(body, index)
+  const pages: WindowPage[] = []
+  let newBytes = 0
+  for (let bytes = 0; order === 'backwards' ? cursor.previous(until) : cursor.next(until);) {
+    const { pageNo, bodyBytes } = cursor.page
+    if ((bytes += bodyBytes) > (pages.length === 0 ? aheadBytes * 0.75 : aheadBytes)) break
+    if (cursor.node?.resident !== undefined || windows.find(tree.treeId, pageNo) !== undefined) continue
+    if (!windows.hasRoomAhead((newBytes += bodyBytes))) break
+    const page = coldWindowPage(tree, cursor.page)
+    if (page !== undefined) pages.push(page)
+  }
+  if (pages.length > 0) windows.readAhead(tree.treeId, order === 'backwards' ? pages.reverse() : pages, filter)
 }

@@ -3,8 +3,11 @@
 import { ID_MAX } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Requests } from '../../../storage/cache/requests.js'
+import { WirePage } from '../../../storage/pages/wire-page.js'
 import type { EntryList, EntryRange, Exists, LongRange, RangeOrder } from '../entries/entry-reads.js'
+import { EntryRun } from '../entries/entry-run.js'
 import type { WireSlice } from '../entries/entry-run.js'
+import type { EntrySearch } from '../entries/entry-search.js'
 import { ListSnapshot, RangeSnapshot } from '../entries/long-reads.js'
 import type { IdSource } from '../id-source.js'
 import { hasSealed } from './layout.js'
@@ -62,6 +65,20 @@ export class PackedRange implements EntryRange {
   open(): LongRange {
     const [from, to] = [this.#from, this.#to]
     return new RangeSnapshot(new PackedSnapshot(this.#holder, from, to, this.#isBackwards), to - from)
+  }
+
+  search(search: EntrySearch): boolean {
+    const [holder, isBackwards, all] = [this.#holder, this.#isBackwards, this.#to - this.#from]
+    if (all <= 0) return true
+    const ranksOf = (count: number): [number, number] =>
+      isBackwards ? [this.#to - count, this.#to] : [this.#from, this.#from + count]
+    const bytesOf = ([from, to]: [number, number]): number =>
+      bytesBefore(holder.record, to) - bytesBefore(holder.record, from)
+    let count = all
+    while (count > 1 && bytesOf(ranksOf(count)) > search.ownBytesLeft) count >>= 1
+    const { bytes, from, to } = sliceOf(holder, ...ranksOf(count), holder.rows.buffers)
+    const run = new EntryRun(new WirePage(bytes.subarray(from, to), count), 0, count)
+    return search.examine(run, isBackwards) && count === all
   }
 }
 

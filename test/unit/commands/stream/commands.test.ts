@@ -34,7 +34,7 @@ function comparable(info: Info): unknown {
 }
 
 /** Later than the reference. */
-const NEWER = new Set(['xackdel', 'xdelex', 'xfollow', 'xidmprecord', 'xnack', 'xreadfollowed', 'xunfollow'])
+const NEWER = new Set(['xackdel', 'xdelex', 'xfollow', 'xidmprecord', 'xnack', 'xreadfollowed', 'xscan', 'xunfollow'])
 
 t.test('COMMAND INFO of each row is that of redis-server', { skip: findRedisServer() === undefined }, async t => {
   const redis = await startRedisServer()

@@ -1,0 +1,76 @@
+// One step of a search in a range. The range offers its entries in reading order, and this keeps those that match.
+// What it has found is valid until the command ends.
+
+import { nextId, previousId } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import type { EntryFilter } from '../../../native/entry-filter.js'
+import { EntryRun } from './entry-run.js'
+
+export interface SearchLimits {
+  /** The matches to find. */
+  readonly count: number
+  /** The bytes of the matches. The last one may exceed it. */
+  readonly foundBytes: number
+  /** About the bytes to examine. */
+  readonly bytes: number
+  /** About the bytes that reader threads should search meanwhile, for the next steps. */
+  readonly aheadBytes: number
+}
+
+/** What one step matches on the main thread, times the number of conditions: a millisecond of JSON at worst. */
+const OWN_BYTES_MAX = 256 * 1024
+
+export class EntrySearch {
+  /** In reading order, and the entries of each ascend. */
+  readonly found: EntryRun[] = []
+  count = 0
+  foundBytes = 0
+  examinedBytes = 0
+  /** Where the next step begins, unless the range is done. */
+  next: StreamId | undefined = undefined
+  /** How much more the main thread should match. */
+  ownBytesLeft: number
+
+  constructor(
+    readonly filter: EntryFilter,
+    readonly limits: SearchLimits,
+  ) {
+    this.ownBytesLeft = OWN_BYTES_MAX / Math.max(filter.conditions, 1)
+  }
+
+  get isFull(): boolean {
+    return this.count >= this.limits.count || this.foundBytes >= this.limits.foundBytes
+  }
+
+  /** Whether it should be offered another run. @param marks as for examine() */
+  goesOn(marks: Uint8Array | undefined): boolean {
+    return !this.isFull && (marks !== undefined || this.ownBytesLeft > 0)
+  }
+
+  /**
+   * Returns whether it has examined all of the run.
+   * @param marks of all entries of the run's page, if a reader thread has matched them
+   * @throws CorruptionError
+   */
+  examine(run: EntryRun, isBackwards: boolean, marks?: Uint8Array): boolean {
+    const { page, index, entries, from, to } = run
+    if (marks === undefined) this.ownBytesLeft -= to - from
+    const base = marks === undefined ? index : 0
+    marks ??= this.filter.mark(run.bytes, from, to, entries)
+    const step = isBackwards ? -1 : 1
+    const end = isBackwards ? index - 1 : index + entries
+    let at = isBackwards ? index + entries - 1 : index
+    while (at !== end && !this.isFull) {
+      const first = at
+      for (; at !== end && marks[at - base] === 1 && !this.isFull; at += step) {
+        this.count++
+        this.foundBytes += page.endOf(at) - page.offsetOf(at)
+      }
+      if (at !== first) this.found.push(new EntryRun(page, isBackwards ? at + 1 : first, Math.abs(at - first)))
+      while (at !== end && marks[at - base] === 0) at += step
+    }
+    this.examinedBytes += to - from
+    this.next = (isBackwards ? previousId : nextId)(page.keyAt(at - step))
+    return at === end
+  }
+}
