@@ -25,6 +25,7 @@ import { ScriptCache, type CachedScript } from './script-cache.js'
 import { ScriptCalls } from './script-calls.js'
 import type { CallHost } from './script-calls.js'
 import { PopHints } from './pop-hints.js'
+import { ReplyHistory } from './reply-history.js'
 import { ScriptRetry } from './script-retry.js'
 import { scriptSession } from './script-session.js'
 import { readScriptHeader } from './script-shebang.js'
@@ -89,6 +90,7 @@ export class ScriptHost implements Scripts {
   readonly #parts: ScriptParts
   readonly #calls: ScriptCalls
   readonly #retry: ScriptRetry
+  readonly #replies: ReplyHistory
   readonly #hints = new PopHints()
   readonly #libraries: FunctionLibraries
   readonly #cache = new ScriptCache()
@@ -102,6 +104,7 @@ export class ScriptHost implements Scripts {
     this.#parts = parts
     const { executor } = parts
     this.#retry = new ScriptRetry(executor.runner, parts.clock)
+    this.#replies = new ReplyHistory(executor.runner.replies)
     const host: CallHost = {
       executor,
       retry: this.#retry,
@@ -287,6 +290,7 @@ export class ScriptHost implements Scripts {
     }
     const { db, request, keyspace } = executor.runner.context
     const { attempt, misses } = keyspace.rows
+    this.#replies.reserve(code)
     const requestHinted = (): PageMiss | undefined =>
       this.#hints.request(code, { db, request, at: LEADING_ARGUMENTS, count: keys })
     if (misses.isCold && misses.waitsFor(requestHinted)) return
@@ -303,7 +307,7 @@ export class ScriptHost implements Scripts {
     this.#hints.ended(code, attempt.reads.blockingCount > blockingCount)
     const failed = typeof result !== 'number' && result.counted
     if (!failed) executor.runner.context.caughtErrors += this.#parts.stats.totalErrorReplies - errors
-    if (typeof result === 'number' && this.#retry.miss === undefined) this.#answer(ctx, result)
+    if (typeof result === 'number' && this.#retry.miss === undefined) this.#answer(ctx, code, result)
     this.#calls.end()
     if (this.memoryBytes - luaBytes > COLLECTED_BYTES_MIN) this.#state!.collect()
     if (this.#retry.end() === 'complete' && typeof result !== 'number') this.#fail(ctx, code, result)
@@ -355,7 +359,8 @@ export class ScriptHost implements Scripts {
     return result
   }
 
-  #answer(ctx: ScriptCaller, bytes: number): void {
+  #answer(ctx: ScriptCaller, code: Code, bytes: number): void {
+    this.#replies.note(code, bytes, this.#calls.rules.wrote)
     const { wire } = this.#state!
     if (bytes < BY_REFERENCE_BYTES) ctx.reply.wire(wire, 0, bytes)
     // Long bytes go by reference, and the wire is written again by the next script.

@@ -33,7 +33,13 @@ const READS = [
   'HGET hash f',
   'LRANGE list 0 -1',
 ]
-const MORE_READS = ['XREAD MAXCOUNT 999 STREAMS log 0', 'XINFO STREAM files', 'SORT_RO list BY nosort', 'DUMP string']
+const MORE_READS = [
+  'XREAD MAXCOUNT 999 STREAMS log 0',
+  'XINFO STREAM files',
+  'XINFO STREAM log FULL COUNT 0',
+  'SORT_RO list BY nosort',
+  'DUMP string',
+]
 
 t.test('large replies of any kind stay within the bound, and all arrive', SLOW, async t => {
   const { server, budget, client, say, reader } = await started(t)
@@ -64,6 +70,24 @@ t.test('large replies of any kind stay within the bound, and all arrive', SLOW, 
     await until('nothing is kept any more', async () => budget.bytes + budget.keepers.size === 0)
   }
   t.equal(server.stats.slowReaderDisconnections, 0)
+})
+
+t.test('scripts that write before they read take turns too, and their small replies do not wait', async t => {
+  const { server, budget, client, say, reader } = await started(t)
+  await client.text('SET', 'string', LARGE)
+  const source = "redis.call('INCR', 'runs') return redis.call('GET', ARGV[1])"
+  const wanted = await say('GET string')
+  const readers = []
+  for (let i = 0; i < READERS; i++) readers.push(await reader(['EVAL', source, '0', 'string']))
+  t.ok(Iterator.from(server.registry).reduce((sum, { replyBytes }) => sum + replyBytes, 0) <= BOUND)
+  t.ok(budget.waiting > 0)
+  const runs = READERS - budget.waiting
+  t.equal(await client.text('EVAL', "return redis.call('INCR', 'runs')", 0), `:${runs + 1}\r\n`)
+  t.same(
+    await Promise.all(readers.map(async one => (await one.read(wanted.length)) === wanted)),
+    Array(READERS).fill(true),
+  )
+  t.equal(await say('GET runs'), `$1\r\n${READERS + 1}\r\n`, 'each ran once')
 })
 
 t.test('a command that destroys what it returns changes nothing before its turn', async t => {

@@ -51,11 +51,14 @@ export function readAhead(ctx: CommandContext, queue: ReadyQueue, turns: number,
   })
 }
 
-/** The chunks of a packed stream are known only once its record has arrived. */
+/** Where the entries lie is known only once the stream's record has arrived, and whatever else describes them. */
 function requestTurn(ctx: CommandContext, ticket: Ticket, options: ReadOptions, requests: Requests): void {
-  if (!requestRecord(ctx, ticket, requests) || ctx.db.findEvenExpired(ticket.key)?.isPacked !== true) return
-  const found = groupToLoad(ctx, ticket.key, options.group)
-  if (found !== undefined) rangeAhead(found.group, turnSize(ctx, found, options.count))?.request(requests)
+  if (!requestRecord(ctx, ticket, requests) || ctx.db.findEvenExpired(ticket.key) === undefined) return
+  const range = ctx.keyspace.rows.misses.ifResident(() => {
+    const found = groupToLoad(ctx, ticket.key, options.group)
+    return found && rangeAhead(found.group, turnSize(ctx, found, options.count))
+  })
+  range?.request(requests)
 }
 
 /** False if the stream's record cannot be read yet. */

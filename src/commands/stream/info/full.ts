@@ -7,12 +7,13 @@ import { WorkingMemory } from '../../../base/working-memory.js'
 import { assert } from '../../../base/assert.js'
 import { ID_MAX, ID_MIN } from '../../../base/stream-id.js'
 import type { Reply } from '../../../resp/reply.js'
+import { ReplyWriter } from '../../../resp/reply-writer.js'
 import { ConsumerGroup } from '../../../types/stream/stream-api.js'
 import type { Consumer, GroupConsumer, Pending, Stream } from '../../../types/stream/stream-api.js'
 import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import { writeField, writeMap } from '../../shared/reply-fields.js'
 import type { CommandContext } from '../../table/context.js'
-import { JoinedReply, ReadReply, ShortReply, SteppedReply } from '../../shared/long-reply.js'
+import { BytesReply, JoinedReply, ReadReply, ShortReply, SteppedReply } from '../../shared/long-reply.js'
 import type { LongReply, WritePart } from '../../shared/long-reply.js'
 import { entriesReply, writeEntries } from '../read/replies.js'
 import type { ConsumerRow, ListedGroup } from './listing.js'
@@ -79,7 +80,7 @@ export function writeInFull(
   // The groups are shown as they are when their turn comes, which a transaction does not allow.
   const mayStream = ctx.mayStream && ctx.isTopLevel
   const range = stream.range(ID_MIN, ID_MAX, count)
-  if (mayStream && stream.object !== undefined && range.exceeds(atOnceBytesMax(ctx, Infinity))) {
+  if (mayStream && range.exceeds(atOnceBytesMax(ctx, Infinity))) {
     const long = range.open()
     reply.array(long.count)
     rest.push(entriesReply(long))
@@ -93,7 +94,7 @@ export function writeInFull(
     out.array((crowd?.groups ?? groups).length)
   }
   const isMuch = crowd !== undefined || (stream.record === undefined && isMany(groups, count))
-  const inChunks = rest.length > 0 || (mayStream && isMuch)
+  const inChunks = mayStream && isMuch
   if (!inChunks) {
     let rows = 0
     for (const group of crowd?.groups ?? groups) rows += listedRows(group, count)
@@ -105,8 +106,10 @@ export function writeInFull(
     rest.push(new ShortReply(writeHead), new SteppedReply(parts))
     return ctx.stream(pinning(stream, new JoinedReply(rest), crowd === undefined))
   }
-  writeHead(reply)
-  for (const part of parts) part(reply)
+  const behind = rest.length > 0 ? Object.assign(new ReplyWriter(), { protocol: reply.protocol }) : undefined
+  writeHead(behind ?? reply)
+  for (const part of parts) part(behind ?? reply)
+  if (behind !== undefined) ctx.stream(new JoinedReply([...rest, new BytesReply(behind.take())]))
 }
 
 /** An upper bound. A pending entry is listed twice: with its group and with its owner. */
