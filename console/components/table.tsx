@@ -50,7 +50,13 @@ export function Table<T>({ rows, columns, rowKey, empty }: TableProps<T> & { row
   )
 }
 
-export function PagedTable<T>({ query, empty, ...table }: TableProps<T> & { query: Query<Page<T>> }): ReactNode {
+interface PagedTableProps<T> extends TableProps<T> {
+  readonly query: Query<Page<T>>
+  /** Shows only the buttons, which keep their memory of the earlier pages. */
+  readonly isBlank?: boolean
+}
+
+export function PagedTable<T>({ query, empty, isBlank, ...table }: PagedTableProps<T>): ReactNode {
   const { cursor } = useRoute().params
   // Cursors only lead forward, so each one remembers the page that it came from.
   const [previous, setPrevious] = useState(new Map<string | undefined, string | undefined>())
@@ -63,15 +69,17 @@ export function PagedTable<T>({ query, empty, ...table }: TableProps<T> & { quer
   }
   return (
     <>
-      <Loaded query={query}>
-        {({ items }) => (
-          <Table
-            {...table}
-            rows={items}
-            empty={isFirst && next === undefined ? empty : <p className="empty muted">{note}</p>}
-          />
-        )}
-      </Loaded>
+      {!isBlank && (
+        <Loaded query={query}>
+          {({ items }) => (
+            <Table
+              {...table}
+              rows={items}
+              empty={isFirst && next === undefined ? empty : <p className="empty muted">{note}</p>}
+            />
+          )}
+        </Loaded>
+      )}
       {(!isFirst || next !== undefined) && (
         <footer className="row end">
           <button disabled={isFirst} onClick={() => setParams({})}>

@@ -2,6 +2,7 @@
 
 import type {
   ApiFailure,
+  EntrySelection,
   GetRoutes,
   GroupRef,
   Page,
@@ -36,14 +37,19 @@ export const sleep = (ms: number): Promise<void> => new Promise(resolve => setTi
 export const loginRequired = new Store<string | undefined>(undefined)
 const requireLogin = (reason?: string): void => loginRequired.set(loginRequired.get() ?? reason)
 
-export async function request<T>(path: string, init: RequestInit): Promise<T> {
+/** A relative path works under a proxy's prefix. Unlike the page's URL, this base never has credentials. */
+const urlOf = (path: string): URL => new URL(`.${path}`, location.origin + location.pathname)
+
+export async function request<T>(
+  path: string,
+  init: RequestInit,
+  read: (response: Response) => Promise<unknown> = response => response.json(),
+): Promise<T> {
   let response: Response
   let body: unknown
   try {
-    // A relative path works under a proxy's prefix. Unlike the page's URL, this base never has credentials.
-    const url = new URL(`.${path}`, location.origin + location.pathname)
-    response = await fetch(url, { signal: AbortSignal.timeout(TIMEOUT_MS), ...init })
-    body = await response.json()
+    response = await fetch(urlOf(path), { signal: AbortSignal.timeout(TIMEOUT_MS), ...init })
+    body = await (response.ok ? read(response) : response.json())
   } catch {
     const advice = init.method === 'POST' ? 'Check whether the action took effect before you repeat it.' : 'Retrying…'
     throw new ApiError('unreachable', `The server did not answer. ${advice}`)
@@ -69,12 +75,18 @@ export function post<P extends keyof PostRoutes>(
   return request(path, { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(input) })
 }
 
-/** Joins the short pages of a filtered list. The result is empty only at the end of the list, or after `maxMs`. */
+/** The browser saves the file as it comes. It would not say why the server refuses, so a trial request goes first. */
+export async function download(selection: EntrySelection): Promise<void> {
+  const path = `/api/download${queryString(selection)}`
+  await request(path, {}, async ({ body }) => body?.cancel())
+  Object.assign(document.createElement('a'), { href: urlOf(path).href, download: '' }).click()
+}
+
+/** Joins the short pages of a filtered list. The result is empty only at the end of the list. */
 export async function fillPage<T>(
   cursor: string | undefined,
   signal: AbortSignal,
   load: (paging: { cursor?: string; count: number }) => Promise<Page<T>>,
-  maxMs = Infinity,
 ): Promise<Page<T>> {
   const startMs = performance.now()
   let items: readonly T[] = []
@@ -82,7 +94,7 @@ export async function fillPage<T>(
     const { items: more, next } = await load({ cursor, count: PAGE_SIZE - items.length })
     items = items.concat(more)
     const tookMs = performance.now() - startMs
-    const enough = tookMs > maxMs || items.length >= (tookMs < PAGE_FILL_MS ? PAGE_SIZE : 1)
+    const enough = items.length >= (tookMs < PAGE_FILL_MS ? PAGE_SIZE : 1)
     if (next === null || enough || signal.aborted) return { items, next }
     cursor = next
   }

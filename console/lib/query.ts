@@ -7,7 +7,7 @@ import { reportTrouble } from './freshness.js'
 import { useRoute } from './route.js'
 import { Store, useStore } from './store.js'
 
-const POLL_MS = 2000
+export const POLL_MS = 2000
 const TICK_MS = 250
 const TYPING_PAUSE_MS = 200
 /** A costly query rests so many times as long as it took. */
@@ -31,6 +31,8 @@ type Interval<T> = number | undefined | ((data?: T) => number | undefined)
 
 const revision = new Store(0)
 export const refreshAll = (): void => revision.set(revision.get() + 1)
+/** Changes with each refreshAll(). */
+export const useRevision = (): number => useStore(revision)
 
 /** `inputs` identifies the data: when it changes, the previous result is dropped. */
 export function useQuery<T>(
@@ -39,7 +41,7 @@ export function useQuery<T>(
   interval?: Interval<T>,
 ): Query<T> {
   const key = JSON.stringify(inputs)
-  const currentRevision = useStore(revision)
+  const currentRevision = useRevision()
   const [state, setState] = useState<Query<T> & { key?: string; loadedMs?: number }>({})
   const query = state.key === key ? state : {}
   const { data, error, loadedMs } = query
@@ -89,7 +91,7 @@ function useIsOld(loadedMs: number | undefined): boolean {
 }
 
 /** Marks the whole page as old for as long as the error is a transient one. */
-function useTrouble(error: Error | undefined): void {
+export function useTrouble(error: Error | undefined): void {
   const source = useRef(null)
   useEffect(() => reportTrouble(source, isTransient(error) ? error : undefined), [error])
   useEffect(() => () => reportTrouble(source, undefined), [])
@@ -103,14 +105,10 @@ export function useGet<P extends keyof GetRoutes>(
   return useQuery([path, input], () => get(path, input), intervalMs)
 }
 
-/** The page of a list that the URL's cursor names. `inputs` identifies the list. @param maxMs as in fillPage() */
-export function usePage<T>(
-  inputs: unknown,
-  load: (paging: Paging) => Promise<Page<T>>,
-  maxMs?: number,
-): Query<Page<T>> {
+/** The page of a list that the URL's cursor names. `inputs` identifies the list. */
+export function usePage<T>(inputs: unknown, load: (paging: Paging) => Promise<Page<T>>): Query<Page<T>> {
   const { cursor } = useRoute().params
-  return useQuery([inputs, cursor], signal => fillPage(cursor, signal, load, maxMs))
+  return useQuery([inputs, cursor], signal => fillPage(cursor, signal, load))
 }
 
 /** The value, once the user has stopped typing. */

@@ -1,17 +1,17 @@
 // The dead letters of a group or a prefix group, and why each one failed.
 
 import type { ReactNode } from 'react'
-import type { DeadLetter, FieldSearch, GroupDetail, Page, Paging, PrefixQueueDetail } from '../../src/http/api.js'
+import type { DeadLetter, GroupDetail, PrefixQueueDetail } from '../../src/http/api.js'
 import { ActionButton } from '../components/dialog.js'
-import { FieldSearchForm, NO_MATCH, searchMsOf, useFieldSearch } from '../components/field-search.js'
+import { FieldSearchForm, useFieldSearch } from '../components/field-search.js'
 import { Card, Name, NameLink } from '../components/layout.js'
 import { EntryId, FieldPreview } from '../components/payload.js'
+import { SearchTable } from '../components/search-table.js'
 import { Empty } from '../components/status.js'
 import { PagedTable } from '../components/table.js'
 import type { Column } from '../components/table.js'
 import { count } from '../lib/format.js'
 import { usePage } from '../lib/query.js'
-import type { Query } from '../lib/query.js'
 import { groupHref, streamHref } from '../lib/route.js'
 import { getLetters, PurgeLetterDialog, RedriveLetterDialog } from './letter-actions.js'
 import type { Owner } from './letter-actions.js'
@@ -23,11 +23,6 @@ const REASONS = new Map([
   ['consumer-expired', 'Consumer expired'],
   ['max-deliveries', 'Out of attempts'],
 ])
-
-function useLetters(owner: Owner, search: FieldSearch | undefined): Query<Page<DeadLetter>> {
-  const load = (paging: Paging): Promise<Page<DeadLetter>> => getLetters(owner, { ...search, ...paging })
-  return usePage([owner.group, search], load, searchMsOf(search))
-}
 
 function Reason({ letter: { reason, consumer } }: { letter: DeadLetter }): ReactNode {
   return (
@@ -91,9 +86,40 @@ function columnsOf(owner: Owner, origin: Column<DeadLetter>): Column<DeadLetter>
   ]
 }
 
-export function PrefixLetters({ queue }: { queue: PrefixQueueDetail }): ReactNode {
+interface LettersProps {
+  readonly owner: Owner
+  readonly columns: readonly Column<DeadLetter>[]
+  readonly empty: ReactNode
+}
+
+const rowKey = (row: DeadLetter): string => `${row.id} ${row.storedIn}`
+
+function AllLetters({ owner, ...table }: LettersProps): ReactNode {
+  const query = usePage(owner.group, paging => getLetters(owner, paging))
+  return <PagedTable {...table} query={query} rowKey={rowKey} />
+}
+
+function Letters(props: LettersProps): ReactNode {
+  const { owner, columns } = props
   const search = useFieldSearch()
-  const query = useLetters(queue, search)
+  return (
+    <>
+      <FieldSearchForm />
+      {search ? (
+        <SearchTable
+          inputs={[owner.group, search]}
+          load={paging => getLetters(owner, { ...search, ...paging })}
+          columns={columns}
+          rowKey={rowKey}
+        />
+      ) : (
+        <AllLetters {...props} />
+      )}
+    </>
+  )
+}
+
+export function PrefixLetters({ queue }: { queue: PrefixQueueDetail }): ReactNode {
   const columns = columnsOf(queue, {
     label: 'Stream / original ID',
     kind: 'name',
@@ -109,13 +135,7 @@ export function PrefixLetters({ queue }: { queue: PrefixQueueDetail }): ReactNod
   const empty = <Empty title="No dead letters">Entries appear here after their last attempt fails.</Empty>
   return (
     <Card title="Dead letters">
-      <FieldSearchForm />
-      <PagedTable
-        query={query}
-        columns={columns}
-        rowKey={row => `${row.id} ${row.storedIn}`}
-        empty={search ? NO_MATCH : empty}
-      />
+      <Letters owner={queue} columns={columns} empty={empty} />
     </Card>
   )
 }
@@ -123,8 +143,6 @@ export function PrefixLetters({ queue }: { queue: PrefixQueueDetail }): ReactNod
 export function DeadLetters({ group }: { group: GroupDetail }): ReactNode {
   const stream = group.policy?.deadLetter ?? null
   const target = stream === null ? undefined : { db: group.db, stream }
-  const search = useFieldSearch()
-  const query = useLetters(group, search)
   const columns = columnsOf(group, { label: 'Original ID', kind: 'number', cell: row => <code>{row.originalId}</code> })
   const empty = (
     <Empty title="No dead letters">
@@ -149,8 +167,7 @@ export function DeadLetters({ group }: { group: GroupDetail }): ReactNode {
         )
       }
     >
-      <FieldSearchForm />
-      <PagedTable query={query} columns={columns} rowKey={row => row.id} empty={search ? NO_MATCH : empty} />
+      <Letters owner={group} columns={columns} empty={empty} />
     </Card>
   )
 }

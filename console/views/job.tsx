@@ -169,7 +169,7 @@ function Actions({ job }: { job: JobDetail }): ReactNode {
   const { state, letter } = job
   const jobs = [{ job: job.job, atMs: job.endedAtMs ?? job.addedAtMs }]
   const leave = (): void => navigate(queueHref(job, { tab: state }), 'replaceState')
-  const search = { tab: 'dead', field: 'dead.id', contains: job.entry, exact: true }
+  const search = { tab: 'dead', field: 'dead.id', value: job.entry }
   const cursor = letter ? Math.max(Number.parseInt(letter) - 1, 0) : undefined
   const obstacles = {
     retry: letter === null && 'The job has no dead letter',
@@ -218,7 +218,10 @@ export function JobView({ target, job }: { target: StreamRef; job: string }): Re
       {data && data.addedAtMs > Number(added) && (
         <Notice tone="warning" title="This is a newer job with the same ID">
           The job that you chose was added at {localTime(Number(added))}. If it is dead, its data is in{' '}
-          <a href={groupHref(data, { tab: 'dead', contains: job, exact: true })}>the letters of this ID</a>.
+          <a href={groupHref(data, { tab: 'dead', field: data.idField, value: job.replaceAll('\\\\', '\\') })}>
+            the letters of this ID
+          </a>
+          .
         </Notice>
       )}
       <Loaded query={query}>{detail => <Details job={detail} />}</Loaded>

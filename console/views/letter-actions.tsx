@@ -13,7 +13,7 @@ import type {
 import { spanOf } from '../../src/http/spans.js'
 import { BulkDialog } from '../components/bulk-dialog.js'
 import { Confirm } from '../components/dialog.js'
-import { useFieldSearch } from '../components/field-search.js'
+import { describeSearch, useFieldSearch } from '../components/field-search.js'
 import { Field } from '../components/form.js'
 import type { FormValues } from '../components/form.js'
 import { Name } from '../components/layout.js'
@@ -77,7 +77,7 @@ function RedriveMatchesDialog({ group, search }: { group: Owner; search: FieldSe
       steps={matches => redriveLetters(group, matches)}
     >
       <p>Only the letters that match the search return to this group, with a fresh delivery count.</p>
-      <pre>{`${search.field ?? 'Any field'} ${search.exact ? 'is' : 'contains'} "${search.contains}"`}</pre>
+      <pre>{describeSearch(search)}</pre>
     </BulkDialog>
   )
 }

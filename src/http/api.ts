@@ -472,6 +472,8 @@ export interface JobSummary extends GroupRef {
 
 export interface JobDetail extends JobSummary {
   readonly nowMs: number
+  /** The field of an entry that holds its job's ID. */
+  readonly idField: Name
   readonly entry: EntryId | null
   readonly consumer: Name | null
   readonly dueAtMs: number | null
@@ -491,12 +493,25 @@ export interface JobDetail extends JobSummary {
   readonly allowed: readonly Action[]
 }
 
-/** Keeps the entries with `contains` in the value of `field`, or of any field. A page reads up to 5,000 entries. */
+/**
+ * The conditions of XSCAN, which all must hold. `value` and `contains` are text as the console shows a value, so they
+ * have none of the escapes of a Name.
+ */
 export interface FieldSearch {
+  /** The field whose whole value is `value`, or which holds the JSON that `pointer` leads into. */
   readonly field?: Name
-  readonly contains?: Name
-  /** `contains` must be the whole value. */
-  readonly exact?: boolean
+  /** RFC 6901. With it, `value` may have the quotes and escapes of a JSON string. */
+  readonly pointer?: string
+  readonly value?: string
+  /** A part of any value. */
+  readonly contains?: string
+}
+
+/** One step of a search also tells its progress, in entries. */
+export interface SearchPage<T> extends Page<T> {
+  readonly searched?: number
+  /** Absent if it is not known. */
+  readonly remaining?: number
 }
 
 export interface ScheduledEntry extends Fields {
@@ -559,12 +574,21 @@ export interface ClusterView {
   readonly shards: readonly ClusterShard[]
 }
 
-export interface EntryQuery extends StreamRef, Paging, FieldSearch {
-  /** The default is 'desc'. To tail a stream, poll with 'asc' and the last ID seen as `cursor`. */
+/** The ends are IDs or Unix ms, and are included. If both are given, it does not matter which is the earlier. */
+export interface EntryRange {
+  /** The default is 'desc'. */
   readonly order?: 'asc' | 'desc'
-  /** An ID or Unix ms to start at, inclusive. `cursor` is an ID too, exclusive, and takes precedence. */
+  /** Where a list in this order starts. */
   readonly from?: string
+  /** Where it ends. */
+  readonly to?: string
 }
+
+/** The input of GET /api/download, which needs XSCAN, and answers with the entries as JSON lines, oldest first. */
+export interface EntrySelection extends StreamRef, EntryRange, FieldSearch {}
+
+/** `cursor` is an ID, exclusive. To tail a stream, poll with 'asc' and the last ID seen as `cursor`. */
+export interface EntryQuery extends EntrySelection, Paging {}
 
 export interface NewField {
   readonly name: Name
@@ -630,8 +654,8 @@ export interface GetRoutes {
   /** Covers the streams that begin with `prefix`, and that the user may see. */
   '/api/sizes': Route<{ db: number; prefix?: Name }, StreamSizes>
   '/api/stream': Route<StreamRef, StreamDetail>
-  /** Lists cut values at 4 KiB. */
-  '/api/entries': Route<EntryQuery, Page<Entry>>
+  /** Lists cut values at 4 KiB. A search, also of dead letters, needs XSCAN too. */
+  '/api/entries': Route<EntryQuery, SearchPage<Entry>>
   /** Cuts values at 256 KiB. */
   '/api/entry': Route<StreamRef & { id: EntryId }, Entry>
   /** The streams of all databases that have a record of this job ID. */
@@ -659,9 +683,9 @@ export interface GetRoutes {
   '/api/tenant': Route<TenantRef, TenantDetail>
   '/api/pending': Route<GroupRef & Paging & { consumer?: Name; trimmedOnly?: boolean }, Page<PendingEntry>>
   /** Oldest first. Empty without a DEADLETTER policy. */
-  '/api/dead-letters': Route<GroupRef & Paging & FieldSearch, Page<DeadLetter>>
+  '/api/dead-letters': Route<GroupRef & Paging & FieldSearch, SearchPage<DeadLetter>>
   /** Ordered by dead-letter stream, and oldest first within each stream. */
-  '/api/prefix-letters': Route<PrefixGroupRef & Paging & FieldSearch, Page<DeadLetter>>
+  '/api/prefix-letters': Route<PrefixGroupRef & Paging & FieldSearch, SearchPage<DeadLetter>>
 }
 
 /** A body has at most 1 MiB, and a list at most 1,000 items. */

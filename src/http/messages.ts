@@ -1,7 +1,7 @@
 // The messages between the HTTP thread and the main thread, and between a host's supervisor and its shards.
 
 import type { TlsOptions } from 'node:tls'
-import type { ApiFailure, GetRoutes, Health, Name, PostRoutes, SessionInfo } from './api.js'
+import type { ApiFailure, EntrySelection, GetRoutes, Health, Name, PostRoutes, SessionInfo } from './api.js'
 
 /** A call that has not started by then never does. */
 export const CALL_TIMEOUT_MS = 10_000
@@ -24,8 +24,21 @@ export interface Peer {
   readonly token?: string
 }
 
+/** One XSCAN of a download. */
+export interface DownloadStep extends EntrySelection {
+  /** The arguments of XSCAN. The first step has none. */
+  readonly ends?: readonly [start: string, end: string]
+}
+
+export interface DownloadPiece {
+  /** In RESP2, which the HTTP thread decodes. */
+  readonly reply: Uint8Array
+  readonly ends: readonly [start: string, end: string]
+}
+
 export interface Calls extends GetRoutes, Omit<PostRoutes, '/api/login'> {
   '/api/login': { input: PostRoutes['/api/login']['input']; output: { token: string; session: SessionInfo } }
+  '/api/download': { input: DownloadStep; output: DownloadPiece }
   /** A server answers with a MetricsSnapshot, and a host with HostMetrics. */
   '/metrics': { input: { stream?: readonly Name[] }; output: object }
 }

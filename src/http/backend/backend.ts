@@ -12,6 +12,7 @@ import type { Call, Input, Peer } from '../messages.js'
 import { toName, utf8Bytes } from '../names.js'
 import { actionHandlers } from './actions.js'
 import type { Handlers, RequestContext } from './context.js'
+import { downloadHandlers } from './download-routes.js'
 import { entryHandlers } from './entry-routes.js'
 import { groupHandlers } from './group-routes.js'
 import { HttpClient } from './http-client.js'
@@ -33,6 +34,7 @@ const HANDLERS: Handlers = {
   ...prefixHandlers,
   ...mailboxHandlers,
   ...entryHandlers,
+  ...downloadHandlers,
   ...letterHandlers,
   ...jobHandlers,
   ...queueHandlers,

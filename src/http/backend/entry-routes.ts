@@ -1,23 +1,26 @@
 // The routes that page through entries: stored, scheduled and pending.
 
-import { formatId, ID_MAX, previousId } from '../../base/stream-id.js'
+import { formatId, ID_MAX } from '../../base/stream-id.js'
 import { deliveryOf, jobsOfGroup, policyOf } from '../../types/queue/accessors.js'
 import { entryLocation } from '../../types/queue/jobs/job-record.js'
 import { attemptStartMs } from '../../types/queue/jobs/job-status.js'
+import type { WireSlice } from '../../types/stream/entries/entry-run.js'
 import type { Pending } from '../../types/stream/pel/pending.js'
 import type { Item } from '../../types/queue/policy/item-tree.js'
 import { findNamed } from '../../types/queue/policy/named-schedules.js'
 import { decodeScheduled, dueMsOf, keyAfter, keyOfToken, tokenOf } from '../../types/queue/policy/schedule.js'
 import { scheduledBytes, scheduledFields } from '../../types/queue/policy/schedule-data.js'
 import type { StreamGroup, StreamValue } from '../../types/stream/stream-value.js'
-import type { Name, PendingEntry, ScheduledEntry } from '../api.js'
+import type { Entry, Name, PendingEntry, ScheduledEntry } from '../api.js'
 import { openGroup } from '../health/observation.js'
 import { stepwise } from '../health/stream-reader.js'
 import { bytesToName, fromName, toName } from '../names.js'
 import { notFound, readStream } from './context.js'
 import type { Handlers } from './context.js'
-import { entryFrom, entryUpTo, fieldsOf, idAfter, idFrom, invalid, matcherOf, paginate, visitEntry } from './paging.js'
+import { readEntries } from './entry-pages.js'
+import { fieldsOf, idAfter, idFrom, invalid, paginate } from './paging.js'
 import { FieldReader, IN_FULL, IN_LIST } from './payloads.js'
+import { conditionsOf, rangeOf } from './selection.js'
 
 function scheduledEntryOf(stream: StreamValue, item: Item): ScheduledEntry {
   const { key, value } = item
@@ -53,21 +56,12 @@ function attemptDetails(
 }
 
 export const entryHandlers = {
-  '/api/entries'(ctx, input) {
-    const { db, order, from } = input
-    const key = fromName(input.stream)
-    ctx.client.require(db, [order === 'asc' ? 'XRANGE' : 'XREVRANGE', key, '-', '+'])
-    const matches = matcherOf(input)
-    const first = from === undefined ? undefined : idFrom(from, order === 'asc' ? 0 : 'max')
-    return readStream(ctx, db, key, stream =>
-      paginate(input, cursor => {
-        const entry =
-          order === 'asc'
-            ? entryFrom(stream, idAfter(cursor, first))
-            : entryUpTo(stream, cursor === undefined ? (first ?? ID_MAX) : previousId(idFrom(cursor)))
-        return visitEntry(entry, (id, fields) => (matches(entry!) ? { id, ...fields.rest(IN_LIST) } : undefined))
-      }),
-    )
+  async '/api/entries'(ctx, input) {
+    const [db, key, backwards] = [input.db, fromName(input.stream), input.order !== 'asc']
+    ctx.client.require(db, [backwards ? 'XREVRANGE' : 'XRANGE', key, '-', '+'])
+    const itemOf = (id: string, entry: WireSlice): Entry => ({ id, ...fieldsOf(entry).rest(IN_LIST) })
+    const list = { db, key, range: rangeOf(input), backwards, conditions: conditionsOf(input), itemOf }
+    return (await readEntries(ctx, list, input)) ?? notFound('stream')
   },
 
   '/api/entry'(ctx, input) {

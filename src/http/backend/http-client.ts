@@ -7,11 +7,12 @@ import type { Transport } from '../../exec/clients/transport.js'
 import type { Executor } from '../../exec/executor.js'
 import { formatAddress } from '../../net/bind-address.js'
 import { requestOf } from '../../resp/request.js'
-import type { ApiFailure } from '../api.js'
 import { HttpError } from '../http-error.js'
 import { sharedClockMs } from '../messages.js'
 import type { Call } from '../messages.js'
-import { bytesToName, toName } from '../names.js'
+import { bytesToName } from '../names.js'
+import { failureOf, parseReply } from '../replies.js'
+import type { RawReply } from '../replies.js'
 
 export interface ClientHost {
   readonly executor: Executor
@@ -22,16 +23,9 @@ export interface ClientHost {
 export type Command = readonly [name: string, ...args: (string | number | Buffer)[]]
 /** Strings are Names. */
 export type Reply = string | number | null | Reply[]
-export type RawReply = Buffer | number | null | RawReply[]
 
 const REPLY_BYTES_MAX = 1 << 20
 const RAW_REPLY_BYTES_MAX = 16 << 20
-const FAILURE_CODES: readonly (readonly [RegExp, ApiFailure['code']])[] = [
-  [/^NOPERM /, 'forbidden'],
-  [/^(NOGROUP |NOJOBS |ERR no such (key|prefix))/, 'not-found'],
-  [/^(MOVED|ASK) /, 'moved'],
-  [/^(LOADING|BUSY|MASTERDOWN|CLUSTERDOWN|TRYAGAIN|NOREPLICAS|UNCONFIRMED) /, 'unavailable'],
-]
 
 export class HttpClient {
   readonly #host: ClientHost
@@ -80,6 +74,13 @@ export class HttpClient {
 
   /** As run(), for a reply with texts that are not names. */
   async runRaw(db: number, command: Command, bytesMax: number = RAW_REPLY_BYTES_MAX): Promise<RawReply> {
+    const bytes = await this.runEncoded(db, command, bytesMax)
+    if (bytes === undefined) throw new HttpError('refused', 'The reply is too large.')
+    return parseReply(bytes)
+  }
+
+  /** Resolves to the reply in RESP2, which may be an error, or to undefined if it exceeds `bytesMax`. */
+  async runEncoded(db: number, command: Command, bytesMax: number): Promise<Buffer | undefined> {
     this.#check(db, command)
     let session: ClientSession | undefined
     let timer: NodeJS.Timeout | undefined
@@ -91,8 +92,7 @@ export class HttpClient {
         session.onRequest(requestOf(command))
       })
       const bytes = chunks.reduce((sum, chunk) => sum + chunk.length, 0)
-      if (bytes > bytesMax) throw new HttpError('refused', 'The reply is too large.')
-      return parseReply(Buffer.concat(chunks))
+      return bytes > bytesMax ? undefined : Buffer.concat(chunks)
     } finally {
       clearTimeout(timer)
       session?.onClose()
@@ -130,30 +130,7 @@ export function mapOf<T>(reply: RawReply | Reply): T {
   return Object.fromEntries(words.flatMap((word, i) => (i % 2 === 0 ? [[String(word), words[i + 1]]] : []))) as T
 }
 
-function failureOf(text: string): HttpError {
-  return new HttpError(FAILURE_CODES.find(([pattern]) => pattern.test(text))?.[1] ?? 'refused', toName(text))
-}
-
 function withNames(reply: RawReply): Reply {
   if (Array.isArray(reply)) return reply.map(withNames)
   return Buffer.isBuffer(reply) ? bytesToName(reply) : reply
-}
-
-/** Of a whole RESP2 reply. @throws HttpError for an error reply */
-function parseReply(bytes: Buffer): RawReply {
-  let at = 0
-  const next = (): RawReply => {
-    const end = bytes.indexOf('\r\n', at)
-    if (end < 0) throw new HttpError('refused', 'The reply is too large.')
-    const [type, line] = [String.fromCharCode(bytes[at]), bytes.toString('latin1', at + 1, end)]
-    at = end + 2
-    if (type === '-') throw failureOf(line)
-    if (type === '+') return Buffer.from(line, 'latin1')
-    if (type === ':') return Number(line)
-    if (line === '-1') return null
-    if (type === '*') return Array.from({ length: Number(line) }, next)
-    at += Number(line) + 2
-    return bytes.subarray(end + 2, at - 2)
-  }
-  return next()
 }

@@ -4,8 +4,8 @@ import type { JobState } from 'millrace-client/shared/job-limits'
 import type { JobDetail, Name, Payload } from '../api.js'
 import { bytesToName } from '../names.js'
 import type { ListedJob } from '../queue-api.js'
+import type { RawReply } from '../replies.js'
 import { mapOf } from './http-client.js'
-import type { RawReply } from './http-client.js'
 import { IN_FULL, payloadOf, takeFields } from './payloads.js'
 
 type Text = 'entry' | 'consumer' | 'progress' | 'error' | 'result' | 'name' | 'tenant' | 'letter'
@@ -38,7 +38,9 @@ export function listedJobOf(reply: RawReply): ListedJob {
   }
 }
 
-export function jobDetailOf(reply: RawReply): Omit<JobDetail, 'db' | 'stream' | 'group' | 'nowMs' | 'allowed'> {
+export function jobDetailOf(
+  reply: RawReply,
+): Omit<JobDetail, 'db' | 'stream' | 'group' | 'idField' | 'nowMs' | 'allowed'> {
   const { fields, failures, ...job } = mapOf<JobReply>(reply)
   const shown = (bytes?: Buffer): Payload | null => (bytes === undefined ? null : payloadOf(bytes, IN_FULL.valueBytes))
   const { atMs: _atMs, ...listed } = listedJobOf(reply)

@@ -94,6 +94,7 @@ function readRecord(ctx: RequestContext, db: number, key: string, id: string): P
     return {
       ...summaryOf({ db, key, stream }, status),
       nowMs: ctx.reader.nowMs(),
+      idField: toName(jobsOf(stream)!.field),
       entry: entryId === undefined ? null : formatId(entryId),
       consumer: consumer === undefined ? null : toName(consumer),
       dueAtMs: status.dueMs || null,
@@ -118,13 +119,16 @@ async function readDetails(ctx: RequestContext, db: number, key: string, id: str
     throw error
   })
   if (reply === null) return undefined
-  const group = await readStream(ctx, db, key, stream =>
-    stepwise(stream, () => toName((jobsOf(stream) ?? notFound('job')).group)),
+  const settings = await readStream(ctx, db, key, stream =>
+    stepwise(stream, () => {
+      const jobs = jobsOf(stream) ?? notFound('job')
+      return { group: toName(jobs.group), idField: toName(jobs.field) }
+    }),
   )
   return {
     db,
     stream: toName(key),
-    group,
+    ...settings,
     nowMs: reader.nowMs(),
     allowed: allowedActions(ctx, key),
     ...jobDetailOf(reply),

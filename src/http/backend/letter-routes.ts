@@ -7,15 +7,17 @@ import { deliveryOf } from '../../types/queue/accessors.js'
 import { fieldOf, wordsOf } from '../../types/queue/delivery/entry-fields.js'
 import type { WireSlice } from '../../types/stream/entries/entry-run.js'
 import { letterTargetOf } from '../../types/queue/prefix/resolve.js'
-import type { DeadLetter, FieldSearch, Name, Page, Paging } from '../api.js'
+import type { DeadLetter, FieldSearch, Name, Page, Paging, SearchPage } from '../api.js'
 import { openGroup } from '../health/observation.js'
 import { HttpError } from '../http-error.js'
 import { bytesToName, fromName, NAME_BYTES_MAX, toName } from '../names.js'
 import { notFound, PAGE_ITEMS, readStream } from './context.js'
 import type { Handlers, RequestContext } from './context.js'
-import { entryFrom, fieldsOf, idAfter, matcherOf, paginate, REPLY_BYTES_MAX, visitEntry } from './paging.js'
+import { readEntries } from './entry-pages.js'
+import { fieldsOf, REPLY_BYTES_MAX } from './paging.js'
 import { IN_LIST } from './payloads.js'
 import type { FieldReader } from './payloads.js'
+import { conditionsOf, rangeOf } from './selection.js'
 
 /** The most dead-letter streams that one page reads. */
 const SOURCES_MAX = 50
@@ -74,17 +76,12 @@ async function readLetters(
   ctx: RequestContext,
   query: LetterQuery,
   paging: Paging & FieldSearch,
-): Promise<Page<DeadLetter>> {
-  const matches = matcherOf(paging)
-  const { client, reader } = ctx
-  client.require(query.db, ['XRANGE', query.source, '-', '+'])
-  const task = reader.open(query.db, query.source, 'keep', stream =>
-    paginate(paging, cursor => {
-      const entry = entryFrom(stream, idAfter(cursor))
-      return visitEntry(entry, id => (matches(entry!) ? letterOf(id, entry!, query) : undefined))
-    }),
-  )
-  return (await reader.run(task)) ?? EMPTY
+): Promise<SearchPage<DeadLetter>> {
+  const { db, source: key } = query
+  ctx.client.require(db, ['XRANGE', key, '-', '+'])
+  const itemOf = (id: string, entry: WireSlice): DeadLetter | undefined => letterOf(id, entry, query)
+  const list = { db, key, range: rangeOf({}), backwards: false, conditions: conditionsOf(paging), itemOf }
+  return (await readEntries(ctx, list, paging)) ?? EMPTY
 }
 
 /** The cursor of a prefix group's letters is an ID, a space and the name of a dead-letter stream. */

@@ -1,14 +1,12 @@
-// Reads one page of a list from a cursor, in time slices. Also presents the entries of a stream as such a list.
+// Reads one page of a list from a cursor, in time slices. Also finds a stream's entries by their IDs.
 
-import { ID_MAX, ID_MIN, nextId, parseId } from '../../base/stream-id.js'
+import { ID_MIN, nextId, parseId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
-import { firstIdText } from '../../types/stream/entries/entry-run.js'
 import type { WireSlice } from '../../types/stream/entries/entry-run.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
-import type { FieldSearch, Page, Paging } from '../api.js'
+import type { Page, Paging } from '../api.js'
 import type { Task } from '../health/stream-reader.js'
 import { HttpError } from '../http-error.js'
-import { fromName } from '../names.js'
 import { PAGE_ITEMS } from './context.js'
 import { FieldReader } from './payloads.js'
 
@@ -55,12 +53,8 @@ export function idFrom(text: string, missingSequence: 0 | 'max' = 0): StreamId {
   return parseId(Buffer.from(text), 0, text.length, missingSequence) ?? invalid(text)
 }
 
-export function idAfter(cursor: string | undefined, first: StreamId = ID_MIN): StreamId | undefined {
-  return cursor === undefined ? first : nextId(idFrom(cursor))
-}
-
-export function entryFrom(stream: StreamValue, start: StreamId | undefined): WireSlice | undefined {
-  return start && stream.range(start, ID_MAX, 1).first()
+export function idAfter(cursor: string | undefined): StreamId | undefined {
+  return cursor === undefined ? ID_MIN : nextId(idFrom(cursor))
 }
 
 export function entryUpTo(stream: StreamValue, end: StreamId | undefined): WireSlice | undefined {
@@ -70,28 +64,4 @@ export function entryUpTo(stream: StreamValue, end: StreamId | undefined): WireS
 /** The fields are the entry's second array, after its ID. */
 export function fieldsOf({ bytes, from }: WireSlice): FieldReader {
   return new FieldReader(bytes, bytes.indexOf('*', from + 1))
-}
-
-export function visitEntry<T>(
-  entry: WireSlice | undefined,
-  read: (id: string, fields: FieldReader) => T | undefined,
-): Visit<T> | undefined {
-  if (entry === undefined) return undefined
-  const cursor = firstIdText(entry)
-  return { cursor, readBytes: entry.bytesOf(1), item: read(cursor, fieldsOf(entry)) }
-}
-
-/** Tests an entry against a search. Without terms, every entry passes. */
-export function matcherOf({ field, contains, exact }: FieldSearch): (entry: WireSlice) => boolean {
-  if (field === undefined && contains === undefined) return () => true
-  const [wanted, text] = [field, contains].map(term => Buffer.from(fromName(term ?? ''), 'latin1'))
-  return entry => {
-    if (!entry.bytes.subarray(entry.from, entry.to).includes(text)) return false
-    for (const fields = fieldsOf(entry); fields.remaining > 0;) {
-      const [name, value] = fields.next()
-      if ((field === undefined || name.equals(wanted)) && (exact ? value.equals(text) : value.includes(text)))
-        return true
-    }
-    return false
-  }
 }

@@ -5,13 +5,14 @@ import { fastify } from 'fastify'
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest, RouteShorthandOptions } from 'fastify'
 import { prometheusContentType } from 'prom-client'
 import { printable } from '../../base/printable.js'
-import type { ApiFailure, SessionInfo } from '../api.js'
+import type { ApiFailure, EntrySelection, SessionInfo } from '../api.js'
 import { HttpError } from '../http-error.js'
 import type { Calls, ListenSettings, Peer } from '../messages.js'
+import { Downloads } from './download.js'
 import { BODY_BYTES_MAX, checkOrigins, limitBuffers } from './guards.js'
 import type { MainThread } from './main-thread.js'
 import { renderMetrics } from './prometheus.js'
-import { convertQuery, GET_SCHEMAS, inputError, METRICS_SCHEMA, POST_SCHEMAS } from './schemas.js'
+import { convertQuery, DOWNLOAD_SCHEMA, GET_SCHEMAS, inputError, METRICS_SCHEMA, POST_SCHEMAS } from './schemas.js'
 import { serveConsole } from './static-files.js'
 
 const STATUS: Record<ApiFailure['code'], number> = {
@@ -68,6 +69,7 @@ function addRoutes(app: FastifyInstance, main: MainThread, { port, tls }: Listen
   // Browsers share cookies between the ports of a host.
   const cookie = `millrace-${port}`
   const cookiePattern = new RegExp(`(?:^|; *)${cookie}=(\\w+)`)
+  const downloads = new Downloads(main)
   const handle = async (request: FastifyRequest, reply: FastifyReply): Promise<unknown> => {
     const route = request.routeOptions.url as keyof Calls
     const peer = peerOf(request, cookiePattern)
@@ -78,6 +80,7 @@ function addRoutes(app: FastifyInstance, main: MainThread, { port, tls }: Listen
         'set-cookie',
         `${cookie}=${value}; Path=/; HttpOnly; SameSite=Strict${isSecure ? '; Secure' : ''}`,
       )
+    if (route === '/api/download') return downloads.send(reply, peer, input as EntrySelection)
     if (route === '/metrics') {
       const text = await renderMetrics(await main.call(route, peer, input))
       return reply.type(prometheusContentType).send(text)
@@ -91,8 +94,11 @@ function addRoutes(app: FastifyInstance, main: MainThread, { port, tls }: Listen
     if (peer.token !== undefined && (output as Partial<SessionInfo>).loggedIn === false) setCookie('; Max-Age=0')
     return output
   }
-  for (const [route, querystring] of Object.entries({ ...GET_SCHEMAS, '/metrics': METRICS_SCHEMA })) {
+  const getSchemas = { ...GET_SCHEMAS, '/metrics': METRICS_SCHEMA, '/api/download': DOWNLOAD_SCHEMA }
+  for (const [route, querystring] of Object.entries(getSchemas)) {
     const options: RouteShorthandOptions = {
+      // HEAD would read the whole range for nothing.
+      exposeHeadRoute: route !== '/api/download',
       schema: { querystring },
       preValidation: async ({ query }) => convertQuery(query as Record<string, unknown>, querystring),
     }

@@ -33,7 +33,8 @@ const stream = { db: whole, stream: name }
 const group = { ...stream, group: name }
 const tenant = { ...group, tenant: name }
 const prefixGroup = { db: whole, prefix: name, group: name }
-const fieldSearch = { field: name, contains: name, exact: flag }
+const fieldSearch = { field: name, pointer: name, value: name, contains: name }
+const selection = { ...fieldSearch, order: { enum: ['asc', 'desc'] }, from: id, to: id }
 const jobs = { ...stream, state: { enum: JOB_STATES } }
 const jobFilter = { tenant: name, name, error: name, cause: name, since: whole, until: whole }
 const change = { enum: ['retry', 'promote', 'remove'] }
@@ -68,6 +69,7 @@ function policy<Options>(table: OptionTable<Options>): Schema {
 }
 
 export const METRICS_SCHEMA: Schema = object({}, { stream: list(name, 16) })
+export const DOWNLOAD_SCHEMA: Schema = object(stream, selection)
 
 export const GET_SCHEMAS: Record<keyof GetRoutes, Schema> = {
   '/api/session': object(),
@@ -80,7 +82,7 @@ export const GET_SCHEMAS: Record<keyof GetRoutes, Schema> = {
   '/api/streams': object({ db: whole }, { ...paging, cursor: { ...text, pattern: '^\\d{1,12}$' }, search: name }),
   '/api/sizes': object({ db: whole }, { prefix: name }),
   '/api/stream': object(stream),
-  '/api/entries': object(stream, { ...paging, ...fieldSearch, order: { enum: ['asc', 'desc'] }, from: id }),
+  '/api/entries': object(stream, { ...paging, ...selection }),
   '/api/entry': object({ ...stream, id }),
   '/api/jobs': object({ job: name }, { ...paging, cursor: { ...text, pattern: '^\\d{1,14}$' } }),
   '/api/job': object({ ...stream, job: name }),

@@ -46,7 +46,9 @@ t.test('jobs in the console', { skip: CHROMIUM === undefined && 'chromium is not
   t.match(await textOf('main', 'user4'), /Dead.*bounced/s, 'a dead job has the payload of its letter')
   await page.getByRole('link', { name: 'Show dead letter' }).click()
   t.notMatch(await textOf('tbody', 'user4'), 'user5')
+  await page.getByLabel('Search by').selectOption('JSON member')
   await page.getByLabel('Search in').fill('data')
+  await page.getByLabel('JSON pointer').fill('/to')
   await submit('Search for', 'user5')
   t.notMatch(await textOf('tbody', 'user5'), 'user4', 'dead letters are searched by field')
 

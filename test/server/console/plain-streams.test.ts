@@ -1,14 +1,16 @@
 // The console on plain streams and mailboxes, while its server fails, and in each kind of deployment. All cases share
 // one browser.
 
+import { deepStrictEqual } from 'node:assert'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { request } from 'node:http'
 import { createServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { Cluster, Redis } from 'ioredis'
-import type { Browser, Locator } from 'playwright-core'
+import type { Browser, Locator, Page } from 'playwright-core'
 import t from 'tap'
 import type { Test } from 'tap'
 import { DAY_S, millraceMailbox, systemClock } from '../../../client/src/mailbox/index.js'
@@ -43,6 +45,12 @@ async function visit(t: Test, browser: Browser, origin: string, path = '/') {
   }
 }
 
+/** Presses Download, and returns the IDs in the file. */
+async function downloadedIds(page: Page): Promise<string[]> {
+  const [file] = await Promise.all([page.waitForEvent('download'), page.getByText('Download', { exact: true }).click()])
+  return (await text(await file.createReadStream())).match(/.+/g)!.map(line => JSON.parse(line).id)
+}
+
 /** `{a}` and `{b}` are on different shards of two. */
 async function seed(redis: Redis | Cluster): Promise<void> {
   for (const [key, length] of [
@@ -64,6 +72,9 @@ async function tour({ page, open, sees }: Awaited<ReturnType<typeof visit>>, str
   await page.getByRole('link', { name: 'orders:{b}' }).click()
   await page.getByRole('link', { name: '40-0' }).click()
   await sees('thing-40')
+  await open('stream?stream=orders:{b}&contains=thing-4')
+  await sees('2 matches in 40 entries')
+  deepStrictEqual(await downloadedIds(page), ['4-0', '40-0'])
   await open('cluster')
   await sees('Serving')
   await open('group?stream=orders:{b}&group=billing')
@@ -136,6 +147,62 @@ t.test('the console on plain streams', { skip: CHROMIUM === undefined && 'chromi
     await sees(page.getByRole('heading', { name: '2 dead jobs', exact: true }))
     await button('Remove all').click()
     await sees(/2 dead jobs.*First: b.*Last: a/)
+  })
+
+  await t.test('a search offers three kinds of terms within a range, and Download saves the matches', async t => {
+    const { page, open, button, row, sees } = await visit(t, browser, originOf(http.port))
+    const add = `redis.call('XADD', 'found', i, 'order', i, 'data', cjson.encode({ to = { dir = 'C:\\\\' .. i } }))`
+    await redis.eval(`for i = 1, 130 do ${add} end`, 0)
+    const find = async (kind: string, terms: Record<string, string>): Promise<void> => {
+      await page.getByLabel('Search by').selectOption(kind)
+      for (const [label, value] of Object.entries(terms)) await page.getByLabel(label).fill(value)
+      await button('Find').click()
+    }
+    await open('stream?stream=found')
+    await find('Exact value', { 'Search for': '12' })
+    await sees('Enter the name of a field')
+    await find('Exact value', { 'Search in': 'order' })
+    await sees('Searched to the end. 1 match in 130 entries')
+    await sees(row(0, /^12-0/))
+    await find('JSON member', { 'Search in': 'data', 'JSON pointer': 'to/dir', 'Search for': String.raw`C:\\13` })
+    await sees(row(0, /^13-0/))
+    await find('Substring', { 'Search for': String.raw`C:\\12`, 'Start at': '10', 'End at': '121' })
+    await sees('3 matches in 112 entries')
+    t.strictSame(await downloadedIds(page), ['12-0', '120-0', '121-0'])
+    await button('Clear').click()
+    await sees(row(49, /^72-0/))
+    t.equal((await downloadedIds(page)).length, 112, 'the whole range, not its page')
+    await run('ACL SETUSER default -xscan')
+    await button('Download').click()
+    await sees('Not permitted')
+    await run('ACL SETUSER default +@all')
+  })
+
+  await t.test('a search goes on until its page is full, shows its progress, and can be stopped', async t => {
+    const { page, open, button, row, sees } = await visit(t, browser, originOf(http.port))
+    // The steps are made short, and those after the second wait for the test.
+    const gate = Promise.withResolvers<void>()
+    let steps = 0
+    await page.route('**/api/entries*', async route => {
+      if (++steps > 2) await gate.promise
+      await route.continue({
+        url: route
+          .request()
+          .url()
+          .replace(/count=(\d\d)/, 'count=10'),
+      })
+    })
+    await open('stream?stream=found&contains=C')
+    await sees('Searching… 20 matches in 20 of 130 entries')
+    await button('Stop').click()
+    gate.resolve()
+    await sees('Stopped before the end. 20 matches')
+    await button('Continue').click()
+    await sees('The page is full. Next searches further. 50 matches in 50 of 130 entries')
+    await button('Next').click()
+    await sees(row(49, /^31-0/))
+    await button('Previous').click()
+    await sees(row(0, /^130-0/))
   })
 
   await t.test('the overview names a mailbox shard in trouble, and since when', async t => {

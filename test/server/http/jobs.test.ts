@@ -7,7 +7,7 @@ import { startLinked } from './linked.js'
 const TWELVE_MINUTES_MS = 720_000
 
 t.test('jobs', async t => {
-  const { http, redis, run } = await startLinked(t)
+  const { http, run } = await startLinked(t)
 
   for (const stream of ['packed', 'recorded']) {
     await t.test(`${stream}: a job that is extended for twelve minutes is stuck, and its retry is not`, async t => {
@@ -76,16 +76,5 @@ t.test('jobs', async t => {
     t.strictSame(await found(), ['old dead'])
     await run('XJOBREMOVE old IDS 1 friday')
     t.strictSame(await found(), [])
-  })
-
-  await t.test('a search by field reads a bounded part of the stream at a time', async t => {
-    const add = "redis.call('XADD', 'log', i, 'order', '<' .. i .. '>', 'after', '<' .. i - 1 .. '>')"
-    await redis.eval(`for i = 1, 5100 do ${add} end`, 0)
-    const search = { db: 0, stream: 'log', contains: '<7>' }
-    t.strictSame(await http.get('/api/entries', search), { items: [], next: '101-0' })
-    const ids = async (more: object) =>
-      (await http.get('/api/entries', { ...search, cursor: '101-0', ...more })).items.map(({ id }) => id)
-    t.strictSame([await ids({}), await ids({ field: 'order' })], [['8-0', '7-0'], ['7-0']])
-    t.strictSame([await ids({ exact: true }), await ids({ exact: true, contains: '<7' })], [['8-0', '7-0'], []])
   })
 })
