@@ -15,7 +15,7 @@ and complexity of any command, and \`COMMAND INFO name\` its arity, flags and ke
 const OWN = new RegExp(
   '^(mb|xcancel|xcfgget|xcfgrestore|xdelletters|xextend|xjob|xprefix|xreadprefix|xredrive|xschedule|xstatus|xtenant|' +
     String.raw`mq|x(un)?follow|xreadfollowed|xmn?ack|xunschedule|scrub|vacuum|slotmove|cluster\|(evidence|relay)|` +
-    'retention|xscan)',
+    'retention|xscan|xcopies)',
 )
 const EXTENDED = new Set(['xcfgset', 'xnack', 'xreadgroup'])
 /** Own commands that this page only names, because another page has their syntax or applications do not send them. */
@@ -23,7 +23,7 @@ const NAMED_ONLY: readonly (readonly [introduction: string, names: RegExp])[] = 
   ['[Job commands](job-commands.md) describes', /^xjob/],
   ['[Mailbox commands](mailbox-commands.md) describes', /^mb/],
   ['The [queue library](../format/queue.md#commands) uses', /^mq/],
-  ["Cluster nodes and Millrace's tools use", /^(xcfgrestore|slotmove|cluster)/],
+  ["Cluster nodes and Millrace's tools use", /^(xcfgrestore|xcopies|slotmove|cluster)/],
 ]
 
 /** Titles in the order of the document. */

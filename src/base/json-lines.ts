@@ -2,8 +2,9 @@
 // Bytes that are not UTF-8 become {"base64":"…"}. If a name repeats or is not UTF-8, `fields` is a list of pairs.
 
 import { isUtf8 } from 'node:buffer'
+import { latin1Of, putLatin1, viewOf } from './copy-bytes.js'
 import { UsageError } from './errors.js'
-import { partsOf } from './json-parts.js'
+import { Byte, partsOf, UNESCAPED } from './json-parts.js'
 
 export interface LineEntry {
   readonly stream: Buffer
@@ -15,19 +16,23 @@ export interface LineEntry {
 export interface ParsedLine {
   /** Only a line in the form that jsonLines() writes has one. */
   readonly id: string | undefined
-  /** Names and values in turn. A string stands for its UTF-8. */
-  readonly fields: (string | Buffer)[]
+  /** For each name and value in turn, its start and its end in the line. */
+  readonly spans: number[]
 }
 
-/** By byte. Empty if the byte stands for itself. */
-const ESCAPES = Array.from({ length: 256 }, (_, byte) => {
-  const escaped = JSON.stringify(String.fromCharCode(byte)).slice(1, -1)
-  return escaped.length === 1 ? '' : escaped
+const enum Flag {
+  NotAscii = 1 << 20,
+  LongEscape = 1 << 21,
+}
+
+const ESCAPES = Array.from({ length: 256 }, (_, byte) => JSON.stringify(String.fromCharCode(byte)).slice(1, -1))
+/** By byte: the first two bytes of how a string has it, then from bit 16 their number, and its flags. */
+const WRITTEN = Int32Array.from(ESCAPES, (text, byte) => {
+  const flags = (byte < 0x80 ? 0 : Flag.NotAscii) | (text.length > 2 ? Flag.LongEscape : 0)
+  return text.charCodeAt(0) | (text.charCodeAt(1) << 8) | (Math.min(text.length, 2) << 16) | flags
 })
-const ESCAPE_LENGTHS = Uint8Array.from(ESCAPES, escape => escape.length)
-const ESCAPE_BYTES_MAX = 6
-const QUOTE = 0x22
-/** Room is made for one piece at a time, so that a large value does not reserve six times its size. */
+const ENTRY_MEMBERS = ['"stream"', '"id"', '"fields"']
+/** Room is made for one piece at a time, so that a large value does not reserve twice its size. */
 const PIECE_BYTES = 1 << 14
 /** Up to here, comparing every pair of names is faster than a set. */
 const FEW_NAMES = 16
@@ -46,10 +51,12 @@ export function jsonLines(entries: readonly LineEntry[]): Buffer {
 
 class LineWriter {
   #bytes: Buffer
+  #view: DataView
   #at = 0
 
   constructor(capacity: number) {
     this.#bytes = Buffer.allocUnsafe(capacity)
+    this.#view = viewOf(this.#bytes)
   }
 
   written(): Buffer {
@@ -110,34 +117,36 @@ class LineWriter {
     const { length } = word
     if (length > PIECE_BYTES && !isUtf8(word)) return false
     this.#reserve(2)
-    this.#bytes[this.#at++] = QUOTE
-    let bits = 0
+    this.#bytes[this.#at++] = Byte.Quote
+    let flags = 0
     for (let from = 0; from < length; from += PIECE_BYTES) {
-      bits |= this.#escaped(word, from, Math.min(length, from + PIECE_BYTES))
+      flags |= this.#escaped(word, from, Math.min(length, from + PIECE_BYTES))
     }
-    this.#bytes[this.#at++] = QUOTE
-    return bits < 0x80 || isUtf8(word)
+    this.#bytes[this.#at++] = Byte.Quote
+    return (flags & Flag.NotAscii) === 0 || isUtf8(word)
   }
 
-  /** Leaves room for a closing quote. Returns the bitwise OR of the bytes. */
+  /** Leaves room for a closing quote, and returns the flags. A branch for each quote would be mispredicted. */
   #escaped(word: Buffer, from: number, to: number): number {
-    this.#reserve((to - from) * ESCAPE_BYTES_MAX + 1)
-    const bytes = this.#bytes
+    this.#reserve((to - from) * 2)
+    const [view, written] = [this.#view, WRITTEN]
     let at = this.#at
-    let bits = 0
+    let flags = 0
     for (let i = from; i < to; i++) {
-      const byte = word[i]
-      bits |= byte
-      if (ESCAPE_LENGTHS[byte] === 0) bytes[at++] = byte
-      else for (let k = 0; k < ESCAPE_LENGTHS[byte]; k++) bytes[at++] = ESCAPES[byte].charCodeAt(k)
+      const code = written[word[i]]
+      view.setUint16(at, code, true)
+      at = (at + ((code >> 16) & 3)) | 0
+      flags |= code
     }
-    this.#at = at
-    return bits
+    if ((flags & Flag.LongEscape) === 0) this.#at = at
+    else this.#ascii(JSON.stringify(word.toString('latin1', from, to)).slice(1, -1))
+    this.#reserve(1)
+    return flags
   }
 
   #ascii(text: string): void {
     this.#reserve(text.length)
-    for (let i = 0; i < text.length; i++) this.#bytes[this.#at++] = text.charCodeAt(i)
+    this.#at = putLatin1(text, this.#bytes, this.#at)
   }
 
   #reserve(room: number): void {
@@ -145,6 +154,7 @@ class LineWriter {
     const larger = Buffer.allocUnsafe(Math.ceil((this.#at + room) * 1.5))
     this.#bytes.copy(larger, 0, 0, this.#at)
     this.#bytes = larger
+    this.#view = viewOf(larger)
   }
 }
 
@@ -166,61 +176,79 @@ function hasRepeatedName(fields: readonly Buffer[]): boolean {
 /**
  * Reads a line of jsonLines(), or any other JSON object, whose members are then the fields. They keep their order and
  * repetitions. A value that is no string is taken as it is written, so a number keeps its digits.
+ * @param line UTF-8 without white space around it. The fields are decoded in its place.
  * @throws UsageError with a phrase that says what is wrong
  */
-export function parseJsonLine(line: string): ParsedLine {
-  let value: unknown
+export function parseJsonLine(line: Buffer): ParsedLine {
+  const members = line[0] === Byte.OpenObject ? partsOf(line, 0, line.length) : undefined
+  if (members === undefined) throw new UsageError(whyNoObject(line.toString()))
+  const entry = asEntry(line, members)
+  const { spans } = entry ?? { spans: members }
+  if (spans.length === 0) throw new UsageError('it has no field, and an entry needs one')
+  for (let i = 0; i < spans.length; i += 2) {
+    const first = line[spans[i]]
+    if (first === Byte.Quote) spans[i + 1] = decodeString(line, spans[i]++, spans[i + 1])
+    else if (first === Byte.OpenObject && entry !== undefined) spans[i + 1] = decodeBytes(line, spans[i], spans[i + 1])
+  }
+  return { id: entry?.id, spans }
+}
+
+function whyNoObject(line: string): string {
   try {
-    value = JSON.parse(line)
+    return `it is ${Array.isArray(JSON.parse(line)) ? 'an array' : 'a single value'}, not a JSON object`
   } catch (error) {
-    throw new UsageError(`it is not JSON: ${(error as Error).message.replace(/ \(line 1 column \d+\)$/, '')}`)
+    return `it is not JSON: ${(error as Error).message.replace(/ \(line 1 column \d+\)$/, '')}`
   }
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-    throw new UsageError(`it is ${Array.isArray(value) ? 'an array' : 'a single value'}, not a JSON object`)
+}
+
+/** With the fields as they are written. One of `stream` and `id` may have been removed, but no member been added. */
+function asEntry(line: Buffer, members: readonly number[]): ParsedLine | undefined {
+  if (members.length > 4 * ENTRY_MEMBERS.length) return undefined
+  const values: [from: number, to: number][] = []
+  for (let i = 0; i < members.length; i += 4) {
+    const place = ENTRY_MEMBERS.indexOf(latin1Of(line, members[i], members[i + 1]))
+    if (place < 0 || place in values) return undefined
+    values[place] = [members[i + 2], members[i + 3]]
   }
-  const members = partsOf(line)
-  const isEntry = isEntryLine(value)
-  const fields = isEntry ? entryFields(members) : members.map(textOf)
-  if (fields.length === 0) throw new UsageError('it has no field, and an entry needs one')
-  return { id: isEntry ? (value as { id?: string }).id : undefined, fields }
+  if (!(2 in values) || members.length === 4) return undefined
+  const id = 1 in values ? /^"(\d+-\d+)"$/.exec(latin1Of(line, ...values[1]))?.[1] : undefined
+  const spans = 1 in values && id === undefined ? undefined : partsOf(line, ...values[2])
+  if (spans === undefined || line[values[2][0]] === Byte.OpenObject) return spans && { id, spans }
+  const words: number[] = []
+  for (let i = 0; i < spans.length; i += 2) {
+    const pair = line[spans[i]] === Byte.OpenArray ? partsOf(line, spans[i], spans[i + 1]) : undefined
+    if (pair?.length !== 4) return undefined
+    words.push(...pair)
+  }
+  return { id, spans: words }
 }
 
-/** One of `stream` and `id` may have been removed. An object with any other member is the user's own. */
-function isEntryLine(object: object): boolean {
-  if (!('fields' in object)) return false
-  const { stream, id, fields, ...others } = object as Record<string, unknown>
-  const hasId = typeof id === 'string' && /^\d+-\d+$/.test(id)
-  const isPair = (pair: unknown): boolean => Array.isArray(pair) && pair.length === 2
-  return (
-    (hasId || (id === undefined && typeof stream === 'string')) &&
-    (Array.isArray(fields) ? fields.every(isPair) : typeof fields === 'object' && fields !== null) &&
-    Object.keys(others).length === 0
-  )
-}
-
-function entryFields(members: readonly string[]): (string | Buffer)[] {
-  const source = members[members.findLastIndex((part, i) => i % 2 === 0 && textOf(part) === 'fields') + 1]
-  const parts = partsOf(source)
-  return (source[0] === '[' ? parts.flatMap(partsOf) : parts).map(part => bytesOf(part) ?? textOf(part))
-}
-
-/** Undefined unless the JSON text is {"base64":"…"}. */
-function bytesOf(source: string): Buffer | undefined {
-  if (source[0] !== '{') return undefined
-  const parts = partsOf(source)
-  if (parts.length !== 2 || parts[0] !== '"base64"' || parts[1][0] !== '"') return undefined
+/** Replaces {"base64":"…"} by its bytes, and returns their end. Any other object stays. */
+function decodeBytes(line: Buffer, from: number, to: number): number {
+  const parts = partsOf(line, from, to)!
+  if (parts.length !== 4 || latin1Of(line, parts[0], parts[1]) !== '"base64"' || line[parts[2]] !== Byte.Quote)
+    return to
   try {
-    return Buffer.from(Uint8Array.fromBase64(textOf(parts[1])).buffer)
+    const bytes = Uint8Array.fromBase64(JSON.parse(line.toString('latin1', parts[2], parts[3])) as string)
+    line.set(bytes, from)
+    return from + bytes.length
   } catch {
     throw new UsageError('a "base64" member is not valid base64')
   }
 }
 
-/** A string's decoded text, and any other JSON text as it is. */
-function textOf(source: string): string {
-  if (source[0] !== '"') return source
-  if (!source.includes('\\')) return source.slice(1, -1)
-  const text = JSON.parse(source) as string
-  if (text.isWellFormed()) return text
-  throw new UsageError('a string has half of a surrogate pair, which UTF-8 cannot store')
+/** Puts a string's text after its opening quote, and returns the end of the text. */
+function decodeString(line: Buffer, from: number, to: number): number {
+  let end = from + 1
+  for (let at = end; at < to - 1; at++) {
+    const byte = line[at]
+    if (byte !== Byte.Backslash) line[end++] = byte
+    else if (line[at + 1] !== Byte.LetterU) line[end++] = UNESCAPED[line[++at]]
+    else {
+      const rest = JSON.parse(`"${line.toString('utf8', at, to)}`) as string
+      if (!rest.isWellFormed()) throw new UsageError('a string has half of a surrogate pair, which UTF-8 cannot store')
+      return end + line.write(rest, end)
+    }
+  }
+  return end
 }

@@ -31,6 +31,14 @@ export function parseTime(flag: string, text: string): number {
   return localMs - (zone[0] === '-' ? -1 : 1) * (zoneHours * 60 + zoneMinutes) * 60_000
 }
 
+/** As parseTime(), but ISO 8601 without a zone is local time. Undefined for any other text. @throws UsageError */
+export function parseLocalTime(flag: string, text: string): number | undefined {
+  const match = ISO.exec(text)
+  if (match === null || match[8] !== undefined) return undefined
+  const asUtcMs = parseTime(flag, `${text.trimEnd()}${match[4] === undefined ? 'T00' : ''}Z`)
+  return Date.parse(timeText(asUtcMs).slice(0, -1))
+}
+
 export function timeText(ms: number): string {
   return new Date(ms).toISOString()
 }

@@ -4,6 +4,8 @@
 export interface ToolOutput {
   out(text: string): void
   err(text: string): void
+  /** In place of `out`, for JSON lines of any amount. Resolves when the reader has room for more. */
+  lines?(bytes: Buffer): Promise<void>
 }
 
 /** Takes the words after the tool's name, answers the exit status. @throws UsageError as one sentence for the user */

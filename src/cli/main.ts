@@ -2,6 +2,7 @@
 // The command line: reads the configuration, starts one server, tells when it is ready, and ends it at a signal.
 // What the operator must know goes to standard error as one sentence, with exit status 1.
 
+import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { systemClock } from 'millrace-client/shared/clock'
 import { askedFor, readCommandLine, USAGE } from '../config/command-line.js'
@@ -40,7 +41,7 @@ const UNWRITABLE =
   'was cut short. It holds no data. Free some disk space, and start again.\n'
 
 /** These open no data directory, and run without the native addon. */
-const CLIENT_TOOLS: ReadonlySet<string> = new Set(['worker', 'mailbox', 'verify', 'cluster'])
+const CLIENT_TOOLS: ReadonlySet<string> = new Set(['worker', 'mailbox', 'verify', 'cluster', 'read', 'write'])
 
 const startedUs = systemClock.monotonicUs()
 
@@ -63,15 +64,20 @@ async function main(): Promise<void> {
   if (tool !== undefined) {
     const run = await tool.load()
     process.stdout.on('error', error => {
-      // As after SIGPIPE: a reader such as `head` has seen enough.
-      if (hasCode(error, 'EPIPE')) process.exit(141)
-      throw error
+      // As after SIGPIPE: a reader such as `head` has seen enough. For `read`, that is an ordinary end.
+      if (hasCode(error, 'EPIPE')) process.exit(argv[0] === 'read' ? 0 : 141)
+      process.stderr.write(`millrace: cannot write the output: ${error.message}\n`)
+      process.exit(1)
     })
     const printable = argv.includes('--json') ? printableJson : printableLines
     process.exitCode = await run(argv.slice(1), {
       // The worker table draws with its own escape sequences, and escapes names itself.
       out: text => process.stdout.write(argv[0] === 'worker' ? text : printable(text)),
       err: text => process.stderr.write(printableLines(redacted(text))),
+      async lines(bytes) {
+        if (process.stdout.write(process.stdout.isTTY ? printableJson(bytes.toString()) : bytes)) return
+        await once(process.stdout, 'drain')
+      },
     })
     return
   }

@@ -17,6 +17,21 @@ const ROWS: Record<string, Tool> = {
     summary: 'Runs a temporary server with the web console and sample workers.',
     load: async () => (await import('./demo/demo.js')).demoTool,
   },
+  read: {
+    takes: '<url> (<key>... | --prefix <text>) [--since <time>] [--until <time>] [filters] [--count <n>] [--follow]',
+    summary: 'Prints the entries of streams as JSON lines, merged by ID.',
+    load: async () => (await import('./events/read.js')).readTool,
+  },
+  write: {
+    takes: '<url> <key> [file] [--keep-ids]',
+    summary: 'Adds an entry to a stream for each line of JSON in a file or in standard input.',
+    load: async () => (await import('./events/write.js')).writeTool,
+  },
+  erase: {
+    takes: '<url> (<key>... | --prefix <text>) <filters> [--yes] [--vacuum]',
+    summary: 'Lists or deletes the entries that match, with their dead letters and other copies.',
+    load: async () => (await import('./events/erase.js')).eraseTool,
+  },
   check: {
     takes: '<folder> [--json] [--repair <new folder>]',
     summary: 'Verifies every page, count and journal record of a data folder, beside a running server too.',

@@ -54,6 +54,7 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
   xidmprecord: 'K producer id 1-1',
   xfollow: 'STREAMS K 0',
   xunfollow: 'STREAMS s',
+  xcopies: 'K g REDRIVEN',
   xdelletters: 'K g LETTERS 1 1-1',
   xdelex: 'K IDS 1 1-1',
   xnack: 'K g FAIL IDS 1 1-1',

@@ -13,6 +13,8 @@ interface Details {
   readonly choices?: readonly string[]
   readonly conflicts?: string[]
   readonly parse?: (text: string) => number
+  /** The option may be given several times. */
+  readonly repeats?: boolean
 }
 
 /** Arguments and options in commander's notation, each with its help. */
@@ -28,7 +30,11 @@ type Bare<Name> = Name extends `no-${infer Rest}` ? Rest : Name extends `${infer
 type NameOf<Key> = Key extends `${string}--${infer Name}` ? Camel<Bare<Name>> : never
 type IfSet<Key, Row> = Row extends { default: string } | { required: boolean } ? Key : Key & `--no-${string}`
 type WordOf<Key> = Key extends `${string}...>` ? string[] : Key extends `${string}>` ? string : boolean
-type ValueOf<Key, Row> = Row extends { parse: object } ? number : WordOf<Key>
+type ValueOf<Key, Row> = Row extends { parse: object }
+  ? number
+  : Row extends { repeats: boolean }
+    ? string[]
+    : WordOf<Key>
 
 /** The values of a table's options, under the names that commander gives them. */
 export type Flags<Table> = { readonly [Key in keyof Table as NameOf<Key>]?: ValueOf<Key, Table[Key]> } & {
@@ -71,5 +77,6 @@ function optionOf(key: string, details: Details): Option {
   const option = new Option(key, help).default(details.default).makeOptionMandatory(required).conflicts(conflicts)
   if (env !== undefined) option.env(env)
   if (choices !== undefined) option.choices(choices)
+  if (details.repeats === true) return option.argParser((text, earlier: string[] = []) => [...earlier, text])
   return parse === undefined ? option : option.argParser(parse)
 }

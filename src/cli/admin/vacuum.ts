@@ -5,6 +5,7 @@ import { UsageError } from '../../base/errors.js'
 import { printable } from '../../base/printable.js'
 import type { ToolOutput } from '../../base/tool.js'
 import { AFTER_VACUUM } from '../../storage/disk/copy-on-write.js'
+import { barOf } from './progress.js'
 import { tool } from './tool-arguments.js'
 import { CONNECTION_OPTIONS, connectTool, serverTarget } from './tool-connection.js'
 import type { ServerTarget } from './tool-connection.js'
@@ -12,7 +13,6 @@ import { fieldsOf } from './verify-pair.js'
 import type { Reply } from './verify-pair.js'
 
 const POLL_MS = 250
-const BAR_CELLS = 20
 
 export const vacuumTool = tool('vacuum', {
   summary: 'Erases removed keys and values from the files of a running server.',
@@ -20,8 +20,12 @@ export const vacuumTool = tool('vacuum', {
   '--cluster': 'covers every primary and replica of its cluster',
   ...CONNECTION_OPTIONS,
 }).action(async ([url], flags, output) => {
-  const target = serverTarget({ ...flags, url: url ?? flags.url })
-  const nodes = flags.cluster === true ? await nodesOf(target) : [target]
+  await vacuumServers(serverTarget({ ...flags, url: url ?? flags.url }), flags.cluster === true, output)
+})
+
+/** @throws UsageError if removed data may remain */
+export async function vacuumServers(target: ServerTarget, wholeCluster: boolean, output: ToolOutput): Promise<void> {
+  const nodes = wholeCluster ? await nodesOf(target) : [target]
   const failed: string[] = []
   for (const node of nodes) {
     try {
@@ -34,7 +38,7 @@ export const vacuumTool = tool('vacuum', {
     }
   }
   if (failed.length > 0) throw new UsageError(`Removed data may remain on ${failed.join(', ')}.`)
-})
+}
 
 /** The primaries come first, because their VACUUM waits until their replicas have the deletions. */
 async function nodesOf(target: ServerTarget): Promise<ServerTarget[]> {
@@ -61,8 +65,8 @@ async function vacuum(node: ServerTarget, output: ToolOutput): Promise<string> {
   let shown = ''
   // A terminal gets one line that is redrawn. Anything else gets a line whenever the bar changes.
   const show = (percent: number, waitsFor: string): void => {
-    const cells = '#'.repeat(Math.floor((percent * BAR_CELLS) / 100)).padEnd(BAR_CELLS, '-')
-    const line = printable(`${node.label} [${cells}] ${percent} %${waitsFor && `, waiting for ${waitsFor}`}`)
+    const cells = barOf(percent)
+    const line = printable(`${node.label} ${cells} ${percent} %${waitsFor && `, waiting for ${waitsFor}`}`)
     if (process.stderr.isTTY) process.stderr.write(`\r\x1b[K${line}`)
     else if (cells + waitsFor !== shown) output.err(`${line}\n`)
     shown = cells + waitsFor

@@ -3,6 +3,7 @@
 import { registerCommandExtension } from '../stream/extension.js'
 import type { CommandSpec } from '../table/spec.js'
 import { xcancel, xstatus } from './delivery/cancel.js'
+import { xcopies } from './delivery/copies.js'
 import { xdelletters } from './delivery/delete-letters.js'
 import { xextend } from './delivery/extend.js'
 import { xmack, xmnack } from './delivery/multi-answers.js'
@@ -32,6 +33,7 @@ export const queueCommands: readonly CommandSpec<never>[] = [
   xcfgget,
   xcfgrestore,
   xcfgset,
+  xcopies,
   xdelletters,
   xextend,
   xjobadd,

@@ -29,6 +29,7 @@ export const UNSENT: ReadonlyMap<string, string> = new Map([
   ...['xprefixset', 'xprefixget', 'xprefixdel', 'xprefixlist', 'xreadprefix', 'xredriveprefix'].map(
     name => [name, 'no row of the reference takes a prefix in place of keys; test/server/prefix proves it'] as const,
   ),
+  ['xcopies', 'the reference has no such command; test/server/cli/events proves it'],
   ['xscan', 'the reference has no such command; test/server/scan proves it'],
   ...['xfollow', 'xunfollow', 'xreadfollowed'].map(
     name => [name, 'the reference has no such command; test/server/follow proves it'] as const,

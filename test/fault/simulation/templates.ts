@@ -72,6 +72,7 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       XMNACK $group $consumer *$stream,$id,1,$idle,$member
       XNACK $stream $group SILENT,UNSTARTED|FAIL IDS #$id DELAY $idle; XREDRIVE $stream $group |COUNT,$count
       XDELLETTERS $stream $group LETTERS #$id; XREDRIVE $stream $group IDS #$id
+      XCOPIES $stream $group LETTERS|REDRIVEN|REDRIVEN,AFTER,$id
       XPENDING $stream $group; 3x XPENDING $stream $group |IDLE,$idle - + $many |$consumer
       XINFO GROUPS $stream; XINFO CONSUMERS $stream $group; XINFO STREAM $stream FULL`,
   },

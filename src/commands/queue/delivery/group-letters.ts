@@ -46,9 +46,7 @@ export function lettersOfGroup(ctx: CommandContext, command: string, key: string
   // After RENAME, a stream may be its own dead-letter stream. The caller converts that to pages, so the group must be
   // the paged one.
   if (sourceKey === key && group !== undefined) group = pagedGroup(ctx, key, name).group
-  // A former name that is in use belongs to another stream, as after COPY.
-  const formerKeys =
-    group === undefined ? [] : originsOf(deliveryOf(group)!).filter(one => ctx.db.peek(one) === undefined)
+  const formerKeys = formerKeysOf(ctx, group)
   const keys = [key, ...formerKeys].map(one => Buffer.from(one, 'latin1'))
   const groupName = Buffer.from(name, 'latin1')
   return {
@@ -61,6 +59,12 @@ export function lettersOfGroup(ctx: CommandContext, command: string, key: string
     origin: keys.length === 1 ? originHash(keys[0], groupName) : undefined,
     isOwn: header => groupName.equals(header.group) && keys.some(one => one.equals(header.stream)),
   }
+}
+
+/** The names under which the group wrote letters. One that is in use belongs to another stream, as after COPY. */
+export function formerKeysOf(ctx: CommandContext, group: StreamGroup | undefined): string[] {
+  const delivery = deliveryOf(group)
+  return delivery === undefined ? [] : originsOf(delivery).filter(one => ctx.db.peek(one) === undefined)
 }
 
 /** Preloads what deleting `ids` (ascending) needs, and returns a function that deletes them. @throws PageMiss */

@@ -1,0 +1,131 @@
+// How far the load of a file has come. The receipt is a string key beside the stream, which changes in one step with
+// the entries. So it is right after a crash of the tool or of the server, and after a failover.
+
+import { hash } from 'node:crypto'
+import { positionOf } from 'millrace-client/internal'
+import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { deadLetterKey } from '../../base/dead-letter-key.js'
+import { UsageError } from '../../base/errors.js'
+import { quoted } from '../../integrity/finding-text.js'
+import type { InputEntry } from './input-entries.js'
+import { packBatch } from './packed-batch.js'
+import { bytesOf } from './server.js'
+import type { Server } from './server.js'
+
+/** A tool may be killed between its last entry and its exit, so a finished load is remembered for a while. */
+const FINISHED_S = 86_400
+
+/**
+ * KEYS: the stream, and the receipt if there is one. ARGV: the receipt's expected value, the entries that it counts,
+ * eight digits of checksum for each new entry, and the packed batch.
+ * Replies with the number of entries done, how many of them were there before, the receipt, and any refusal.
+ */
+const ADD_ENTRIES = `
+local call, pcall, stream, receipt = redis.call, redis.pcall, KEYS[1], ARGV[1]
+if KEYS[2] and (call('GET', KEYS[2]) or '') ~= receipt then
+  return redis.error_reply('ERR another load of this file is under way')
+end
+local function isStored(words)
+  local entry = words[1] ~= '*' and pcall('XRANGE', stream, words[1], words[1])[1]
+  if not entry or #entry[2] ~= #words - 1 then return false end
+  for i, word in ipairs(entry[2]) do if word ~= words[i + 1] then return false end end
+  return true
+end
+local done, known, lastId, refusal = 0, 0
+for _, words in ipairs(cmsgpack.unpack(ARGV[4])) do
+  local id = pcall('XADD', stream, unpack(words))
+  if type(id) == 'table' then
+    if not isStored(words) then refusal = id.err break end
+    id, known = words[1], known + 1
+  end
+  done, lastId = done + 1, id
+end
+if KEYS[2] and done > 0 then
+  receipt = string.format('%.0f %s %s', ARGV[2] + done, ARGV[3]:sub(8 * done - 7, 8 * done), lastId)
+  call('SET', KEYS[2], receipt)
+end
+return {done, known, receipt, refusal}`
+
+export interface Receipt {
+  /** Named after the file's first entry, so that it is found after a later line was corrected, or the file moved. */
+  readonly key: string
+  /** Entries, their checksum, the last one's ID, and once the load has finished a digest of the file's path. */
+  value: string
+}
+
+export interface Loaded {
+  readonly entries: number
+  readonly checksum: number
+  readonly isFinished: boolean
+}
+
+export interface Addition {
+  /** The first so many entries of the batch are in the stream. */
+  readonly done: number
+  /** So many of them were there before, with the same ID and fields. */
+  readonly known: number
+  /** Why the next one is not. */
+  readonly refusal: string | undefined
+}
+
+const digestOf = (data: string | Buffer): string => hash('sha256', data).slice(0, 16)
+
+export async function findReceipt(server: Server, stream: string, first: InputEntry): Promise<Receipt> {
+  const name = `load-${digestOf(packBatch([{ ...first, id: '*' }]))}`
+  // A name that begins with the stream's is within the same ACL pattern. Unpaired braces can put it in another slot.
+  let key = deadLetterKey(`${stream}:${name}`, stream)
+  if (hashSlot(key) !== hashSlot(stream)) key = deadLetterKey(`${name}-${digestOf(stream)}`, stream)
+  try {
+    return { key, value: (await server.send<Buffer | null>('GET', key))?.toString() ?? '' }
+  } catch (error) {
+    const purpose = `the key ${quoted(key)} records how far the load has come. A load from a pipe needs none`
+    throw new UsageError(`${server.describe(error)}; ${purpose}.`)
+  }
+}
+
+/** Undefined if the stream has been deleted since, or if the receipt is that of another file that was finished. */
+export async function loadedBy(
+  server: Server,
+  stream: string,
+  { value }: Receipt,
+  path: string,
+): Promise<Loaded | undefined> {
+  const [entries, checksum, lastId, finishedPath] = value.split(' ') as (string | undefined)[]
+  if (lastId === undefined || (finishedPath ?? digestOf(path)) !== digestOf(path)) return undefined
+  const [info, last] = [await server.infoOf(stream), positionOf(lastId)]
+  if (info === undefined || info.head < last || info.added < Number(entries)) return undefined
+  if (info.added === info.length && info.first! > last) return undefined
+  return { entries: Number(entries), checksum: parseInt(checksum!, 16), isFinished: finishedPath !== undefined }
+}
+
+/** Stops at the first entry that the server refuses, so that the stream never has a later line without it. */
+export async function addEntries(
+  { connection }: Server,
+  stream: string,
+  receipt: Receipt | undefined,
+  batch: readonly InputEntry[],
+): Promise<Addition> {
+  const words: (string | Buffer)[] = receipt === undefined ? [] : [bytesOf(receipt.key)]
+  const checksums = receipt === undefined ? '' : checksumsOf(batch)
+  words.push(receipt?.value ?? '', String(batch[0].number - 1), checksums, packBatch(batch))
+  const [done, known, value, refusal] = await connection.atMostOnce(() =>
+    connection.sendAround<[number, number, Buffer, Buffer?]>(
+      'EVAL',
+      [ADD_ENTRIES, receipt === undefined ? 1 : 2],
+      bytesOf(stream),
+      words,
+    ),
+  )
+  if (receipt !== undefined) receipt.value = value.toString()
+  return { done, known, refusal: refusal?.toString() }
+}
+
+export async function finishReceipt(server: Server, { key, value }: Receipt, path: string): Promise<void> {
+  await server.send('SET', key, [...value.split(' ', 3), digestOf(path)].join(' '), 'EX', FINISHED_S)
+}
+
+function checksumsOf(batch: readonly InputEntry[]): string {
+  const bytes = Buffer.alloc(4 * batch.length)
+  for (const [i, { checksum }] of batch.entries()) bytes.writeUInt32BE(checksum, 4 * i)
+  return bytes.toString('hex')
+}

@@ -1,0 +1,109 @@
+// Reads streams for `read`, as JSON lines, and says where entries have been trimmed.
+
+import { idOf, positionOf, scanPages } from 'millrace-client/internal'
+import type { Position } from 'millrace-client/internal'
+import { jsonLines } from '../../base/json-lines.js'
+import { quoted } from '../../integrity/finding-text.js'
+import type { Filter } from './filter.js'
+import { firstLines, merge } from './merge.js'
+import type { Lines, Source } from './merge.js'
+import { bytesOf } from './server.js'
+import type { Server, StreamInfo } from './server.js'
+import { positionAt, shareBefore } from './time-range.js'
+import type { Range } from './time-range.js'
+
+/** The pages of all streams that are merged take about so much. */
+const GROUP_BYTES = 8 << 20
+const PAGE_BYTES_MAX = 256 << 10
+
+/** What an earlier round of --follow has read. */
+type Seen = Pick<StreamInfo, 'head' | 'added'>
+
+export class StreamLines {
+  /** How many streams have been read, with a fraction for each that is under way. */
+  streamsDone = 0
+  /** By key. Only --follow needs it. */
+  seen: Map<string, Seen> | undefined
+
+  /** @param onTrim gets a sentence */
+  constructor(
+    private readonly server: Server,
+    private readonly range: Range,
+    private readonly filter: Filter,
+    private readonly onTrim: (notice: string) => void,
+  ) {}
+
+  /** The entries that the streams have now, and that no earlier call has given. @param count the most to read */
+  async *of(keys: readonly string[], count: number): Lines {
+    const distinct = [...new Set(keys)]
+    const infos = await Promise.all(distinct.map(key => this.server.infoOf(key)))
+    const parts = distinct.flatMap((key, i) => {
+      const range = this.#unread(key, infos[i])
+      return range === undefined ? [] : { key, range }
+    })
+    this.streamsDone += keys.length - parts.length
+    const pageBytes = Math.min(GROUP_BYTES / parts.length, PAGE_BYTES_MAX)
+    let left = count
+    for await (const page of merge(parts.map(({ key, range }) => this.#read(key, range, count, pageBytes)))) {
+      const [lines, taken] = count === Infinity ? [page, 0] : firstLines(page, left)
+      yield lines
+      if ((left -= taken) === 0) return
+    }
+  }
+
+  /** Ends at the stream's present head, so that a fast producer cannot keep a read going. */
+  #unread(key: string, info: StreamInfo | undefined): Range | undefined {
+    let seen = this.seen?.get(key)
+    if (seen !== undefined && (info === undefined || info.head < seen.head || info.added < seen.added)) {
+      this.onTrim(`${quoted(key)} has been deleted or replaced. Reading goes on with what it gets next.`)
+      this.seen!.delete(key)
+      seen = undefined
+    }
+    if (info === undefined || info.head === seen?.head) return undefined
+    const { head, added, length, first = head + 1n } = info
+    this.seen?.set(key, { head, added })
+    const isResumed = seen !== undefined && seen.head >= this.range.from
+    const from = isResumed ? seen!.head + 1n : this.range.from
+    const to = head < this.range.to ? head : this.range.to
+    if (from > to) return undefined
+    if (from < first && added - (seen?.added ?? 0) > length) this.#tellOfStart(key, info, isResumed)
+    return first > to ? undefined : { from: first > from ? first : from, to }
+  }
+
+  /** The server counts what was trimmed together with what was deleted, and knows only the highest deleted ID. */
+  #tellOfStart(key: string, { added, length, first, maxDeleted }: StreamInfo, isResumed: boolean): void {
+    const rest = first === undefined ? 'it has no entries left' : `it now begins at ${idOf(first)}`
+    if (isResumed)
+      return this.onTrim(`Entries of ${quoted(key)} were trimmed or deleted before they were read: ${rest}.`)
+    const hasHole = first !== undefined && maxDeleted > first
+    if (hasHole && added - length === 1) return
+    this.onTrim(`The start of ${quoted(key)} ${hasHole ? 'may have' : 'has'} been trimmed: ${rest}.`)
+  }
+
+  async *#read(key: string, range: Range, count: number, pageBytes: number): Source {
+    const stream = bytesOf(key)
+    const query = { start: idOf(range.from), end: idOf(range.to), count, conditions: this.filter.words, pageBytes }
+    let [from, share] = [range.from, 0]
+    for await (const { entries, next } of scanPages(this.server.connection, stream, query)) {
+      const found = entries.length === 0 ? undefined : positionOf(entries[0][0].toString())
+      const checked = found === from ? undefined : this.#checkTrim(key, from, found)
+      const lines = jsonLines(entries.map(([id, fields]) => ({ stream, id: id.toString('latin1'), fields })))
+      await checked
+      if (next !== undefined) from = positionAt(next)
+      const reached = next === undefined ? 1 : shareBefore(from, range)
+      this.streamsDone += reached - share
+      share = reached
+      yield lines
+      // After a page with few matches, the next one may take long.
+      if (next !== undefined && query.conditions.length > 0) yield idOf(from)
+    }
+  }
+
+  /** A trim may have overtaken the read. @param found the first entry of the page that was asked for at `from` */
+  async #checkTrim(key: string, from: Position, found: Position | undefined): Promise<void> {
+    const info = await this.server.infoOf(key)
+    const first = info?.first
+    if (first !== undefined && (first <= from || first > (found ?? first))) return
+    this.onTrim(`${quoted(key)} was trimmed during the read, so entries from ${idOf(from)} on may be missing.`)
+  }
+}

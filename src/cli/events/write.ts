@@ -1,0 +1,150 @@
+// `millrace write`: adds an entry for each line of JSON. A file that was loaded in part goes on where it stopped.
+
+import { createReadStream, fstatSync, readFileSync, realpathSync, statSync } from 'node:fs'
+import type { Readable } from 'node:stream'
+import { UsageError } from '../../base/errors.js'
+import { orExplain } from '../../base/failures.js'
+import type { ToolOutput } from '../../base/tool.js'
+import { quoted } from '../../integrity/finding-text.js'
+import { ProgressBar } from '../admin/progress.js'
+import type { BarState } from '../admin/progress.js'
+import { tool } from '../admin/tool-arguments.js'
+import { batchesOf } from './input-entries.js'
+import type { InputEntry } from './input-entries.js'
+import { BadLine } from './input-lines.js'
+import { addEntries, findReceipt, finishReceipt, loadedBy } from './load-receipt.js'
+import type { Loaded, Receipt } from './load-receipt.js'
+import { counted, keyOf, Server, SERVER_OPTIONS, URL_ARGUMENT } from './server.js'
+
+const CHUNK_BYTES = 256 << 10
+
+interface Input {
+  open(): Readable & { readonly bytesRead: number }
+  /** Only an ordinary file can be read again. */
+  readonly file?: { readonly path: string; readonly bytes: number }
+}
+
+export const writeTool = tool('write', {
+  summary: 'Adds an entry to a stream for each line, which is a line of millrace read or any JSON object.',
+  ...URL_ARGUMENT,
+  '<key>': 'the stream, which is created if it is missing',
+  '[file]': 'JSON lines (default: standard input)',
+  '--keep-ids': 'gives each entry the "id" of its line, in place of a new one',
+  ...SERVER_OPTIONS,
+}).action(async ([url, key, file = '-'], flags, output) => {
+  const input = inputOf(file)
+  return Server.use(url, flags, async server => {
+    const load = new Load(server, keyOf(key), input, flags.keepIds === true)
+    // A bar would overwrite what the user types.
+    using bar = process.stdin.isTTY && file === '-' ? undefined : new ProgressBar(output, () => load.state)
+    try {
+      await load.run(bar?.output ?? output)
+    } catch (error) {
+      throw new UsageError(load.explain(error))
+    }
+  })
+})
+
+function inputOf(name: string): Input {
+  // `< file` is as good as the file's name, unless another program has read a part of it.
+  const isUnread = (): boolean => /^pos:\s+0$/m.test(readFileSync('/proc/self/fdinfo/0', 'latin1'))
+  if (name === '-' && !(fstatSync(0).isFile() && fstatSync(0).nlink > 0 && isUnread()))
+    return { open: () => process.stdin }
+  const path = name === '-' ? '/dev/stdin' : name
+  const stats = orExplain(
+    () => statSync(path),
+    why => `Cannot read ${path}: ${why}`,
+  )
+  if (stats.isDirectory()) throw new UsageError(`${path} is a directory, not a file of JSON lines.`)
+  const file = stats.isFile() ? { path: realpathSync(path), bytes: stats.size } : undefined
+  return { open: () => createReadStream(path, { highWaterMark: CHUNK_BYTES }), file }
+}
+
+class Load {
+  #source: { readonly bytesRead: number } | undefined
+  #receipt: Receipt | undefined
+  #added = 0
+  /** Entries that the stream had already. */
+  #skipped = 0
+  /** The last line that is known to be in the stream. */
+  #line = 0
+
+  constructor(
+    private readonly server: Server,
+    private readonly stream: string,
+    private readonly input: Input,
+    private readonly keepsIds: boolean,
+  ) {}
+
+  get state(): BarState {
+    const { file } = this.input
+    const share = file && (this.#source?.bytesRead ?? 0) / Math.max(file.bytes, 1)
+    return { share, text: `${counted(this.#added, 'entry', 'entries')} added` }
+  }
+
+  async run(output: ToolOutput): Promise<void> {
+    const { server, stream } = this
+    const { file } = this.input
+    let loaded: Loaded | undefined
+    for await (const [first] of file === undefined ? [] : this.#batches()) {
+      this.#receipt = await findReceipt(server, stream, first)
+      loaded = await loadedBy(server, stream, this.#receipt, file!.path)
+      break
+    }
+    if (!(await this.#addAfter(loaded))) {
+      if (!loaded!.isFinished) throw this.#changedFile(loaded!)
+      await this.#addAfter(undefined)
+    }
+    if (this.#receipt !== undefined) await finishReceipt(server, this.#receipt, file!.path)
+    const skipped =
+      this.#skipped === 0 ? '' : ` Skipped ${this.#skipped.toLocaleString('en')} that an earlier load added.`
+    output.out(`Added ${counted(this.#added, 'entry', 'entries')} to ${quoted(stream)}.${skipped}\n`)
+  }
+
+  /** The failure, and what it has left behind. */
+  explain(error: unknown): string {
+    const isOurs = error instanceof UsageError || 'syscall' in (error as Error)
+    const why = (isOurs ? (error as Error).message : this.server.describe(error)).replace(/\.?$/, '.')
+    if (this.#line === 0) return why
+    const isCertain = isOurs || (error as Error).name === 'ReplyError'
+    const done = `The stream has the lines up to ${this.#line}${isCertain ? '' : ', and perhaps some more'}.`
+    return `${why} ${done}${this.#receipt === undefined ? '' : ' The same command goes on after them.'}`
+  }
+
+  #batches(): AsyncGenerator<InputEntry[]> {
+    const source = this.input.open()
+    this.#source = source
+    return batchesOf(source, this.keepsIds)
+  }
+
+  /** False if the input does not begin with what was loaded. Then nothing has been added. */
+  async #addAfter(loaded: Loaded | undefined): Promise<boolean> {
+    let toSkip = loaded?.entries ?? 0
+    for await (const batch of this.#batches()) {
+      const last = batch[toSkip - 1] as InputEntry | undefined
+      if (last !== undefined) {
+        if (last.checksum !== loaded!.checksum) return false
+        ;[this.#skipped, this.#line] = [last.number, last.line]
+      }
+      if (batch.length > toSkip) await this.#add(batch.slice(toSkip))
+      toSkip = Math.max(toSkip - batch.length, 0)
+    }
+    return toSkip === 0
+  }
+
+  async #add(batch: readonly InputEntry[]): Promise<void> {
+    const { done, known, refusal } = await addEntries(this.server, this.stream, this.#receipt, batch)
+    this.#added += done - known
+    this.#skipped += known
+    if (done > 0) this.#line = batch[done - 1].line
+    if (refusal !== undefined) throw new BadLine(batch[done].line, refusal)
+  }
+
+  #changedFile({ entries }: Loaded): UsageError {
+    return new UsageError(
+      `An unfinished load has added ${counted(entries, 'entry', 'entries')} from a file with the same first line, ` +
+        'but this file differs within them. Nothing was added. To add all of this file anyway, delete the key ' +
+        `${quoted(this.#receipt!.key)}.`,
+    )
+  }
+}

@@ -1,0 +1,121 @@
+// `millrace write`: what it stores, which files it takes, and how it goes on after a failure.
+
+import { Readable } from 'node:stream'
+import t from 'tap'
+import { linesOf } from '../../../../src/cli/events/input-lines.js'
+import { findRedisServer, startRedisServer } from '../../../support/redis-server.js'
+import { numbered, Rig } from './rig.js'
+
+const TEXT = '{"a":"é😀"}\n{"b":2}\n'
+const utf16 = (text: string): Buffer => Buffer.from(`\ufeff${text}`, 'utf16le')
+const upTo = (count: number): string[] => Array.from({ length: count }, (_, i) => `n ${i + 1}`)
+
+for (const name of ['Millrace', 'Redis']) {
+  const skip = name === 'Redis' && findRedisServer() === undefined
+  t.test(`on ${name}, what read prints is written back byte for byte`, { skip }, async t => {
+    const redis = name === 'Redis' ? await startRedisServer() : undefined
+    t.teardown(() => redis?.stop())
+    const rig = redis === undefined ? await Rig.start(t) : Rig.at(t, redis.port)
+    const everyByte = Buffer.from(Array.from({ length: 256 }, (_, i) => i))
+    await rig.redis.xadd('s', '1-1', 'a', everyByte, 'a', '', everyByte, '{"base64":"AA=="}')
+    await rig.redis.xadd('s', '2-0', '9', 'é"\\\n', '1', 'x'.repeat(700_000))
+    for (let i = 3; i < 100; i++) void rig.redis.xadd('s', `${i}-0`, 'n', i)
+    await rig.redis.xadd('s', `${2n ** 64n - 1n}-${2n ** 64n - 1n}`, 'last', 'one')
+    const { out } = await rig.read('s')
+    t.equal((await rig.write('copy', rig.file(out), '--keep-ids')).out, 'Added 100 entries to "copy".\n')
+    t.same(await rig.redis.xrangeBuffer('copy', '-', '+'), await rig.redis.xrangeBuffer('s', '-', '+'))
+    const again = await rig.write('copy', rig.file(out.slice(out.indexOf('\n')), 'rest'), '--keep-ids')
+    t.match(again.out, 'Added 0 entries to "copy". Skipped 99')
+    const other = rig.file('{"id":"3-0","fields":{"n":"other"}}', 'other')
+    await t.rejects(rig.write('copy', other, '--keep-ids'), /^Line 1 cannot be added: ERR The (ID|stream)/)
+
+    await rig.write('plain', rig.file('{"n": 1.10, "big": 12345678901234567890, "o": {"a": [1e3, null]}, "t": true}'))
+    t.same(await rig.entries('plain'), ['n 1.10 big 12345678901234567890 o {"a": [1e3, null]} t true'])
+  })
+}
+
+t.test('a file gives the same lines however it was saved, and wherever its chunks end', async t => {
+  const files = {
+    plain: Buffer.from(TEXT),
+    'byte order marks': Buffer.from(TEXT.replace(/^\{/gm, '\ufeff{')),
+    CRLF: Buffer.from(TEXT.replaceAll('\n', ' \r\n')),
+    CR: Buffer.from(TEXT.replaceAll('\n', '\r')),
+    'no final newline': Buffer.from(TEXT.trim()),
+    'UTF-16': utf16(TEXT.replaceAll('\n', '\r\n')),
+    'UTF-16, big-endian': utf16(TEXT).swap16(),
+  }
+  for (const [name, bytes] of Object.entries(files)) {
+    for (const chunks of [[bytes], Array.from(bytes, byte => Buffer.of(byte))]) {
+      const parts = await Array.fromAsync(linesOf(Readable.from(chunks)))
+      const lines = parts.flatMap(({ first, lines }) => lines.map((line, i) => `${first + i} ${line}`))
+      t.same(lines, ['1 {"a":"é😀"}', '2 {"b":2}'], name)
+    }
+  }
+})
+
+t.test('a bad line is named by its number, and nothing after it is added', async t => {
+  const rig = await Rig.start(t)
+  const around = (line: string): string => `{"n":1}\r\n\r\n${line}\r\n{"n":2}\r\n`
+  const wide = (count: number): string => JSON.stringify({ ...Array<number>(count).fill(0) })
+  const cases: [content: string | Buffer, why: string][] = [
+    [around('{"n":'), 'it is not JSON'],
+    [around('[1]'), 'it is an array'],
+    [around('{}'), 'it has no field'],
+    [around(wide(3991)), 'it has more than 3990 fields'],
+    [Buffer.from(around('{"n":"é"}'), 'latin1'), 'it is not valid Unicode'],
+    [utf16(around('{"n":"\ud800"}')), 'it is not valid Unicode'],
+  ]
+  for (const [i, [content, why]] of cases.entries()) {
+    await t.rejects(rig.write(`s${i}`, rig.file(content)), new RegExp(`^Line 3 cannot be added: ${why}.* up to 1\\.`))
+    t.same(await rig.entries(`s${i}`), ['n 1'])
+  }
+  t.match((await rig.write('wide', rig.file(wide(3990)))).out, 'Added 1 entry')
+  await t.rejects(rig.write('s', rig.file(utf16(TEXT).subarray(2, -2).fill(0x61, 12, 18))), /^Line 1 .* NUL bytes/)
+  await t.rejects(rig.write('s', rig.file(TEXT), '--keep-ids'), /^Line 1 .* --keep-ids needs "id"/)
+  await t.rejects(rig.write('s', `${rig.file('')}.missing`), /^Cannot read .*ENOENT/)
+  await rig.run('SET text 1')
+  await t.rejects(rig.write('text', rig.file(TEXT)), /^Line 1 .* WRONGTYPE/)
+  t.equal((await rig.write('s', rig.file('\n'))).out, 'Added 0 entries to "s".\n')
+})
+
+t.test('a load goes on after the line that stopped it, also from a corrected copy', async t => {
+  const rig = await Rig.start(t)
+  await rig.run('XGROUP CREATE s g 0 MKSTREAM; XCFGSET s MAXBACKLOG 1500')
+  const file = rig.file(`${numbered(2200)}oops\n${numbered(99, 2202)}`)
+  await t.rejects(rig.write('s', file), /^Line 1501 cannot be added: BACKLOG.* up to 1500\. The same command goes on/)
+  await rig.run('XCFGSET s MAXBACKLOG NONE')
+  await t.rejects(rig.write('s', file), /^Line 2201 /)
+  const changed = rig.file(numbered(2300).replace('"n":7}', '"n":0}'), 'changed')
+  await t.rejects(rig.write('s', changed), /^An unfinished load has added 2,200 entries .* delete the key "s:load-/)
+  const corrected = rig.file(utf16(numbered(2300).replaceAll('\n', '\r\n')), 'corrected')
+  const { out } = await rig.write('s', corrected)
+  t.equal(out, 'Added 100 entries to "s". Skipped 2,200 that an earlier load added.\n')
+  t.same(await rig.entries('s'), upTo(2300))
+})
+
+t.test('a finished load is not repeated, unless the file is another or the stream has been deleted', async t => {
+  const rig = await Rig.start(t)
+  const added = async (...file: [string, string?]): Promise<number> =>
+    parseInt((await rig.write('s', rig.file(...file))).out.slice('Added '.length))
+  t.same([await added(numbered(3)), await added(numbered(3)), await added(numbered(5))], [3, 0, 2])
+  const [receipt] = await rig.redis.keys('s:load-*')
+  t.ok((await rig.redis.ttl(receipt)) > 0)
+  await rig.run('XTRIM s MAXLEN 0')
+  t.equal(await added(numbered(5)), 0)
+  await rig.run('DEL s')
+  t.equal(await added(numbered(5)), 5)
+  await rig.run('DEL s')
+  for (let i = 0; i < 6; i++) await rig.run('XADD s 9999999999999-* other 1')
+  t.equal(await added(numbered(5)), 5)
+  t.equal(await added(numbered(5), 'elsewhere'), 5)
+  t.equal(await added(numbered(1) + numbered(6, 7), 'elsewhere'), 7)
+})
+
+t.test('of two loads of one file at the same time, no entry comes twice', async t => {
+  const rig = await Rig.start(t)
+  const file = rig.file(numbered(3000))
+  const results = await Promise.allSettled([rig.write('s', file), rig.write('s', file)])
+  for (const result of results) if (result.status === 'rejected') t.match(result.reason.message, 'another load')
+  await rig.write('s', file)
+  t.same(await rig.entries('s'), upTo(3000))
+})
