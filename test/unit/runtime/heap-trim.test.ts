@@ -43,7 +43,8 @@ async function passInSlices(t: Test, env: NodeJS.ProcessEnv): Promise<unknown> {
     const all1 = blocks.every(block => block[0] === 1 && block[8000] === 1 && block[15999] === 1)
     const whole = all1 && more.every(block => block[15999] === 2)
     console.log(JSON.stringify({ before, half, all, again, whole }))`
-  const args = ['--expose-gc', '--import', 'tsx', '--input-type=module', '-e', program]
+  // A pass ends early if another thread makes the process grow, as V8's compiler does.
+  const args = ['--single-threaded', '--expose-gc', '--import', 'tsx', '--input-type=module', '-e', program]
   const { before, half, all, again, whole } = JSON.parse(
     execFileSync(process.execPath, args, { encoding: 'utf8', env }),
   )
