@@ -172,10 +172,16 @@ t.test('the console on plain streams', { skip: CHROMIUM === undefined && 'chromi
     await button('Clear').click()
     await sees(row(49, /^72-0/))
     t.equal((await downloadedIds(page)).length, 112, 'the whole range, not its page')
+    await redis.xadd('broken', 1, 'fits', 'x'.repeat(2 << 20))
+    await redis.xadd('broken', 2, 'exceeds', 'x'.repeat(19 << 20))
+    await open('stream?stream=broken')
+    await sees('exceeds')
+    const [file] = await Promise.all([page.waitForEvent('download'), button('Download').click()])
+    t.ok(await file.failure(), 'the browser keeps no file of a download that breaks off')
     await run('ACL SETUSER default -xscan')
     await button('Download').click()
     await sees('Not permitted')
-    await run('ACL SETUSER default +@all')
+    await run('ACL SETUSER default +@all', 'DEL broken')
   })
 
   await t.test('a search goes on until its page is full, shows its progress, and can be stopped', async t => {

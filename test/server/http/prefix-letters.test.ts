@@ -34,6 +34,8 @@ t.test('letters in default dead-letter streams show', async t => {
   await shows(http, 2)
   t.equal((await http.get('/api/prefix-letters', QUEUE)).items.length, 2)
   t.equal((await http.get('/api/dead-letters', { db: 0, stream: 'h:1', group: 'g' })).items.length, 1)
+  const found = await http.get('/api/prefix-letters', { ...QUEUE, field: 'dead.id', value: '2-0' })
+  t.has(found, { items: { length: 1, 0: { stream: 'h:2' } }, next: null }, 'a search goes through all their streams')
 })
 
 t.test('letters show and can be acted on after IDLETTL and a restart', SLOW, async t => {
