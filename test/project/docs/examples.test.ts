@@ -1,10 +1,11 @@
 // Runs the examples of the server manual as printed. test/project/examples runs the standalone programs.
 
 import { execFileSync } from 'node:child_process'
+import { join } from 'node:path'
 import t from 'tap'
 import { blocksOf, runProgramOf } from '../../support/document-program.js'
 import { SLOW } from '../../support/slow.js'
-import { textOf } from '../../support/sources.js'
+import { ROOT, textOf } from '../../support/sources.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 
@@ -82,15 +83,31 @@ t.test('the gateway of the streams guide prints its room', SLOW, async t => {
   t.equal(stdout, '1-0 hello\n2-0 bye\n')
 })
 
-t.test('the guide to a long history limits, replays and erases its room', SLOW, async t => {
+t.test('the guide to a long history finds, exports, replays and erases its messages', SLOW, async t => {
   const guide = 'docs/guides/long-history.md'
-  const [setUp, erasure] = blocksOf(guide, '')
-  redisCli(`DEL room:7\nXADD room:7 ${Date.now() - 2 * 86_400_000} user eve text earlier\n`)
+  const url = `redis://127.0.0.1:${server.port}`
+  const [setUp, search, replay] = blocksOf(guide, '')
+  const [find, load, erase] = blocksOf(guide, 'sh')
+  const cwd = tempDir(t)
+  const textsOf = (script: string): string[] => {
+    const program = `millrace() { "${process.execPath}" "${join(ROOT, 'dist/millrace.js')}" "$@"; }\n`
+    const commands = program + script.replaceAll('redis://127.0.0.1:6379', url)
+    const output = execFileSync('sh', ['-ec', commands], { cwd, encoding: 'utf8', stdio: 'pipe' })
+    return Array.from(output.matchAll(/"text":"(\w+)"/g), ([, text]) => text)
+  }
+  redisCli(`DEL room:7\nXADD room:7 ${Date.now() - 2 * 86_400_000} user ann text earlier\n`)
   t.notMatch(redisCli(setUp), '(error)')
   t.match(redisCli('XCFGGET room:7\n'), /"maxage"\s+\d+\) \(integer\) 31536000000/)
-  const { stdout } = await runProgramOf(guide, [`redis://127.0.0.1:${server.port}`])
-  t.match(stdout, /^\d+-\d+ user ann text hello\n\d+-\d+ user bob text bye\n$/)
-  t.equal(redisCli(erasure), '(integer) 1\nOK\n')
+  t.strictSame(textsOf(find), ['earlier', 'hello', 'bye', 'hello'])
+  t.match(redisCli(search), /^1\) \(nil\).*"earlier".*"hello".*1\) \(nil\).*"bye"/s)
+  t.match((await runProgramOf(guide, [url])).stdout, /^\d+-\d+ hello\n$/)
+  textsOf(load)
+  t.equal(redisCli('XLEN copy:7\nXLEN room:8\n'), '(integer) 2\n(integer) 1\n')
+  const replayed = redisCli(replay)
+  t.match(replayed, /"earlier".*"bye"/s)
+  t.notMatch(replayed, '"hello"', "a user's next message waits")
+  t.strictSame(textsOf(erase), ['bye'])
+  t.equal(redisCli('XLEN room:7\n'), '(integer) 2\n')
 })
 
 t.test('the embedded server keeps its data between runs', SLOW, async t => {
