@@ -23,7 +23,10 @@ export interface ServerTarget {
 }
 
 const CONNECT_TIMEOUT_MS = 10_000
-const URL_FORM = 'a server URL is redis[s]://[[user]:password@]host[:port][/db], with special characters %-encoded'
+/** The password stands apart, because messages lose whatever looks like the credentials of a URL. */
+const URL_FORM =
+  'a server URL is redis[s]://host[:port][/db], with any [user]:password@ before the host, ' +
+  'and special characters %-encoded'
 
 export const TLS_OPTIONS = {
   '--cacert <file>': "CA that signed the server's certificate",

@@ -4,6 +4,7 @@ import { createReadStream, fstatSync, readFileSync, realpathSync, statSync } fro
 import type { Readable } from 'node:stream'
 import { UsageError } from '../../base/errors.js'
 import { orExplain } from '../../base/failures.js'
+import { ageOfId, idOf } from '../../base/stream-id.js'
 import type { ToolOutput } from '../../base/tool.js'
 import { quoted } from '../../integrity/finding-text.js'
 import { ProgressBar } from '../admin/progress.js'
@@ -14,7 +15,7 @@ import type { InputEntry } from './input-entries.js'
 import { BadLine } from './input-lines.js'
 import { addEntries, findReceipt, finishReceipt, loadedBy } from './load-receipt.js'
 import type { Loaded, Receipt } from './load-receipt.js'
-import { counted, keyOf, Server, SERVER_OPTIONS, URL_ARGUMENT } from './server.js'
+import { counted, fieldOf, keyOf, Server, SERVER_OPTIONS, URL_ARGUMENT } from './server.js'
 
 const CHUNK_BYTES = 256 << 10
 
@@ -64,6 +65,7 @@ class Load {
   #source: { readonly bytesRead: number } | undefined
   #receipt: Receipt | undefined
   #added = 0
+  #firstId: string | undefined
   /** Entries that the stream had already. */
   #skipped = 0
   /** The last line that is known to be in the stream. */
@@ -99,6 +101,16 @@ class Load {
     const skipped =
       this.#skipped === 0 ? '' : ` Skipped ${this.#skipped.toLocaleString('en')} that an earlier load added.`
     output.out(`Added ${counted(this.#added, 'entry', 'entries')} to ${quoted(stream)}.${skipped}\n`)
+    if (this.keepsIds && this.#added > 0 && (await this.#exceedsMaxAge(this.#firstId!))) {
+      output.err(`Retention removes the loaded entries that are older than the MAXAGE of ${quoted(stream)}.\n`)
+    }
+  }
+
+  /** False if the server does not tell, as Redis. */
+  async #exceedsMaxAge(id: string): Promise<boolean> {
+    const limits = await this.server.send<unknown[]>('XCFGGET', this.stream).catch(() => [])
+    const ageMs = ageOfId(idOf(Number.parseInt(id)), Date.now()) ?? 0
+    return ageMs > Number(fieldOf(limits, 'maxage') ?? Infinity)
   }
 
   /** The failure, and what it has left behind. */
@@ -134,6 +146,7 @@ class Load {
 
   async #add(batch: readonly InputEntry[]): Promise<void> {
     const { done, known, refusal } = await addEntries(this.server, this.stream, this.#receipt, batch)
+    this.#firstId ??= batch[0].id
     this.#added += done - known
     this.#skipped += known
     if (done > 0) this.#line = batch[done - 1].line

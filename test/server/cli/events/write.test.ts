@@ -111,6 +111,17 @@ t.test('a finished load is not repeated, unless the file is another or the strea
   t.equal(await added(numbered(1) + numbered(6, 7), 'elsewhere'), 7)
 })
 
+t.test('a load says so if its IDs are too old for the retention of the stream', async t => {
+  const rig = await Rig.start(t)
+  await rig.run('XPREFIXSET aging: MAXAGE 3600000')
+  const noticeOf = async (key: string, id: string): Promise<string> =>
+    (await rig.write(key, rig.file(`{"id":"${id}","fields":{"a":"1"}}`), '--keep-ids')).err
+  t.match(await noticeOf('aging:1', '1700000000000-0'), 'older than the MAXAGE of "aging:1"')
+  t.equal(await noticeOf('aging:2', `${Date.now()}-0`), '')
+  t.equal(await noticeOf('aging:3', '1-0'), '', 'an ID that is no time ages from its arrival')
+  t.equal(await noticeOf('lasting', '1700000000000-0'), '')
+})
+
 t.test('of two loads of one file at the same time, no entry comes twice', async t => {
   const rig = await Rig.start(t)
   const file = rig.file(numbered(3000))
