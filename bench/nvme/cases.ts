@@ -111,15 +111,18 @@ function log(entries: string, shape: LogShape): Case {
     describe: scale =>
       `Two clients add ${formatBytes(logBytesOf(shape, scale))} to ${count(shape.streams)} streams. After a restart ` +
       'with a cold file cache, four clients replay it in ranges of up to 1,000 entries or 1 MiB. ' +
+      'On Millrace they then search it for one event with XSCAN, again cold; for a peer, the replay stands in. ' +
       'Then they read up to ten entries at random places, again cold. ' +
       "Redis and Valkey have loaded everything into memory. The p99 is another client's.",
     columns: [
       mib('addMibPerS', 'Adds', 'bulk adds'),
       mib('replayMibPerS', 'Replay', 'cold replay'),
+      mib('searchMibPerS', 'Search', 'cold search'),
       mib('seekMibPerS', 'Seeks', 'random reads'),
       { figure: 'replayRamMb', title: 'RAM in replay, MB' },
       { figure: 'diskPerByte', title: 'Disk, GB per GB' },
       { figure: 'replayP99Ms', title: 'p99 in replay, ms' },
+      { figure: 'searchP99Ms', title: 'p99 in search, ms' },
       { figure: 'seekP99Ms', title: 'p99 in seeks, ms' },
     ],
     dataBytes: shape.bytes,

@@ -1,11 +1,11 @@
-// A long log of events: it is added, and then replayed and read at random places, each with a cold file cache.
+// A long log of events: it is added, and then replayed, searched and read at random places, each with a cold cache.
 
 import { randomInt, randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import net from 'node:net'
 import { Client } from '../harness/client.js'
 import type { Figures } from '../harness/figures.js'
-import { metered, payload, withProbe } from '../harness/load-generator.js'
+import { check, metered, payload, withProbe } from '../harness/load-generator.js'
 import type { Context } from '../harness/load-generator.js'
 import type { Peer } from '../harness/peer.js'
 
@@ -33,6 +33,7 @@ const SEEK = { entries: 10, bytes: MIB / 16 }
 /** Seeks read at most this share of the log, so that most are cold. */
 const SEEK_SHARE = 1 / 10
 const SEEKS_MAX = 20_000
+const EVENT_ID = { from: 13, to: 49 }
 const STATES = ['queued', 'picked', 'packed', 'dispatched', 'delivered', 'returned']
 
 const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`
@@ -100,6 +101,8 @@ class Log {
   readonly #shape: LogShape
   /** Of each stream. */
   readonly #length: number
+  /** The ID of the first event, or as many bytes of a random entry, and how many entries have that text. */
+  #sought = { text: '', entries: 0 }
 
   constructor(context: Context, shape: LogShape) {
     this.#context = context
@@ -114,6 +117,10 @@ class Log {
     const values = Array.from({ length: Math.min(Math.ceil(DISTINCT_BYTES / entryBytes), total) }, (_, i) =>
       Buffer.from(bulk(isRandom ? payload(i, entryBytes) : event(entryBytes))),
     )
+    const text = values[0].subarray(values[0].indexOf('\n') + 1).toString('latin1', EVENT_ID.from, EVENT_ID.to)
+    const copiesOf = (value: Buffer, i: number): number =>
+      value.includes(text) ? Math.ceil((total - i) / values.length) : 0
+    this.#sought = { text, entries: values.reduce((sum, value, i) => sum + copiesOf(value, i), 0) }
     const batchOf = (i: number) => (): Exchange | undefined => {
       const parts: Buffer[] = []
       let replyBytes = 0
@@ -132,6 +139,36 @@ class Log {
   replay(): Promise<Figures> {
     const [{ streams }, count] = [this.#shape, this.#entriesIn(RANGE)]
     return this.#read(Math.ceil(this.#length / count) * streams, count, i => Math.floor(i / streams) * count)
+  }
+
+  /** An operation is a MiB of entries. */
+  async search(): Promise<Figures> {
+    const [{ peer }, { entryBytes, streams }] = [this.#context, this.#shape]
+    let [started, found] = [0, 0]
+    const searchStreams = async (): Promise<void> => {
+      const client = await Client.connect(peer.port)
+      while (started < streams) {
+        const key = `log:${started++}`
+        for (let from: string | null = '-'; from !== null;) {
+          const reply: [string | null, unknown[]] = await client.call(
+            'XSCAN',
+            key,
+            from,
+            '+',
+            'CONTAINS',
+            this.#sought.text,
+          )
+          from = reply[0]
+          found += reply[1].length
+        }
+      }
+      client.close()
+    }
+    const mib = (this.#length * streams * entryBytes) / MIB
+    const search = (): Promise<number> => Promise.all(Array.from({ length: READERS }, searchStreams)).then(() => mib)
+    const figures = await withProbe(this.#context, () => metered(peer, mib, search))
+    check('the number of entries found', found, this.#sought.entries)
+    return figures
   }
 
   seek(): Promise<Figures> {
@@ -175,6 +212,8 @@ export async function measureLog(context: Context, shape: LogShape): Promise<Fig
   const addMibPerS = await log.add()
   const diskBytes = await restartCold(peer)
   const [replay, replayRamBytes] = await peer.withPeakMemory(() => log.replay())
+  // The other servers cannot search, so their client would have to replay the log.
+  const search = peer.name === 'millrace' ? await restartCold(peer).then(() => log.search()) : replay
   // The other servers have loaded everything into memory.
   const isOnDisk = peer.name === 'millrace' || peer.name === 'kvrocks'
   if (isOnDisk) await restartCold(peer)
@@ -184,6 +223,9 @@ export async function measureLog(context: Context, shape: LogShape): Promise<Fig
     replayMibPerS: replay.perS,
     replayP99Ms: replay.p99Ms,
     readBytesPerS: isOnDisk ? replay.readBytesPerS : NaN,
+    searchMibPerS: search.perS,
+    searchP99Ms: search.p99Ms,
+    searchCpuUsPerMib: search.cpuUs,
     seekMibPerS: seek.perS,
     seekP99Ms: seek.p99Ms,
     logBytes: logBytesOf(shape, scale),

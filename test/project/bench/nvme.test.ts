@@ -193,16 +193,16 @@ t.test('a case is measured against the limits, and a peer that fails is reported
   t.same(readdirSync(dir), [])
 })
 
-t.test('a log is added, replayed and sought, and run.json gives the same report again', SLOW, async t => {
+t.test('a log is added, replayed, searched and sought, and run.json gives the same report again', SLOW, async t => {
   const [dir, out] = [tempDir(t), tempDir(t)]
   const rates = { iops: 500, bw_bytes: 4e6 }
   const fio = standIn(out, `echo '${JSON.stringify({ jobs: [{ read: rates, write: rates }] })}'`)
   const args = `--scale 0.002 --only log-1k --fio ${fio} --redis false --valkey false --kvrocks false`
   const { status, stdout, stderr } = spawnSync(process.execPath, command(dir, out, args), { encoding: 'utf8' })
   t.equal(status, 0, 'exit status', { stdout, stderr })
-  const { addMibPerS, replayMibPerS, seekMibPerS, logBytes, diskBytes, replayRamMb, budgetBytes } =
+  const { addMibPerS, replayMibPerS, searchMibPerS, seekMibPerS, logBytes, diskBytes, replayRamMb, budgetBytes } =
     runIn(out).results[0].figures!
-  t.ok(addMibPerS > 0 && replayMibPerS > 0 && seekMibPerS > 0)
+  t.ok(addMibPerS > 0 && replayMibPerS > 0 && searchMibPerS > 0 && seekMibPerS > 0)
   t.equal(logBytes, 2e6)
   t.ok(diskBytes > logBytes / 10 && replayRamMb > 1 && budgetBytes >= 2 ** 28)
   t.match(stdout, /Millrace replayed 2 MB of history with [\d.]+ MB of RAM\./)
