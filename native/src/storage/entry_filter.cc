@@ -1,5 +1,8 @@
 #include "storage/entry_filter.h"
 
+#include <algorithm>
+#include <array>
+#include <bit>
 #include <cerrno>
 
 #include "argument_reader.h"
@@ -18,8 +21,34 @@ struct Condition {
   FilterTexts pointer = {{}, 0, 0};
 };
 
+using Lanes = char __attribute__((vector_size(16)));
+
+// For each of the bytes from `at` on, whether it is `byte`.
+Lanes Equal(const char* at, char byte) {
+  Lanes lanes;
+  std::memcpy(&lanes, at, sizeof(lanes));
+  return reinterpret_cast<Lanes>(lanes == byte);
+}
+
+// memmem builds a table for each call, which takes longer than to search a short value. So this tries sixteen places at
+// once for three bytes of the part, and leaves only a text with many false alarms to memmem, whose time is linear.
 bool Contains(std::string_view text, std::string_view part) {
-  return part.empty() || memmem(text.data(), text.size(), part.data(), part.size()) != nullptr;
+  constexpr size_t kAlarmsMax = 16;
+  if (part.empty() || part.size() > text.size()) return part.empty();
+  const size_t middle = part.size() / 2, last = part.size() - 1, places = text.size() - last;
+  if (places < sizeof(Lanes)) return text.find(part) != text.npos;
+  for (size_t next = 0, alarms = 0; next < places; next += sizeof(Lanes)) {
+    const char* const at = text.data() + std::min(next, places - sizeof(Lanes));
+    const Lanes hits = Equal(at, part[0]) & Equal(at + middle, part[middle]) & Equal(at + last, part[last]);
+    const auto [low, high] = std::bit_cast<std::array<uint64_t, 2>>(hits);
+    if ((low | high) == 0) continue;
+    for (size_t i = 0; i < sizeof(Lanes); i++) {
+      if (hits[i] == 0) continue;
+      if (std::memcmp(at + i, part.data(), part.size()) == 0) return true;
+      if (++alarms > kAlarmsMax) return memmem(at, text.data() + text.size() - at, part.data(), part.size()) != nullptr;
+    }
+  }
+  return false;
 }
 
 class Matcher {

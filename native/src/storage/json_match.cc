@@ -1,5 +1,6 @@
 #include "storage/json_match.h"
 
+#include <algorithm>
 #include <bit>
 #include <charconv>
 
@@ -91,18 +92,28 @@ class Lexer {
   bool Literal(std::string_view* written) {
     SkipSpace();
     const char* const first = at_;
-    if (!Word("true") && !Word("false") && !Word("null") && !Number()) return false;
+    const char lead = at_ < end_ ? *at_ : 0;
+    if (!(lead < 'a' ? Number() : Word("true") || Word("false") || Word("null"))) return false;
     *written = {first, at_};
     return true;
   }
 
  private:
-  bool Byte(char byte) { return at_ < end_ && *at_ == byte && (at_++, true); }
-  bool Word(std::string_view word) { return std::string_view(at_, end_).starts_with(word) && (at_ += word.size(), true); }
+  bool Byte(char byte) {
+    if (at_ == end_ || *at_ != byte) return false;
+    at_++;
+    return true;
+  }
+
+  bool Word(std::string_view word) {
+    if (!std::string_view(at_, end_).starts_with(word)) return false;
+    at_ += word.size();
+    return true;
+  }
 
   bool Digits() {
     const char* const first = at_;
-    while (at_ < end_ && *at_ >= '0' && *at_ <= '9') at_++;
+    at_ = std::find_if(at_, end_, [](char byte) { return byte < '0' || byte > '9'; });
     return at_ > first;
   }
 
@@ -115,7 +126,7 @@ class Lexer {
   }
 
   void SkipSpace() {
-    while (at_ < end_ && (*at_ == ' ' || *at_ == '\n' || *at_ == '\r' || *at_ == '\t')) at_++;
+    while (at_ < end_ && *at_ <= ' ' && (*at_ == ' ' || *at_ == '\n' || *at_ == '\r' || *at_ == '\t')) at_++;
   }
 
   // Up to a quote, a backslash or a control character, eight bytes at a time.

@@ -74,6 +74,8 @@ export class Window {
   bodyBytes = 0
   /** A reader waits for it, or is about to use it. */
   isAwaited = false
+  /** It was read before any reader needed it. */
+  isAhead = false
   /** The running command uses it, and says with `stays` that a later one will. */
   isHeld = false
   stays = false
@@ -117,7 +119,8 @@ export class Window {
 
   /** As EntryFilter.mark() of its intact pages, if its job has used an equal filter. */
   marksFor(filter: EntryFilter): Uint8Array | undefined {
-    return filter.equals(this.filter) ? this.buffer.bytes.subarray(this.#marksAt) : undefined
+    const at = this.#marksAt
+    return filter.equals(this.filter) ? this.buffer.bytes.subarray(at, at + this.#count) : undefined
   }
 
   get buffer(): PooledBuffer {

@@ -156,7 +156,10 @@ export class Windows {
 
   /** Has a thread read the pages, after hasRoomAhead(). */
   readAhead(treeId: number, pages: readonly WindowPage[], filter?: EntryFilter): void {
-    for (const window of this.#plan(treeId, pages, undefined, filter)) this.#submit(window)
+    for (const window of this.#plan(treeId, pages, undefined, filter)) {
+      window.isAhead = true
+      this.#submit(window)
+    }
   }
 
   /** Has a thread read pages that fit one window. It is the caller's alone, but may be dropped unless it is awaited. */

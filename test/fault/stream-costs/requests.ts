@@ -33,6 +33,7 @@ function valuesFor(length: number): Record<string, string | number> {
     'entries-added': length + 1,
     expression: '@daily',
     zone: 'UTC',
+    pointer: '/a',
     lastid: `${length}-0`,
     maxcount: 10,
     'keep-ms': HOUR_MS,
@@ -64,6 +65,8 @@ function wholeRequests(length: number): string[] {
   return [
     'XRANGE s - +',
     'XREVRANGE s + -',
+    `XSCAN s - + COUNT ${all}`,
+    'XSCAN s + - REV CONTAINS absent',
     'XREAD STREAMS s 0',
     `${read} STREAMS s >`,
     `${read} WITHDELIVERY STREAMS s >`,

@@ -29,6 +29,7 @@ const READS = [
   'XRANGE log - +',
   'XRANGE paged - +',
   'XREVRANGE files + -',
+  'XSCAN files - +',
   'GET string',
   'HGET hash f',
   'LRANGE list 0 -1',

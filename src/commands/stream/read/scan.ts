@@ -11,17 +11,15 @@ import { defineStreamCommand, Flag, keysAt } from '../../table/spec.js'
 import { COUNT_ALL } from '../arguments.js'
 import { streamAt, streamIfAny } from '../lookup.js'
 import { stepEntries } from '../steps.js'
+import { preloadRangeOf } from './read.js'
+import { entriesReply, writeReversed } from './replies.js'
 import { parseScan } from './scan-options.js'
 import type { ScanOptions } from './scan-options.js'
-import { writeReversed } from './replies.js'
 
-/** What a call and a step examine, times the number of conditions. */
+/** About what a call examines, times the number of conditions. */
 const CALL_BYTES = 32 << 20
-const STEP_BYTES = 1 << 20
-/** A call starts small and doubles, because it may soon have its COUNT. */
-const STEP_BYTES_MIN = 128 * 1024
-/** The matches that outlive their step are copies, which no bound on replies counts. */
-const KEPT_BYTES_MAX = 16 * 1024
+/** The matches that outlive their step are copies. A client may keep this much outside the bound on replies. */
+const KEPT_BYTES_MAX = 32 * 1024
 const ID_REPLY_BYTES = 48
 
 class Scan {
@@ -47,7 +45,7 @@ class Scan {
 
   /** True once it has replied. It changes nothing before the last thing that may miss. */
   #step(): boolean {
-    const [ctx, { key, start, end, count, isReverse, isIdsOnly, filter }] = [this.#ctx, this.#options]
+    const [ctx, { key, start, end, isReverse, isIdsOnly, filter }] = [this.#ctx, this.#options]
     const stream = this.#isFirstStep ? streamAt(ctx, key) : streamIfAny(ctx, key)
     const search = this.#newSearch()
     const range = isReverse
@@ -59,14 +57,17 @@ class Scan {
       return false
     }
     const replyBytes = this.#keptBytes + (isIdsOnly ? search.count * ID_REPLY_BYTES : search.foundBytes)
-    ctx.reserveReply(replyBytes)
+    // A transaction cannot wait for memory, so there a match that exceeds the room is sent as the client takes it.
+    const longId = !ctx.isTopLevel && !isIdsOnly && replyBytes > ctx.replyRoom ? search.found[0].firstId : undefined
+    if (longId === undefined) ctx.reserveReply(replyBytes)
+    else ctx.stream(entriesReply(stream!.range(longId, longId, 1).open()))
     this.#from = isDone ? undefined : search.next
     this.#examinedBytes += search.examinedBytes
-    const hasEnough = this.#kept.length + search.count === count || replyBytes > KEPT_BYTES_MAX
+    const hasEnough = search.isFull || replyBytes > KEPT_BYTES_MAX
     // In a transaction or a script, nobody else runs between two steps.
     const isOver = !ctx.isTopLevel || this.#examinedBytes * Math.max(filter.conditions, 1) >= CALL_BYTES
     if (this.#from === undefined || hasEnough || isOver) {
-      this.#reply(search)
+      this.#reply(longId === undefined ? search.found : [], search.count)
       return true
     }
     this.#keep(search.found)
@@ -77,14 +78,8 @@ class Scan {
 
   #newSearch(): EntrySearch {
     const [ctx, { count, isIdsOnly, filter }] = [this.#ctx, this.#options]
-    const bytesMax = STEP_BYTES / Math.max(filter.conditions, 1)
-    const bytes = Math.min(Math.max(this.#examinedBytes, STEP_BYTES_MIN), bytesMax)
-    return new EntrySearch(filter, {
-      count: Math.min(count - this.#kept.length, stepEntries(ctx)),
-      foundBytes: isIdsOnly ? Infinity : Math.min(ctx.replyRoom, LONG_REPLY_BYTES),
-      bytes,
-      aheadBytes: 4 * bytes,
-    })
+    const countMax = Math.min(count - this.#kept.length, stepEntries(ctx))
+    return new EntrySearch(filter, countMax, isIdsOnly ? Infinity : Math.min(ctx.replyRoom, LONG_REPLY_BYTES))
   }
 
   #keep(found: readonly WireSlice[]): void {
@@ -97,7 +92,7 @@ class Scan {
     }
   }
 
-  #reply({ found, count }: EntrySearch): void {
+  #reply(found: readonly WireSlice[], count: number): void {
     const [{ reply }, { isReverse, isIdsOnly }] = [this.#ctx, this.#options]
     reply.array(2)
     if (this.#from === undefined) reply.nullBulk()
@@ -127,5 +122,7 @@ export const xscan = defineStreamCommand<ScanOptions>({
     'key start end [REV] [COUNT count] [WHERE field value ...] [WHEREJSON field pointer value ...] ' +
     '[CONTAINS text ...] [IDSONLY]',
   parse: parseScan,
+  preload: (db, { key, start, end, isReverse }) =>
+    preloadRangeOf(db, key, start, end, isReverse ? -COUNT_ALL : COUNT_ALL),
   run: (ctx, options) => new Scan(ctx, options).run(),
 })

@@ -38,7 +38,7 @@ export interface EntryRange<S extends WireSlice = WireSlice> extends Iterable<S>
   first(): S | undefined
   open(): LongRange
   /**
-   * Offers its first entries to the search, and caches none. Returns whether all have been examined, or as fetch().
+   * Offers its first entries to the search. Returns whether all have been examined, or as fetch().
    */
   search(search: EntrySearch): boolean | PageMiss
 }

@@ -1,23 +1,11 @@
 // One step of a search in a range. The range offers its entries in reading order, and this keeps those that match.
 // What it has found is valid until the command ends.
 
-import { nextId, previousId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { EntryFilter } from '../../../native/entry-filter.js'
 import { EntryRun } from './entry-run.js'
 
-export interface SearchLimits {
-  /** The matches to find. */
-  readonly count: number
-  /** The bytes of the matches. The last one may exceed it. */
-  readonly foundBytes: number
-  /** About the bytes to examine. */
-  readonly bytes: number
-  /** About the bytes that reader threads should search meanwhile, for the next steps. */
-  readonly aheadBytes: number
-}
-
-/** What one step matches on the main thread, times the number of conditions: a millisecond of JSON at worst. */
+/** What one step matches on the main thread, times the number of conditions: about a millisecond of JSON. */
 const OWN_BYTES_MAX = 256 * 1024
 
 export class EntrySearch {
@@ -28,18 +16,18 @@ export class EntrySearch {
   examinedBytes = 0
   /** Where the next step begins, unless the range is done. */
   next: StreamId | undefined = undefined
+  /** It takes no further match. */
+  isFull = false
   /** How much more the main thread should match. */
   ownBytesLeft: number
 
+  /** @param foundBytesMax only a single match may exceed it */
   constructor(
     readonly filter: EntryFilter,
-    readonly limits: SearchLimits,
+    private readonly countMax: number,
+    private readonly foundBytesMax: number,
   ) {
     this.ownBytesLeft = OWN_BYTES_MAX / Math.max(filter.conditions, 1)
-  }
-
-  get isFull(): boolean {
-    return this.count >= this.limits.count || this.foundBytes >= this.limits.foundBytes
   }
 
   /** Whether it should be offered another run. @param marks as for examine() */
@@ -48,7 +36,7 @@ export class EntrySearch {
   }
 
   /**
-   * Returns whether it has examined all of the run.
+   * Returns whether it has examined all of the run. If so, the caller sets `next`.
    * @param marks of all entries of the run's page, if a reader thread has matched them
    * @throws CorruptionError
    */
@@ -62,15 +50,20 @@ export class EntrySearch {
     let at = isBackwards ? index + entries - 1 : index
     while (at !== end && !this.isFull) {
       const first = at
-      for (; at !== end && marks[at - base] === 1 && !this.isFull; at += step) {
-        this.count++
-        this.foundBytes += page.endOf(at) - page.offsetOf(at)
-      }
+      while (at !== end && marks[at - base] === 1 && this.#takes(page.endOf(at) - page.offsetOf(at))) at += step
       if (at !== first) this.found.push(new EntryRun(page, isBackwards ? at + 1 : first, Math.abs(at - first)))
       while (at !== end && marks[at - base] === 0) at += step
     }
     this.examinedBytes += to - from
-    this.next = (isBackwards ? previousId : nextId)(page.keyAt(at - step))
+    if (at !== end) this.next = page.keyAt(at)
     return at === end
+  }
+
+  #takes(bytes: number): boolean {
+    this.isFull ||= this.count > 0 && this.foundBytes + bytes > this.foundBytesMax
+    if (this.isFull) return false
+    this.foundBytes += bytes
+    this.isFull = ++this.count === this.countMax
+    return true
   }
 }

@@ -2,10 +2,10 @@
 // are requested before the first is read. Cold pages and those in the arena go into windows, and get neither a node nor
 // a place in the cache until they are read again.
 
+import { availableParallelism } from 'node:os'
 import { CorruptionError, unlessCorrupt } from '../../../base/errors.js'
 import { compareIds, ID_MAX, previousId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import type { EntryFilter } from '../../../native/entry-filter.js'
 import type { BlockBody } from '../../../storage/btree/block-body.js'
 import { DescriptorCursor } from '../../../storage/btree/descriptor-cursor.js'
 import type { PageMiss } from '../../../storage/cache/page-misses.js'
@@ -24,6 +24,10 @@ import { readOnFrom, searchOnFrom } from './read-ahead.js'
 
 /** The reader of a longer range is likely to go on. */
 const SHORT_BYTES_MAX = 64 * 1024
+/** A search may soon have its matches, so its steps are short until it reaches a window that was read ahead. */
+const SEARCH_BYTES = { FIRST: 192 * 1024, LATER: 1 << 20 } as const
+/** So many steps are searched ahead, which keeps the device and all cores busy. */
+const STEPS_AHEAD = Math.min(Math.max(availableParallelism() / 2, 2), 8)
 
 export interface RangeQuery {
   /** The read goes from this ID towards `until`, and includes both. */
@@ -62,7 +66,9 @@ export class RangeRead {
   #left: number
   #bytes = 0
   #bytesMax = Infinity
-  #filter: EntryFilter | undefined = undefined
+  #search: EntrySearch | undefined = undefined
+  /** The part of a search's #bytes that no reader thread matches. */
+  #ownBytes = 0
 
   constructor(tree: EntryTree, query: RangeQuery, requests: Requests = new Requests(tree.rows)) {
     this.#tree = tree
@@ -104,45 +110,53 @@ export class RangeRead {
   /** See EntryRange.search(). @throws as run() */
   search(search: EntrySearch): boolean | PageMiss {
     const [tree, steps, requests] = [this.#tree, this.#steps, this.#requests]
-    const { filter, limits } = search
-    this.#filter = filter
-    this.#bytesMax = Math.min(limits.bytes, (tree.rows.windows?.rangeBytesMax ?? Infinity) / 2)
+    this.#search = search
     if (!this.#seek()) return requests.miss ?? true
+    const { windows } = tree.rows
+    const goesOn = windows?.find(tree.treeId, this.#cursor.page.pageNo)?.window!.isAhead === true
+    this.#bytesMax = goesOn ? Math.min(SEARCH_BYTES.LATER, windows!.rangeBytesMax / 2) : SEARCH_BYTES.FIRST
+    const aheadBytes = goesOn ? STEPS_AHEAD * this.#bytesMax : this.#bytesMax
     this.#plan(tree.rows.buffers.isOpen)
     const last = steps.at(-1)!
-    const readOn = (): void => searchOnFrom(tree, last.body, last.index, this.#query, search)
-    if (requests.missingCount > 0) {
-      unlessCorrupt(readOn, undefined)
-      return requests.miss!
-    }
-    const examined = this.#examine(search)
-    // What another reader has had read stays for that reader.
-    for (const [i, { inWindow }] of steps.entries()) {
-      if (inWindow?.isReady !== true) continue
-      const window = inWindow.window!
+    const examined = requests.missingCount > 0 ? undefined : this.#examine(search)
+    if (examined === undefined || examined === steps.length || search.isFull)
+      unlessCorrupt(() => searchOnFrom(tree, last.body, last.index, this.#query, search.filter, aheadBytes), undefined)
+    if (examined === undefined) return requests.miss!
+    // A window stays if the search has not passed its end, or if another reader has had it read.
+    for (let i = 0; i < steps.length; i++) {
+      const { inWindow } = steps[i]
+      const window = inWindow?.isReady === true ? inWindow.window : undefined
+      if (window === undefined) continue
       window.stays = i >= examined || inWindow !== window.pages.at(this.#isBackwards ? 0 : -1) || !window.isSearched
     }
-    if (examined < steps.length) return false
-    unlessCorrupt(readOn, undefined)
     const { next } = search
     return next === undefined || (this.#isBackwards ? -1 : 1) * compareIds(next, this.#query.until) > 0
   }
 
   /** Returns how many of the planned pages the search has examined to their end. */
   #examine(search: EntrySearch): number {
-    let [window, marks]: [Window | undefined, Uint8Array | undefined] = [undefined, undefined]
-    for (const [i, step] of this.#steps.entries()) {
-      const current = step.inWindow?.isReady === true ? step.inWindow.window : undefined
-      if (current !== window) marks = (window = current)?.marksFor(search.filter)
-      if (!search.goesOn(marks)) return i
-      this.#take(step, i === 0)
+    const steps = this.#steps
+    let window: Window | undefined
+    let marks: Uint8Array | undefined
+    let mayMatch = true
+    let at = 0
+    for (; at < steps.length; at++) {
+      const { inWindow } = steps[at]
+      const current = inWindow?.isReady === true ? inWindow.window : undefined
+      if (current !== window) {
+        marks = (window = current)?.marksFor(search.filter)
+        mayMatch = marks?.includes(1) ?? true
+      }
+      if (!search.goesOn(marks)) break
+      if (mayMatch) this.#take(steps[at], at === 0)
+      else search.examinedBytes += inWindow!.bodyBytes
       const span = this.#spans.pop()
       const run = span && new EntryRun(span.page, span.from, span.to - span.from)
-      if (run !== undefined && !search.examine(run, this.#isBackwards, marks)) return i
-      // An ID before the border would have the next step read this page again.
-      search.next = this.#borderAfter(step)
+      if (run !== undefined && !search.examine(run, this.#isBackwards, marks)) return at
     }
-    return this.#steps.length
+    // An ID before the border would have the next step read that page again.
+    search.next = this.#borderAfter(steps[at - 1])
+    return at
   }
 
   /** The first ID in reading order that belongs to a further page, if there is one. */
@@ -161,7 +175,9 @@ export class RangeRead {
 
   #step(): boolean {
     const { until } = this.#query
-    if (this.#bytes >= this.#bytesMax && (this.#steps.length > 1 || this.#filter !== undefined)) return false
+    const search = this.#search
+    if (this.#bytes >= this.#bytesMax && (this.#steps.length > 1 || search !== undefined)) return false
+    if (search !== undefined && this.#ownBytes >= search.ownBytesLeft) return false
     return this.#isBackwards ? this.#cursor.previous(until) : this.#cursor.next(until === ID_MAX ? undefined : until)
   }
 
@@ -176,6 +192,10 @@ export class RangeRead {
         this.#bytes += page.bodyBytes
         const inWindow = mayUseWindows ? this.#windowPage() : undefined
         if (inWindow !== undefined) inWindows.push(inWindow)
+        if (this.#search !== undefined && (inWindow === undefined || inWindow.source !== undefined)) {
+          this.#ownBytes += page.bodyBytes
+          if (inWindow === undefined) this.#requests.add(cursor.rows())
+        }
         steps.push({ body, index, count: page.count, inWindow, from: 0, to: 0 })
         wanted -= page.count
       } while (wanted > 0 && this.#step())
@@ -184,7 +204,8 @@ export class RangeRead {
       if (!(error instanceof CorruptionError)) throw error
     }
     if (this.#isBackwards) inWindows.reverse()
-    if (inWindows.length > 0) this.#requests.waitFor(tree.rows.windows!.request(tree.treeId, inWindows, this.#filter))
+    if (inWindows.length > 0)
+      this.#requests.waitFor(tree.rows.windows!.request(tree.treeId, inWindows, this.#search?.filter))
   }
 
   #windowPage(): WindowPage | undefined {
@@ -237,7 +258,8 @@ export class RangeRead {
 
   #cachedPage({ body, index }: Step): WirePage {
     const tree = this.#tree
-    const items = this.#filter !== undefined ? 0 : this.#isBackwards ? -this.#left : this.#left
+    // A search has requested what it needs, and must not bring the pages beside it into the cache.
+    const items = this.#search !== undefined ? 0 : this.#isBackwards ? -this.#left : this.#left
     return tree.page(tree.nodeAt(body.block, index), items, this.#query.until)
   }
 

@@ -1,14 +1,16 @@
 // Has the pages after a range read and decoded while its reader is busy with that range.
 
+import { ID_MAX } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import type { EntryFilter } from '../../../native/entry-filter.js'
 import type { BlockBody } from '../../../storage/btree/block-body.js'
 import { DescriptorCursor } from '../../../storage/btree/descriptor-cursor.js'
 import { Requests } from '../../../storage/cache/requests.js'
 import type { WirePage } from '../../../storage/pages/wire-page.js'
 import { coldWindowPage } from '../../../storage/btree/entry-pages.js'
-import type { EntryTree } from '../../../storage/btree/entry-pages.js'
+import type { EntryCursor, EntryTree } from '../../../storage/btree/entry-pages.js'
+import { WINDOW_BYTES } from '../../../storage/cache/window.js'
 import type { WindowPage } from '../../../storage/cache/window.js'
-import type { EntrySearch } from './entry-search.js'
 import type { RangeQuery } from './range-read.js'
 
 /** A reader gets further ahead with each read, up to this much or its next read. */
@@ -52,21 +54,36 @@ export function searchOnFrom(
   body: BlockBody<StreamId, WirePage>,
   index: number,
   { order, until }: Pick<RangeQuery, 'order' | 'until'>,
-  { filter, limits: { aheadBytes } }: EntrySearch,
+  filter: EntryFilter,
+  aheadBytes: number,
 ): void {
   const { windows } = tree.rows
   if (windows === undefined) return
   const cursor = new DescriptorCursor(tree, new Requests(tree.rows, true))
   cursor.moveTo(body, index)
   const pages: WindowPage[] = []
-  let newBytes = 0
-  for (let bytes = 0; order === 'backwards' ? cursor.previous(until) : cursor.next(until);) {
+  const isBackwards = order === 'backwards'
+  const end = until === ID_MAX ? undefined : until
+  for (let bytes = 0, newBytes = 0; isBackwards ? cursor.previous(until) : cursor.next(end);) {
     const { pageNo, bodyBytes } = cursor.page
-    if ((bytes += bodyBytes) > (pages.length === 0 ? aheadBytes * 0.75 : aheadBytes)) break
-    if (cursor.node?.resident !== undefined || windows.find(tree.treeId, pageNo) !== undefined) continue
+    const known = windows.find(tree.treeId, pageNo)
+    bytes += known === undefined ? bodyBytes : passWindow(cursor, known, isBackwards)
+    // Less than a window is not worth a job.
+    if (bytes > aheadBytes + (pages.length === 0 ? 0 : WINDOW_BYTES)) break
+    if (known !== undefined || cursor.node?.resident !== undefined) continue
     if (!windows.hasRoomAhead((newBytes += bodyBytes))) break
     const page = coldWindowPage(tree, cursor.page)
     if (page !== undefined) pages.push(page)
   }
-  if (pages.length > 0) windows.readAhead(tree.treeId, order === 'backwards' ? pages.reverse() : pages, filter)
+  if (pages.length > 0) windows.readAhead(tree.treeId, isBackwards ? pages.reverse() : pages, filter)
+}
+
+/** Moves the cursor from `page` to about the last page of its window in reading order. Returns the bytes passed. */
+function passWindow(cursor: EntryCursor, page: WindowPage, isBackwards: boolean): number {
+  const { body, index } = cursor
+  const { pages } = page.window!
+  const before = pages.indexOf(page)
+  const last = isBackwards ? Math.max(index - before, 0) : Math.min(index + pages.length - before, body.length) - 1
+  cursor.moveTo(body, last)
+  return (Math.abs(last - index) + 1) * page.bodyBytes
 }

@@ -11,7 +11,16 @@ import type { EntrySearch } from '../entries/entry-search.js'
 import { ListSnapshot, RangeSnapshot } from '../entries/long-reads.js'
 import type { IdSource } from '../id-source.js'
 import { hasSealed } from './layout.js'
-import { ABSENT, bytesBefore, entryCount, findEntry, preloadRanks, rankOf, sliceOf } from './packed-entries.js'
+import {
+  ABSENT,
+  bytesBefore,
+  entryCount,
+  findEntry,
+  idAtRank,
+  preloadRanks,
+  rankOf,
+  sliceOf,
+} from './packed-entries.js'
 import { PackedSnapshot } from './packed-snapshot.js'
 import { requestSealed } from './sealed-entries.js'
 import type { EntryHolder } from './sealed-entries.js'
@@ -78,7 +87,9 @@ export class PackedRange implements EntryRange {
     while (count > 1 && bytesOf(ranksOf(count)) > search.ownBytesLeft) count >>= 1
     const { bytes, from, to } = sliceOf(holder, ...ranksOf(count), holder.rows.buffers)
     const run = new EntryRun(new WirePage(bytes.subarray(from, to), count), 0, count)
-    return search.examine(run, isBackwards) && count === all
+    if (!search.examine(run, isBackwards)) return false
+    if (count < all) search.next = idAtRank(holder.record, isBackwards ? this.#to - count - 1 : this.#from + count)
+    return count === all
   }
 }
 
