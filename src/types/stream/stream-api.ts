@@ -1,5 +1,7 @@
 // All that commands use of types/stream. Values in, values out: no client, no reply, no argv.
 
+export { ConditionKind, CONDITIONS_MAX, EntryFilter } from '../../native/entry-filter.js'
+export type { Condition } from '../../native/entry-filter.js'
 export { WireCursor } from '../../storage/pages/wire-cursor.js'
 export type { Count } from './count.js'
 export type { WireSlice } from './entries/entry-run.js'

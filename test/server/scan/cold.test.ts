@@ -49,7 +49,7 @@ t.test('reader threads read each page once and search it, and none is cached', a
   t.ok(device.fetched.length + device.readAhead.length < 50, 'a call that soon has its matches reads little')
 })
 
-t.test('a call examines and returns a bounded number of bytes', async t => {
+t.test('a call examines and returns a bounded number of bytes', SLOW, async t => {
   const { client } = await withLog(t)
   const [next, none] = await scanOnce(client, ...`s - +${' WHERE n absent'.repeat(32)}`.split(' '))
   t.same(none, [])

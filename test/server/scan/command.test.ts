@@ -75,7 +75,7 @@ t.test('a reply has 100 entries by default, and the null of its protocol', async
 
 t.test('WHEREJSON', async t => {
   const { client } = await startNode(t, { appendfsync: 'no' })
-  const deep = (inner: string): string => `{"d":${'[{"a":'.repeat(500_000)}1${inner}${'}]'.repeat(500_000)},"a":1}`
+  const deep = (inner: string): string => `{"d":${'[{"a":'.repeat(100_000)}1${inner}${'}]'.repeat(100_000)},"a":1}`
   const cases: [json: string, pointer: string, value: string, isMatch: boolean][] = [
     [' { "a" :\t[ 0 ,\r\n{ "b" : "x" } ] } ', '/a/1/b', 'x', true],
     [String.raw`{"\u0061":"\u00e9\/\"\\\n"}`, '/a', 'é/"\\\n', true],

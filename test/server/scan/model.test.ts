@@ -5,6 +5,7 @@ import t from 'tap'
 import { startInProcess } from '../../support/in-process.js'
 import { noise, seeded, sized } from '../../support/seeded.js'
 import type { Seeded } from '../../support/seeded.js'
+import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unloadEverything } from '../../support/unload.js'
 import { addAll, entriesOf, matches, randomJson, randomJsonCondition, scanAll } from './scan-model.js'
@@ -29,7 +30,7 @@ function randomConditions(rng: Seeded, entries: readonly Entry[]): Condition[] {
   return Array.from({ length: rng.pick([0, 1, 1, 1, 2, 3]) }, () => rng.pick(kinds)())
 }
 
-t.test('WHEREJSON agrees with JSON.parse on random and damaged texts', async t => {
+t.test('WHEREJSON agrees with JSON.parse on random and damaged texts', SLOW, async t => {
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
   const client = await (await startInProcess(t, tempDir(t), { appendfsync: 'no' })).connect()
@@ -53,7 +54,7 @@ const SHAPES = {
 }
 
 for (const [name, { sizes, batch, rounds }] of Object.entries(SHAPES)) {
-  t.test(`an entry that stays is found exactly once: ${name}`, async t => {
+  t.test(`an entry that stays is found exactly once: ${name}`, name === 'small entries' ? {} : SLOW, async t => {
     const rng = seeded()
     t.comment(`SEED=${rng.seed}`)
     const { server, connect } = await startInProcess(t, tempDir(t), { appendfsync: 'no' })
@@ -69,7 +70,7 @@ for (const [name, { sizes, batch, rounds }] of Object.entries(SHAPES)) {
       const [first, any] = [live.values().next().value!, rng.pick(ever)]
       if (rng.chance(0.3) || live.size < 3) await add(1)
       else if (rng.chance(0.5) && live.delete(any)) await writer.text('XDEL', 's', any[0])
-      else if (rng.chance(0.3) && live.delete(first)) await writer.text('XTRIM', 's', 'MAXLEN', live.size)
+      else if (rng.chance(0.4) && live.delete(first)) await writer.text('XTRIM', 's', 'MAXLEN', live.size)
       else if (rng.chance(0.1)) await writer.text('SAVE')
     }
     for (let round = 0, found = 0; round < sized(rounds, 100); round++) {

@@ -2,8 +2,8 @@
 
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { ConditionKind, CONDITIONS_MAX, EntryFilter } from '../../../native/entry-filter.js'
-import type { Condition } from '../../../native/entry-filter.js'
+import { ConditionKind, CONDITIONS_MAX, EntryFilter } from '../../../types/stream/stream-api.js'
+import type { Condition } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
 import { endAt, startAt, takeCount } from '../arguments.js'
 

@@ -11,7 +11,7 @@ import { coldWindowPage } from '../../../storage/btree/entry-pages.js'
 import type { EntryCursor, EntryTree } from '../../../storage/btree/entry-pages.js'
 import { WINDOW_BYTES } from '../../../storage/cache/window.js'
 import type { WindowPage } from '../../../storage/cache/window.js'
-import type { RangeQuery } from './range-read.js'
+import type { RangeOrder } from './entry-reads.js'
 
 /** A reader gets further ahead with each read, up to this much or its next read. */
 const AHEAD_BYTES_MAX = 1 << 20
@@ -53,7 +53,7 @@ export function searchOnFrom(
   tree: EntryTree,
   body: BlockBody<StreamId, WirePage>,
   index: number,
-  { order, until }: Pick<RangeQuery, 'order' | 'until'>,
+  { order, until }: { readonly order: RangeOrder; readonly until: StreamId },
   filter: EntryFilter,
   aheadBytes: number,
 ): void {
