@@ -20,6 +20,7 @@ export const BENCHMARKS: Readonly<Record<string, Entry>> = {
   mailbox: { summary: 'mailbox delivery at rising rates', load: () => import('../mailbox/main.js') },
   gateway: { summary: 'many listeners on one StreamGateway', load: () => import('../libraries/gateway.js') },
   prefix: { summary: 'the memory bound with millions of streams', load: () => import('../workloads/prefix-memory.js') },
+  tools: { summary: 'millrace write and read, on a large file', load: () => import('../workloads/event-tools.js') },
   cluster: { summary: 'the time of a failover', load: () => import('../cluster/failover.js') },
   host: { summary: 'one shard against several on this machine', load: () => import('../cluster/host.js') },
   commands: { summary: 'single commands and the regression check', load: () => import('../commands/main.js') },

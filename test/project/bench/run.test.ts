@@ -50,6 +50,12 @@ t.test('the delayed jobs of cold-due become due and are all run', SLOW, async t 
   t.match(stdout, /delayed: become due .*\n\| delayed: drain \| [1-9]/)
 })
 
+t.test('the benchmark of the tools reads back what it has written, on both servers', SLOW, async t => {
+  const { status, stdout, stderr } = bench(...'tools --mb 0.1 --sizes 200 --rounds 1'.split(' '))
+  t.equal(status, 0, stderr)
+  t.same(stdout.match(/\w+(?= \| [\d.]+ \| [\d.]+ \|$)/gm), ['redis', 'millrace'])
+})
+
 t.test('the runner gives the help of a benchmark, and refuses bad options without a stack', SLOW, async t => {
   const dir = tempDir(t)
   t.match(bench('jobs', '--help'), { status: 0, stdout: /--dir <dir>.*--postgres <program>/s })
