@@ -194,8 +194,11 @@ export function parseJsonLine(line: Buffer): ParsedLine {
 }
 
 function whyNoObject(line: string): string {
+  if (line[0] === '[') return "it is an array, not an object. jq -c '.[]' puts each element on a line"
+  if (line === '{') return 'its object goes on in the next line. jq -c . puts each object on one line'
   try {
-    return `it is ${Array.isArray(JSON.parse(line)) ? 'an array' : 'a single value'}, not a JSON object`
+    JSON.parse(line)
+    return 'it is a single value, not a JSON object'
   } catch (error) {
     return `it is not JSON: ${(error as Error).message.replace(/ \(line 1 column \d+\)$/, '')}`
   }

@@ -15,6 +15,8 @@ export interface ScanQuery {
   readonly conditions: readonly (string | Buffer)[]
   /** What a page should take in memory, judged by the entries of the page before. */
   readonly pageBytes?: number
+  /** The sizeOf() an entry of the stream, by which the first page is judged. */
+  readonly sampleBytes?: number
 }
 
 export interface ScanPage {
@@ -26,8 +28,8 @@ export interface ScanPage {
 
 const PAGE_BYTES = 1 << 20
 const PAGE_ENTRIES_MAX = 1000
-/** The first page assumes entries of this size. */
-const GUESSED_ENTRY_BYTES = 16 << 10
+/** The first page rests on a guess, or on one entry. */
+const FIRST_PAGE_ENTRIES_MAX = 64
 /** What a Buffer takes besides its bytes. */
 const WORD_BYTES = 64
 const LAST_ID = `${2n ** 64n - 1n}-${2n ** 64n - 1n}`
@@ -40,15 +42,16 @@ export async function* scanPages(
   key: Buffer,
   query: ScanQuery,
 ): AsyncGenerator<ScanPage, void> {
+  const { pageBytes = PAGE_BYTES, sampleBytes = 0 } = query
   let left = query.count ?? Infinity
   const request = (start: string, entryBytes: number): Promise<ScanPage> => {
-    const count = Math.min(left, PAGE_ENTRIES_MAX, Math.ceil((query.pageBytes ?? PAGE_BYTES) / entryBytes))
+    const count = Math.min(left, PAGE_ENTRIES_MAX, Math.ceil(pageBytes / entryBytes))
     const page = readPage(connection, key, { ...query, start, count })
     // The caller may leave before it asks for this page.
     page.catch(() => undefined)
     return page
   }
-  let entryBytes = GUESSED_ENTRY_BYTES
+  let entryBytes = Math.max(sampleBytes, pageBytes / FIRST_PAGE_ENTRIES_MAX)
   for (let coming = left > 0 ? request(query.start, entryBytes) : undefined; coming !== undefined;) {
     const { entries, next }: ScanPage = await coming
     left -= entries.length
@@ -81,7 +84,8 @@ async function readPage(connection: Connection, key: Buffer, query: ScanQuery & 
   return { entries, next: entries.length < count || last === LAST_ID ? undefined : `(${last}` }
 }
 
-function sizeOf(entries: readonly WireEntry[]): number {
+/** What they take in memory. */
+export function sizeOf(entries: readonly WireEntry[]): number {
   let bytes = 0
   for (const [, words] of entries) for (const word of words) bytes += WORD_BYTES + word.length
   return bytes

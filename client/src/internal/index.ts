@@ -3,7 +3,7 @@
 export { Connection } from '../common/connection.js'
 export type { WireEntry } from '../common/follow-links.js'
 export { primariesOf } from '../delivery/primaries.js'
-export { scanPages } from '../delivery/scan-pages.js'
+export { scanPages, sizeOf } from '../delivery/scan-pages.js'
 export { idOf, positionOf } from '../delivery/stream-pages.js'
 export type { Position } from '../delivery/stream-pages.js'
 export { encodeValue } from '../delivery/jobs/job-values.js'

@@ -2,7 +2,7 @@
 // byte.
 
 import type { Cluster, Redis } from 'ioredis'
-import { Connection, positionOf } from 'millrace-client/internal'
+import { Connection, positionOf, sizeOf } from 'millrace-client/internal'
 import type { Position, WireEntry } from 'millrace-client/internal'
 import { UsageError } from '../../base/errors.js'
 import { quoted } from '../../integrity/finding-text.js'
@@ -24,6 +24,8 @@ export interface StreamInfo {
   readonly added: number
   /** Undefined if it is empty. */
   readonly first: Position | undefined
+  /** What the first entry takes in memory. */
+  readonly sampleBytes: number
   /** The last ID that it has had. */
   readonly head: Position
   readonly maxDeleted: Position
@@ -93,11 +95,12 @@ export class Server implements Disposable {
       if (message === 'ERR no such key') return undefined
       throw message.startsWith('WRONGTYPE') ? new UsageError(`The key ${quoted(key)} is not a stream.`) : error
     }
-    const first = (fieldOf(reply, 'first-entry') as WireEntry | null)?.[0]
+    const first = fieldOf(reply, 'first-entry') as WireEntry | null
     return {
       length: fieldOf(reply, 'length') as number,
       added: (fieldOf(reply, 'entries-added') ?? fieldOf(reply, 'length')) as number,
-      first: first && positionOf(first.toString()),
+      first: first === null ? undefined : positionOf(first[0].toString()),
+      sampleBytes: first === null ? 0 : sizeOf([first]),
       head: positionOf(String(fieldOf(reply, 'last-generated-id'))),
       maxDeleted: positionOf(String(fieldOf(reply, 'max-deleted-entry-id') ?? 0)),
       groups: fieldOf(reply, 'groups') as number,

@@ -19,6 +19,13 @@ const PAGE_BYTES_MAX = 256 << 10
 /** What an earlier round of --follow has read. */
 type Seen = Pick<StreamInfo, 'head' | 'added'>
 
+/** What is to be read of one stream. */
+interface Part {
+  readonly key: string
+  readonly range: Range
+  readonly sampleBytes: number
+}
+
 export class StreamLines {
   /** How many streams have been read, with a fraction for each that is under way. */
   streamsDone = 0
@@ -39,12 +46,12 @@ export class StreamLines {
     const infos = await Promise.all(distinct.map(key => this.server.infoOf(key)))
     const parts = distinct.flatMap((key, i) => {
       const range = this.#unread(key, infos[i])
-      return range === undefined ? [] : { key, range }
+      return range === undefined ? [] : { key, range, sampleBytes: infos[i]!.sampleBytes }
     })
     this.streamsDone += keys.length - parts.length
     const pageBytes = Math.min(GROUP_BYTES / parts.length, PAGE_BYTES_MAX)
     let left = count
-    for await (const page of merge(parts.map(({ key, range }) => this.#read(key, range, count, pageBytes)))) {
+    for await (const page of merge(parts.map(part => this.#read(part, count, pageBytes)))) {
       const [lines, taken] = count === Infinity ? [page, 0] : firstLines(page, left)
       yield lines
       if ((left -= taken) === 0) return
@@ -80,9 +87,10 @@ export class StreamLines {
     this.onTrim(`The start of ${quoted(key)} ${hasHole ? 'may have' : 'has'} been trimmed: ${rest}.`)
   }
 
-  async *#read(key: string, range: Range, count: number, pageBytes: number): Source {
+  async *#read({ key, range, sampleBytes }: Part, count: number, pageBytes: number): Source {
     const stream = bytesOf(key)
-    const query = { start: idOf(range.from), end: idOf(range.to), count, conditions: this.filter.words, pageBytes }
+    const conditions = this.filter.words
+    const query = { start: idOf(range.from), end: idOf(range.to), count, conditions, pageBytes, sampleBytes }
     let [from, share] = [range.from, 0]
     for await (const { entries, next } of scanPages(this.server.connection, stream, query)) {
       const found = entries.length === 0 ? undefined : positionOf(entries[0][0].toString())
@@ -95,7 +103,7 @@ export class StreamLines {
       share = reached
       yield lines
       // After a page with few matches, the next one may take long.
-      if (next !== undefined && query.conditions.length > 0) yield idOf(from)
+      if (next !== undefined && conditions.length > 0) yield idOf(from)
     }
   }
 

@@ -64,6 +64,7 @@ t.test('the members of any other object are the fields, as they are written', as
 t.test('a line that gives no entry is refused with the reason', async t => {
   t.throws(() => parse('{"a":1'), /not JSON/)
   t.throws(() => parse('[{"a":1}]'), /an array/)
+  t.throws(() => parse('{'), /goes on in the next line/)
   t.throws(() => parse('null'), /a single value/)
   t.throws(() => parse('{ }'), /no field/)
   t.throws(() => parse('{"a":"\\ud800"}'), /surrogate/)
