@@ -13,11 +13,14 @@ const BOUNDED: Record<string, readonly string[]> = {
   'archive/routes': ['running', 'furthestOfEach', 'replaced', 'isReplica'],
   'archive/views': ['views'],
   'base/cgroup-memory': ['values', 'names', 'unused'],
+  'base/json-lines': ['values', 'pair'],
   'base/process-limits': ['cgroups'],
   'cli/admin/policy-sections': ['optional'],
   'cli/admin/repair': ['lossesOf'],
   'cli/admin/stream-load': ['progress', 'released', 'ids', 'rest', 'unlimited'],
   'cli/demo/past-day': ['texts'],
+  'cli/events/erase': ['nouns'],
+  'cli/events/server': ['args'],
   'cluster/failover/election': ['intact'],
   'commands/keys/restore': ['replace'],
   'commands/list/list-move-many': ['rangeAt', 'effect'],
@@ -31,6 +34,7 @@ const BOUNDED: Record<string, readonly string[]> = {
   'commands/stream/groups/group': ['made', 'read'],
   'commands/stream/groups/read-group': ['claimed'],
   'commands/queue/schedule/schedule': ['waitArguments'],
+  'commands/stream/read/scan': ['isReverse'],
   'commands/stream/write/add': ['exactTrimOptions'],
   'commands/string/bit-values': ['bitsOf'],
   'commands/zset/zset-move': ['effect'],
@@ -48,6 +52,7 @@ const BOUNDED: Record<string, readonly string[]> = {
   'storage/lmdb/page-file': ['largeValuePlace'],
   'types/queue/policy/small-tree': ['inserted'],
   'types/queue/policy/text-list': ['inserted'],
+  'types/stream/packed/packed-reads': ['ranksOf'],
 }
 
 t.test('no list of unbounded length is spread into a call', SLOW, async t => {

@@ -2,6 +2,7 @@
 
 import { createReadStream, fstatSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import type { Readable } from 'node:stream'
+import { systemClock } from 'millrace-client/shared/clock'
 import { UsageError } from '../../base/errors.js'
 import { orExplain } from '../../base/failures.js'
 import { ageOfId, idOf } from '../../base/stream-id.js'
@@ -109,7 +110,7 @@ class Load {
   /** False if the server does not tell, as Redis. */
   async #exceedsMaxAge(id: string): Promise<boolean> {
     const limits = await this.server.send<unknown[]>('XCFGGET', this.stream).catch(() => [])
-    const ageMs = ageOfId(idOf(Number.parseInt(id)), Date.now()) ?? 0
+    const ageMs = ageOfId(idOf(Number.parseInt(id)), systemClock.nowMs()) ?? 0
     return ageMs > Number(fieldOf(limits, 'maxage') ?? Infinity)
   }
 
