@@ -16,7 +16,7 @@ export interface RowFileAddon {
     onDone: (completions: number) => void,
   ): unknown
   rowFileRead(handle: unknown, key: Buffer, target: Buffer, mayWait: 0 | 1): number | undefined
-  rowFileReadWindow(handle: unknown, plan: Buffer, target: Buffer, mayWait: 0 | 1): number | undefined
+  rowFileReadWindow(handle: unknown, plan: Buffer, target: Buffer, mayWait: 0 | 1, filter: Buffer): number | undefined
   rowFileSubmit(handle: unknown, key: Buffer, target: Buffer, kind: number, id: number, filter: Buffer): number
   rowFileReadsWithoutWaiting(handle: unknown): number
   rowFileDirectReads(handle: unknown): number
@@ -73,7 +73,7 @@ export interface WindowQuery {
   readonly tables: readonly [Tree | null, Tree | null, Tree | null]
   readonly treeId: number
   readonly pages: readonly StoredPage[]
-  /** EntryFilter.encoded, for submitWindow() to mark the entries that match. */
+  /** EntryFilter.encoded, to have the entries marked that match. */
   readonly filter?: Buffer | undefined
 }
 
@@ -168,7 +168,13 @@ export class NativeRowFile implements RowFile {
   }
 
   readWindow(query: WindowQuery, target: Buffer, mayWait: boolean): number {
-    const result = addon.rowFileReadWindow(this.#handle, planOf(query), target, mayWait ? 1 : 0)
+    const result = addon.rowFileReadWindow(
+      this.#handle,
+      planOf(query),
+      target,
+      mayWait ? 1 : 0,
+      query.filter ?? NOTHING,
+    )
     assert(result !== undefined, 'a window fits its target, and is read while the file is open')
     return result
   }

@@ -150,9 +150,9 @@ int64_t Read(Binding* binding, std::string_view key, Bytes target, bool may_wait
 }
 
 // As WindowReader::Read, or undefined for an invalid plan.
-napi_value ReadWindow(Binding* binding, std::string_view plan, Bytes target, bool may_wait) {
+napi_value ReadWindow(Binding* binding, std::string_view plan, Bytes target, bool may_wait, std::string_view filter) {
   WindowQuery query;
-  if (!ReadPlan(plan, target, {}, query)) return nullptr;
+  if (!ReadPlan(plan, target, filter, query)) return nullptr;
   const int64_t result = binding->windows->Read(query, ModeOf(may_wait));
   binding->scratch.Shrink();
   return Number(binding->env, result);

@@ -228,12 +228,15 @@ export class Windows {
       return this.#enqueue(window)
     }
     const target = this.#begin(window)
+    // A search bounds what it matches on this thread, so the read leaves that to it.
+    const { filter } = window
+    window.filter = undefined
     const intact = unlessUnreadable(() => reader.readWindow(window, target, mustBlock))
     this.#skipsLeft = this.#backOff =
       intact === RowStatus.NotCached ? Math.min(2 * this.#backOff + 1, DIRECT_SKIPS_MAX) : 0
-    if (intact === RowStatus.NotCached) return this.#send(window)
-    window.filter = undefined
-    window.complete(intact)
+    if (intact !== RowStatus.NotCached) return window.complete(intact)
+    window.filter = filter
+    this.#send(window)
   }
 
   #enqueue(window: Window): void {

@@ -52,7 +52,7 @@ export class EntrySearch {
       const first = at
       while (at !== end && marks[at - base] === 1 && this.#takes(page.endOf(at) - page.offsetOf(at))) at += step
       if (at !== first) this.found.push(new EntryRun(page, isBackwards ? at + 1 : first, Math.abs(at - first)))
-      while (at !== end && marks[at - base] === 0) at += step
+      while (at !== end && marks[at - base] !== 1) at += step
     }
     this.examinedBytes += to - from
     if (at !== end) this.next = page.keyAt(at)
