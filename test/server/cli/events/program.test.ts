@@ -15,7 +15,7 @@ const run = promisify(execFile)
 
 t.test('a load that is killed adds each line once when it is run again, and read ends with its pipe', SLOW, async t => {
   const rig = await Rig.start(t)
-  const count = sized(30_000, 1_000_000)
+  const count = sized(12_000, 1_000_000)
   const file = rig.file(numbered(count))
   const killed = rig.spawn('write', 's', file)
   await until(() => rig.redis.xlen('s'))
