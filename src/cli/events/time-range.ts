@@ -15,6 +15,7 @@ export interface Range {
 const SEQUENCE_MAX = 2n ** 64n - 1n
 const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5, w: 6048e5 }
 const AGE_PART = /(\d+(?:\.\d+)?)(ms|[smhdw])/g
+const LIKE_A_DATE = /^20\d\d(-\d\d|\d{4})?$/
 
 /** @throws UsageError */
 export function rangeOf(
@@ -25,6 +26,7 @@ export function rangeOf(
 ): Range {
   const bound = (flag: string, text: string, sequence: bigint): Position => {
     if (!/^\d+(-\d+)?$/.test(text)) return (BigInt(Math.max(msOf(flag, text, nowMs, output), 0)) << 64n) | sequence
+    if (LIKE_A_DATE.test(text)) output.err(`${flag} ${text} is taken as an ID. Write a date as 2026-03-14.\n`)
     try {
       return positionOf(text) | (text.includes('-') ? 0n : sequence)
     } catch {

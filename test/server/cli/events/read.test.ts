@@ -73,6 +73,7 @@ t.test('it says so if entries of its range have been trimmed', async t => {
   t.equal(await notice('--since', '15'), 'The start of "s" has been trimmed: it now begins at 20-0.\n')
   t.match(await notice(), 'has been trimmed')
   t.equal(await notice('--since', '20'), '')
+  for (const text of ['2026', '2026-03', '20260314']) t.match(await notice('--since', text), /is taken as an ID/)
   await rig.run('XDEL s 30')
   t.match(await notice(), 'may have been trimmed')
   await rig.run('XTRIM s MAXLEN 0')
