@@ -18,7 +18,7 @@ import { systemErrorText } from './system-error.js'
 
 export { syncPath } from '../base/durable-file.js'
 
-export const DATA_FORMAT_VERSION = 18
+export const DATA_FORMAT_VERSION = 19
 /**
  * A replica of this version or a later one can read today's journal records. It stops at an effect of a newer feature,
  * and its request for a full sync is then refused until it is upgraded.

@@ -13,6 +13,8 @@ export interface StreamOptions {
   maxBacklog: number | null
   fsync: 'always' | null
   idleTtlMs: number | null
+  /** Of the pages that are written from now on. The default is 'lz4'. */
+  compression: 'lz4' | 'zstd' | null
 }
 
 export interface Rate {
@@ -92,6 +94,10 @@ export const STREAM_OPTIONS: OptionTable<StreamOptions> = {
   maxBacklog: option('MAXBACKLOG', 'count', 'Max backlog', 'refuses entries while a group is this far behind'),
   fsync: { ...option('FSYNC', 'choice', 'Sync writes', 'replies wait for the disk'), choices: { always: 'Always' } },
   idleTtlMs: option('IDLETTL', 'duration', 'Idle expiry', 'deletes the stream once it has been empty for this long'),
+  compression: {
+    ...option('COMPRESSION', 'choice', 'Compression', 'of new pages on disk, LZ4 by default'),
+    choices: { lz4: 'LZ4 (faster)', zstd: 'zstd (smaller)' },
+  },
 }
 
 export const GROUP_OPTIONS: OptionTable<GroupOptions> = {

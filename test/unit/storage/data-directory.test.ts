@@ -9,7 +9,7 @@ t.test('a new folder is made, formatted, and opened again', async t => {
   const path = join(temporaryFolder(t), 'deep', 'data')
   const folder = new DataDirectory(path)
   t.same(readdirSync(path).sort(), ['FORMAT', 'LOCK', 'journal', 'store'])
-  t.equal(readFileSync(join(path, 'FORMAT'), 'latin1'), 'millrace data folder, version 18\n')
+  t.equal(readFileSync(join(path, 'FORMAT'), 'latin1'), 'millrace data folder, version 19\n')
   t.equal(folder.fileBytes, 0)
   folder.release()
   new DataDirectory(path).release()
@@ -48,8 +48,8 @@ t.test('the empty root of a fresh file system is taken', async t => {
 
 t.test('an unknown version, a FORMAT that is not ours, and a file in place of the folder are refused', async t => {
   const path = temporaryFolder(t)
-  writeFileSync(join(path, 'FORMAT'), 'millrace data folder, version 19\n')
-  t.throws(() => new DataDirectory(path), /has format version 19; this program reads versions 1 to 18\.$/)
+  writeFileSync(join(path, 'FORMAT'), 'millrace data folder, version 20\n')
+  t.throws(() => new DataDirectory(path), /has format version 20; this program reads versions 1 to 19\.$/)
   writeFileSync(join(path, 'FORMAT'), 'tar\n')
   t.throws(() => new DataDirectory(path), /is not that of a Millrace data folder\.$/)
   t.throws(() => new DataDirectory(join(path, 'FORMAT')), UsageError)
@@ -62,6 +62,6 @@ t.test('a FORMAT that a crash left between one digit and two still opens, and is
     writeFileSync(join(path, 'FORMAT'), `millrace data folder, version ${torn}`)
     new DataDirectory(path).release()
     upgradeFormat(path)
-    t.equal(readFileSync(join(path, 'FORMAT'), 'latin1'), 'millrace data folder, version 18\n')
+    t.equal(readFileSync(join(path, 'FORMAT'), 'latin1'), 'millrace data folder, version 19\n')
   }
 })

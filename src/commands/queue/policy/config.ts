@@ -91,6 +91,7 @@ function replyStreamConfig(ctx: CommandContext, stream: StreamValue): void {
     ['next-due', dueMs === Infinity ? undefined : dueMs],
     ...STREAM_COUNTERS.map(name => [name, policy?.counter(name) ?? 0] as const),
     ['idlettl', limits.idlettl],
+    ['compression', limits.compression],
   ]
   writeFields(ctx.reply, fields)
 }
@@ -109,6 +110,7 @@ export const xcfgset = defineQueueCommand({
     'key [QUEUE] [KEEP keep-ms:integer] [KEEPDEAD <keep-dead-ms:integer | NONE>] ' +
     '[IDMP-DURATION seconds] [IDMP-MAXSIZE count] [MAXAGE ms] [MAXLEN entries:integer] [MAXBYTES size] ' +
     '[DROP <ACKED | ANY>] [MAXBACKLOG backlog:integer] [FSYNC <ALWAYS | NONE>] [IDLETTL idle-ms:integer] ' +
+    '[COMPRESSION <LZ4 | ZSTD>] ' +
     '[[ONCE token] GROUP group [ACKWAIT wait-ms:integer] [MAXDELIVER deliveries:integer] ' +
     '[BACKOFF min-ms:integer max-ms:integer] [DEADLETTER target:key] [MAXPENDING pending:integer] ' +
     '[CONSUMERTTL ttl-ms:integer] [ORDERBY field] [LOOKAHEAD waiting:integer] [FAIRBY tenant-field] ' +

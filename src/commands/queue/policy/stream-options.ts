@@ -60,6 +60,7 @@ function takeValue(a: Args, option: string): Value {
   if (a.take('NONE')) return undefined
   if (option === 'DROP') return takeChoice(a, option, ['acked', 'any'])
   if (option === 'FSYNC') return takeChoice(a, option, ['always'])
+  if (option === 'COMPRESSION') return takeChoice(a, option, ['lz4', 'zstd'])
   if (option === 'MAXBYTES') return takeSize(a)
   return takeInRange(a, option, option === 'MAXBACKLOG' || option === 'IDLETTL' ? 1 : 0, Number.MAX_SAFE_INTEGER)
 }

@@ -132,6 +132,7 @@ export const xprefixset = defineQueueCommand({
   syntax:
     'prefix [MAXAGE ms] [MAXLEN entries:integer] [MAXBYTES size] [DROP <ACKED | ANY>] ' +
     '[MAXBACKLOG backlog:integer] [FSYNC <ALWAYS | NONE>] [IDLETTL idle-ms:integer] ' +
+    '[COMPRESSION <LZ4 | ZSTD>] ' +
     '[GROUP group [option value [option value ...]]]',
   parse: parseSet,
   run(ctx, { prefix, config }) {

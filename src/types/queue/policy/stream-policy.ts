@@ -34,6 +34,8 @@ export interface StreamSettings {
   readonly maxbacklog?: number
   readonly fsync?: 'always'
   readonly idlettl?: number
+  /** 'lz4' is the default. */
+  readonly compression?: 'lz4' | 'zstd'
 }
 
 /** When the policy's timer may have work after a write to a paged stream. Reads no page. */
