@@ -3,6 +3,7 @@
 
 import t from 'tap'
 import type { Test } from 'tap'
+import { queuesOf } from '../../src/commands/queue/queues-of.js'
 import { deliveryOf } from '../../src/types/queue/accessors.js'
 import { Consumer } from '../../src/types/stream/groups/consumer.js'
 import { ConsumerGroup } from '../../src/types/stream/groups/group.js'
@@ -163,6 +164,80 @@ t.test('whole visits of many groups with a policy leave most of them unloaded', 
   const copy = f.server.keyspace.database(0).peek('c')!.value as Stream
   t.same(new Set(copy.groups().map(group => group.position)), new Set([0]))
   await f.replay()
+})
+
+t.test('an XSETID that fails among many groups leaves no wrong position', SLOW, async t => {
+  const f = await withPolicies(t, 'ACKWAIT 1000')
+  await f.run('XTRIM s MAXLEN 0')
+  const other = await f.connect()
+  const lowering = f.run('XSETID s 1-0 ENTRIESADDED 0')
+  await Promise.all([t.rejects(lowering, /smaller than the target stream/), other.xadd('s', '2-0', 'f', 2)])
+  const positions = streamOf(f)
+    .groups()
+    .map(group => group.position)
+  t.same(new Set(positions), new Set([1, undefined]))
+  await f.run('XREADGROUP GROUP g1300 ann STREAMS s >; XREADGROUP GROUP g1 ann STREAMS s >')
+  t.same([streamOf(f).group('g1')!.position, streamOf(f).group('g1300')!.position], [2, 2])
+})
+
+t.test('adds ask many groups for the room of a tenant in steps, and the limit stays exact', SLOW, async t => {
+  const f = await withPolicies(t, 'FAIRBY f MAXBACKLOGPER 5')
+  await f.run('XCFGSET s GROUP g900 MAXBACKLOGPER 3')
+  const reads = longestRun(t, ConsumerGroup, 'decode')
+  const producers = await Promise.all(Array.from({ length: 6 }, () => f.connect()))
+  await unloadGroups(f)
+  const { reply, most } = await reads(() =>
+    Promise.allSettled(producers.map((one, i) => one.xadd('s', '*', 'f', i === 0 ? 'b' : 'a'))),
+  )
+  const refusal = "BACKLOG tenant 'a' has 3 unfinished entries in group 'g900'; its limit is 3"
+  t.same(
+    reply.flatMap(one => (one.status === 'rejected' ? [one.reason.message] : [])),
+    [refusal, refusal],
+  )
+  t.ok(most <= 300, `${most} groups in one run`)
+  const [[, added], [error]] = (await f.client.multi().xadd('s', '*', 'f', 'b').xadd('s', '*', 'f', 'a').exec())!
+  t.match([added, error?.message], [/^\d+-\d+$/, refusal])
+
+  await f.run('XGROUP CREATE s jobs $; XJOBSET s jobs id')
+  await unloadGroups(f)
+  const batch = await reads(() => f.run('XJOBADD s JOBS 0 2 id 1 f b 0 2 id 2 f b 0 2 id 3 f c'))
+  t.same(batch.reply, [1, refusal.replace("'a'", "'b'"), 1])
+  t.ok(batch.most <= 300, `${batch.most} groups in one run`)
+  t.same([streamOf(f).rows.watchers?.size, streamOf(f).object.held], [0, false])
+  await f.replay()
+})
+
+t.test('MAXBACKLOG finds the slowest of many groups that filter, a few at a time', SLOW, async t => {
+  const f = await withPolicies(t, 'FILTER f 1 x')
+  await f.run('XCFGSET s GROUP g900 FILTER f 1 a')
+  await f.repeat(3, 'XADD s * f b')
+  await f.run('XCFGSET s MAXBACKLOG 2')
+  const reads = longestRun(t, ConsumerGroup, 'decode')
+  const producers = await Promise.all(Array.from({ length: 4 }, () => f.connect()))
+  await unloadGroups(f)
+  const adds = await reads(() => Promise.allSettled(producers.map(one => one.xadd('s', '*', 'f', 'a'))))
+  const refusal = "BACKLOG group 'g900' has 2 unread or pending entries; MAXBACKLOG is 2"
+  t.same(
+    adds.reply.flatMap(one => (one.status === 'rejected' ? [one.reason.message] : [])),
+    [refusal, refusal],
+  )
+  await unloadGroups(f)
+  const config = await reads(() => f.config('s'))
+  t.match(config.reply, { backlog: 2, 'slowest-group': 'g900' })
+  t.ok(Math.max(adds.most, config.most) <= 300, `${adds.most} and ${config.most} groups in one run`)
+})
+
+t.test('a lost timer index gets the timers of many groups back in steps, also after a RENAME', SLOW, async t => {
+  const f = await withPolicies(t, 'ACKWAIT 60000')
+  await f.run('XADD s 2-0 f 2; RENAME s moved')
+  await repeat(f, POLICY_GROUPS, `'XREADGROUP', 'GROUP', 'g' .. i, 'ann', 'STREAMS', 'moved', '>'`)
+  f.pass(1000)
+  const { timers } = queuesOf(f.server.keyspace)
+  timers.reset()
+  await unloadGroups(f)
+  t.equal((await longestRun(t, ConsumerGroup, 'decode')(() => f.run('RENAME moved s'))).most, 0)
+  t.ok((await mostInTimers(t, f, 1000)) <= 300)
+  t.same([timers.incomplete, timers.timerCount >= POLICY_GROUPS], [false, true])
 })
 
 t.test('IDLETTL searches many groups for a pause in steps', SLOW, async t => {

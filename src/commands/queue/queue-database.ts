@@ -23,7 +23,8 @@ import { NO_PROFILE, uncounted } from '../../types/queue/prefix/membership.js'
 import type { PrefixRegistry } from '../../types/queue/prefix/prefix-registry.js'
 import type { PrefixSpace } from '../../types/queue/prefix/prefix-space.js'
 import { INHERITED } from '../../types/queue/prefix/resolve.js'
-import { eachExtendedGroup, PackedStream, Stream } from '../../types/stream/stream-api.js'
+import { GROUPS_AT_ONCE } from '../../types/stream/groups/many-groups.js'
+import { PackedStream, Stream } from '../../types/stream/stream-api.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 
 export class QueueDatabase implements DatabaseExtension, StreamDatabase {
@@ -79,7 +80,8 @@ export class QueueDatabase implements DatabaseExtension, StreamDatabase {
   }
 
   /**
-   * Tells the timer index where a stream with a policy is. An incomplete index gets the stream's timers too.
+   * Tells the timer index where a stream with a policy is. An incomplete index gets the stream's timers too, or
+   * gets those of many groups from its rebuild.
    * Returns false if an unreadable group may have a timer that the index lacks.
    */
   indexStream(key: string, stream: Stream): boolean {
@@ -89,7 +91,11 @@ export class QueueDatabase implements DatabaseExtension, StreamDatabase {
     policy.noteWrite()
     if (!this.timers.incomplete) return true
     policy.reindex()
-    return unlessCorrupt(() => (eachExtendedGroup(stream, group => policyRecordOf(group)?.reindex()), true), false)
+    if (stream.groupCount > GROUPS_AT_ONCE) {
+      this.timers.crowdedStreams.add(stream.object.id)
+      return true
+    }
+    return unlessCorrupt(() => (stream.groups().forEach(group => policyRecordOf(group)?.reindex()), true), false)
   }
 
   noteSettled(key: string, isSettled: boolean): void {

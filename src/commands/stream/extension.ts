@@ -3,6 +3,7 @@
 
 import type { StreamIdList } from '../../base/stream-id-list.js'
 import type { StreamId } from '../../base/stream-id.js'
+import type { RoomSurvey } from '../../types/stream/groups/room-survey.js'
 import type { PelMatches, Pending, StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 import type { ChosenTarget } from './groups/delivery-plan.js'
@@ -58,8 +59,11 @@ export interface CommandExtension {
 export interface Addition {
   /** The entry was added before, under this ID. The request then adds nothing. */
   readonly duplicateId: StreamId | undefined
-  /** @throws ReplyError if the stream takes no such entry now */
-  admit(): void
+  /**
+   * False if it needs further steps, with one `survey` for all of them.
+   * @throws ReplyError if the stream takes no such entry now
+   */
+  admit(survey: RoomSurvey | undefined): boolean
   /** Reads what it needs for the entry. Returns its own change, which follows the append. @throws PageMiss */
   prepare(id: StreamId): (() => void) | undefined
   /** As the command's last change. */

@@ -5,12 +5,15 @@
 import { unlessCorrupt } from '../../base/errors.js'
 import { queuesOf } from '../../commands/queue/queues-of.js'
 import type { Database, Keyspace } from '../../keyspace/keyspace.js'
+import { policyRecordOf } from '../../types/queue/accessors.js'
 import { PassPause } from '../../types/queue/policy/pass-pause.js'
 import type { TimerIndex } from '../../types/queue/policy/timer-index.js'
 import { reindexTimer } from '../../types/queue/prefix/counting.js'
+import { openSomeGroups } from '../../types/stream/groups/many-groups.js'
 import type { Stream, StreamValue } from '../../types/stream/stream-api.js'
 
 const KEYS_PER_STEP = 16
+const GROUPS_PER_STEP = 64
 
 export class IndexRebuild {
   readonly #keyspace: Keyspace
@@ -65,7 +68,40 @@ export class IndexRebuild {
         yield
       } while (cursor !== 0n)
     }
+    const { crowdedStreams } = this.#timers
+    for (const streamId of crowdedStreams) {
+      crowdedStreams.delete(streamId)
+      if (!(yield* this.#visitGroups(streamId))) hasReadAll = false
+    }
     return hasReadAll
+  }
+
+  /** Returns whether every group was readable. A group that is created meanwhile registers its own timers. */
+  *#visitGroups(streamId: number): Generator<void, boolean, undefined> {
+    let left: number[] | undefined
+    const visitSome = (turn: number): 'done' | 'more' => {
+      const stream = this.#streamWithId(streamId)
+      if (stream === undefined) return 'done'
+      if (!openSomeGroups(stream, turn)) return 'more'
+      left ??= stream.groupTable.numbersWhere(figures => figures.isExtended)
+      for (const number of left.splice(-GROUPS_PER_STEP)) {
+        stream.groupTable.visit(number, group => policyRecordOf(group)?.reindex())
+      }
+      return left.length === 0 ? 'done' : 'more'
+    }
+    for (let turn = 0; ; turn++) {
+      const outcome = unlessCorrupt(() => visitSome(turn), undefined)
+      yield
+      if (outcome !== 'more') return outcome === 'done'
+    }
+  }
+
+  #streamWithId(streamId: number): Stream | undefined {
+    const location = this.#timers.locationOf({ streamId, groupId: 0, groupName: '' })
+    const entry = location && this.#databaseOf(location.generation)?.findEvenExpired(location.key)
+    if (entry?.type !== 'stream' || entry.isPacked || entry.quarantined) return undefined
+    const stream = entry.value as Stream
+    return stream.object.id === streamId ? stream : undefined
   }
 }
 

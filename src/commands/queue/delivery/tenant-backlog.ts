@@ -6,11 +6,15 @@ import { deliveryOf, isQuiet, policiesOf, policyOf } from '../../../types/queue/
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
 import { NO_VALUE, valueKey } from '../../../types/queue/scheduler/route.js'
 import { Section } from '../../../types/queue/scheduler/scheduler.js'
+import type { GroupFilter } from '../../../types/stream/groups/group-figures.js'
 import { CHOSEN_MAX } from '../../../types/stream/groups/many-groups.js'
-import { fewGroupsWhere, PackedStream } from '../../../types/stream/stream-api.js'
+import type { RoomSurvey } from '../../../types/stream/groups/room-survey.js'
+import { fewGroupsWhere, hasManyGroups, PackedStream } from '../../../types/stream/stream-api.js'
 import type { Stream, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import { valueIndex } from '../jobs/job-arrival.js'
 import { QUOTED_NAME_MAX } from '../policy/policies.js'
+
+const LIMITS_TENANTS: GroupFilter = figures => figures.limitsTenants
 
 /** Cheap, and errs on the side of true. */
 export function mayLimitTenants(stream: StreamValue): boolean {
@@ -26,25 +30,64 @@ export function mayLimitTenants(stream: StreamValue): boolean {
   return false
 }
 
-/** The error reply for adding an entry whose fields are the arguments in [from, to), if any. @throws PageMiss */
-export function tenantRefusal(stream: StreamValue, request: Request, from: number, to: number): string | undefined {
-  // A corrupt group must not keep producers from the others.
-  const ask = (group: StreamGroup): string | undefined =>
-    unlessCorrupt(() => (hasLimits(group) ? refusalOf(group, request, from, to) : undefined), undefined)
-  const groups = unlessCorrupt(() => limitingGroups(stream), [])
-  if (groups === undefined) return refusalAmongMany(stream as Stream, ask)
-  for (const group of groups) {
-    const refusal = ask(group)
-    if (refusal !== undefined) return refusal
-  }
-  return undefined
+/** An entry whose fields are the request's arguments in [from, to). */
+interface Fields {
+  readonly from: number
+  readonly to: number
 }
 
-function refusalAmongMany({ groupTable }: Stream, ask: (group: StreamGroup) => string | undefined): string | undefined {
+/**
+ * Where many groups limit their tenants, takes a step of the survey that tenantRefusal() then needs for these entries.
+ * False if further steps must follow, or if `survey` is missing. @throws PageMiss
+ */
+export function surveyTenants(
+  stream: StreamValue,
+  request: Request,
+  entries: readonly Fields[],
+  survey: RoomSurvey | undefined,
+): boolean {
+  if (survey?.isOn(stream) !== true) {
+    if (!hasManyGroups(stream) || !mayLimitTenants(stream)) return true
+    if (unlessCorrupt(() => limitingGroups(stream), []) !== undefined) return true
+  }
+  const spareIn = (group: StreamGroup): number => {
+    if (!hasLimits(group)) return Infinity
+    const rooms = new Map<string, number>()
+    for (const fields of entries) {
+      const use = usageOf(group, request, fields)
+      if (use !== undefined) rooms.set(use.key, (rooms.get(use.key) ?? use.limit - use.backlog) - 1)
+    }
+    return Math.min(...rooms.values())
+  }
+  return (
+    survey?.advance(stream as Stream, {
+      matters: LIMITS_TENANTS,
+      entries: entries.length,
+      additions: policyOf(stream)!.additions,
+      spareIn: group => unlessCorrupt(() => spareIn(group), Infinity),
+    }) === true
+  )
+}
+
+/** The error reply for adding the entry, if any. Call it in the last step of surveyTenants(). @throws PageMiss */
+export function tenantRefusal(
+  stream: StreamValue,
+  request: Request,
+  fields: Fields,
+  survey: RoomSurvey | undefined,
+): string | undefined {
   let refusal: string | undefined
-  for (const number of groupTable.numbersWhere(figures => figures.limitsTenants)) {
-    unlessCorrupt(() => groupTable.visit(number, group => void (refusal = ask(group))), false)
-    if (refusal !== undefined) break
+  // A corrupt group must not keep producers from the others.
+  const ask = (group: StreamGroup): void =>
+    unlessCorrupt(() => void (hasLimits(group) && (refusal ??= refusalOf(group, request, fields))), undefined)
+  const isSurveyed = survey?.isOn(stream) === true
+  const groups = isSurveyed ? undefined : unlessCorrupt(() => limitingGroups(stream), [])
+  if (groups !== undefined) groups.forEach(ask)
+  else {
+    const { groupTable } = stream as Stream
+    for (const number of isSurveyed ? survey.doubtful : groupTable.numbersWhere(LIMITS_TENANTS)) {
+      if (refusal === undefined) unlessCorrupt(() => groupTable.visit(number, ask), false)
+    }
   }
   return refusal
 }
@@ -59,7 +102,7 @@ function limitingGroups(stream: StreamValue): StreamGroup[] | undefined {
   if (stream instanceof PackedStream) return stream.groups().filter(hasLimits)
   const policy = policyOf(stream)!
   if (policy.limitingGroups === undefined || policy.limitingGroups.size > CHOSEN_MAX) {
-    const found = fewGroupsWhere(stream, figures => figures.limitsTenants)
+    const found = fewGroupsWhere(stream, LIMITS_TENANTS)
     policy.limitingGroups = found && new Set(found.map(({ name }) => name))
   }
   const names = policy.limitingGroups
@@ -73,7 +116,17 @@ function limitingGroups(stream: StreamValue): StreamGroup[] | undefined {
   return groups
 }
 
-function refusalOf(group: StreamGroup, request: Request, from: number, to: number): string | undefined {
+interface Usage {
+  /** The tenant, as the scheduler and as the entry name it. */
+  readonly key: string
+  readonly value: Buffer | undefined
+  readonly limit: number
+  /** See backlogOf(). */
+  readonly backlog: number
+}
+
+/** Undefined if the group has no limit for the entry. */
+function usageOf(group: StreamGroup, request: Request, { from, to }: Fields): Usage | undefined {
   const delivery = deliveryOf(group)!
   const { policy, router, scheduler } = delivery
   const value = lastValue(request, from, to, policy.fairBy!)
@@ -81,8 +134,13 @@ function refusalOf(group: StreamGroup, request: Request, from: number, to: numbe
   const limit = scheduler.limits.of(key).maxBacklog
   if (limit === undefined) return undefined
   if (policy.filter !== undefined && !router.acceptsValue(lastValue(request, from, to, policy.filter))) return undefined
-  const backlog = backlogOf(delivery, key, limit)
-  if (backlog < limit) return undefined
+  return { key, value, limit, backlog: backlogOf(delivery, key, limit) }
+}
+
+function refusalOf(group: StreamGroup, request: Request, fields: Fields): string | undefined {
+  const usage = usageOf(group, request, fields)
+  if (usage === undefined || usage.backlog < usage.limit) return undefined
+  const { value, backlog, limit } = usage
   const who = value === undefined ? 'the unnamed tenant' : `tenant '${value.toString('latin1', 0, QUOTED_NAME_MAX)}'`
   const name = group.name.slice(0, QUOTED_NAME_MAX)
   return `BACKLOG ${who} has ${backlog} unfinished entries in group '${name}'; its limit is ${limit}`
@@ -95,13 +153,14 @@ function lastValue(request: Request, from: number, to: number, field: string): B
 
 /**
  * Counts a tenant's unfinished entries, apart from a backlog that is still being indexed. Counting stops once the
- * tenant is known to have room, so a result below `limit` is only an estimate.
+ * tenant is known to have room, so a result below `limit` is only an upper bound.
  */
 function backlogOf(delivery: GroupDelivery, key: string, limit: number): number {
   const { scheduler } = delivery
   const { waiting, inFlight, levels } = scheduler.tenants.get(key)
   let backlog = waiting + inFlight
-  if (backlog + scheduler.backlog.tailCount < limit) return backlog
+  const { tailCount } = scheduler.backlog
+  if (backlog + tailCount < limit) return backlog + tailCount
   backlog += delivery.tail()?.acceptedOf(key) ?? 0
   if (backlog < limit) return backlog
   // The timer has yet to remove those that were trimmed or purged.

@@ -1,8 +1,11 @@
 // XJOBADD adds one job, or a batch of them. Each job is journaled as XADD or XSCHEDULE is.
 
 import { quoting, ReplyError, replyErrors } from '../../../base/errors.js'
+import { step } from '../../../base/steps.js'
+import type { Steps } from '../../../base/steps.js'
 import { JOB_CLAIM_BYTES } from '../../../types/queue/jobs/job-records.js'
 import { TIME_MS_MAX } from '../../../types/queue/policy/timer-index.js'
+import { RoomSurvey } from '../../../types/stream/groups/room-survey.js'
 import { writeValue } from '../../shared/reply-fields.js'
 import { requireMemoryRoom } from '../../shared/room.js'
 import { streamToWrite } from '../../stream/lookup.js'
@@ -12,6 +15,7 @@ import { Flag } from '../../table/metadata.js'
 import { takeInRange } from '../../stream/arguments.js'
 import { defineQueueCommand, UPDATES_KEY } from '../define.js'
 import { requireGrowthRoom } from '../delivery/disk-limits.js'
+import { surveyTenants } from '../delivery/tenant-backlog.js'
 import { addJob } from '../policy/addition.js'
 import { EFFECT_FRAMING_BYTES } from '../policy/policies.js'
 import { scheduleEntry, takeScheduledFields } from '../schedule/schedule.js'
@@ -62,11 +66,11 @@ function idOf(ctx: CommandContext, { jobs }: JobStream, job: NewJob): string {
 }
 
 /** Returns 1 if the job is new. @throws ReplyError before any change */
-function addOne(ctx: CommandContext, target: JobStream, job: NewJob, id: string): number {
+function addOne(ctx: CommandContext, target: JobStream, job: NewJob, id: string, survey?: RoomSurvey): number {
   const { fields, delayMs: ms, from: fieldsAt } = job
   const arrival = lookUpArrival(ctx, target, job, id)
   if (arrival.known !== undefined) countDuplicates(ctx, target)
-  else if (fields === undefined) addJob(ctx, arrival)
+  else if (fields === undefined) addJob(ctx, arrival, survey)
   else {
     const unnamed = { name: undefined, rule: undefined, digest: undefined }
     scheduleEntry(ctx, { key: target.key, time: { relative: true, ms }, fields, fieldsAt, arrival, ...unnamed })
@@ -82,7 +86,12 @@ function requireRoom(ctx: CommandContext, jobs: number): void {
 }
 
 /** Returns the reply or the refusal of each job. */
-function addAll(ctx: CommandContext, target: JobStream, { token, list }: Adds): (number | string)[] {
+function addAll(
+  ctx: CommandContext,
+  target: JobStream,
+  { token, list }: Adds,
+  survey?: RoomSurvey,
+): (number | string)[] {
   const { key, stream, jobs } = target
   const ids = list.map(job => idOf(ctx, target, job))
   const receipt = token === undefined ? undefined : jobs.receipts.find(token, ctx.nowMs)
@@ -98,7 +107,7 @@ function addAll(ctx: CommandContext, target: JobStream, { token, list }: Adds): 
     if (earlier !== undefined && earlier[i] !== REFUSED) return Number(earlier[i])
     try {
       if (earlier !== undefined) requireRoom(ctx, 1)
-      return addOne(ctx, target, job, ids[i])
+      return addOne(ctx, target, job, ids[i], survey)
     } catch (error) {
       if (error instanceof ReplyError) return error.message
       throw error
@@ -114,6 +123,22 @@ function addAll(ctx: CommandContext, target: JobStream, { token, list }: Adds): 
   })
 }
 
+/** False if a further step must follow. Only the last one changes anything. */
+function runAdds(ctx: CommandContext, adds: Adds, survey?: RoomSurvey): boolean {
+  const { key, list } = adds
+  const target = jobsNeeded(key, streamToWrite(ctx, key))
+  if (!surveyTenants(target.stream, ctx.request, list, survey)) return false
+  if (adds.isBatch) writeValue(ctx.reply, addAll(ctx, target, adds, survey))
+  else ctx.reply.integer(addOne(ctx, target, list[0], idOf(ctx, target, list[0]), survey))
+  return true
+}
+
+function* addInSteps(ctx: CommandContext, adds: Adds): Steps {
+  using survey = new RoomSurvey()
+  yield
+  while (!(yield* step(() => runAdds(ctx, adds, survey))));
+}
+
 export const xjobadd = defineQueueCommand({
   name: 'xjobadd',
   arity: -5,
@@ -127,10 +152,5 @@ export const xjobadd = defineQueueCommand({
     'field value [field value ...]',
   checksRoom: request => request.large === undefined && request.is(2, 'ONCE'),
   parse: parseAdds,
-  run(ctx, adds) {
-    const { key, list } = adds
-    const target = jobsNeeded(key, streamToWrite(ctx, key))
-    if (!adds.isBatch) return ctx.reply.integer(addOne(ctx, target, list[0], idOf(ctx, target, list[0])))
-    writeValue(ctx.reply, addAll(ctx, target, adds))
-  },
+  run: (ctx, adds) => (runAdds(ctx, adds) ? undefined : addInSteps(ctx, adds)),
 })

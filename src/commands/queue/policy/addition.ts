@@ -7,13 +7,14 @@ import { ID_MIN } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { limitsOf } from '../../../types/queue/accessors.js'
 import { entryIdOf, entryLocation } from '../../../types/queue/jobs/job-record.js'
+import type { RoomSurvey } from '../../../types/stream/groups/room-survey.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { Addition } from '../../stream/extension.js'
 import { nodeLimits } from '../../stream/write/node-limits.js'
 import { FIELD_BYTES_MAX } from '../../stream/write/add.js'
 import type { CommandContext } from '../../table/context.js'
 import { gathersEntries, indexAdded } from '../delivery/indexing.js'
-import { mayLimitTenants, tenantRefusal } from '../delivery/tenant-backlog.js'
+import { mayLimitTenants, surveyTenants, tenantRefusal } from '../delivery/tenant-backlog.js'
 import { admitJob } from '../jobs/job-arrival.js'
 import type { JobArrival } from '../jobs/job-arrival.js'
 import { backlogRefusal } from './policies.js'
@@ -24,8 +25,8 @@ export class PolicyAddition implements Addition {
     private readonly ctx: CommandContext,
     private readonly key: string,
     private readonly stream: StreamValue,
-    private readonly from: number,
-    private readonly to: number,
+    readonly from: number,
+    readonly to: number,
     private readonly arrival: JobArrival | undefined,
   ) {}
 
@@ -34,13 +35,28 @@ export class PolicyAddition implements Addition {
     return known && (entryIdOf(known) ?? ID_MIN)
   }
 
-  admit(): void {
+  admit(survey: RoomSurvey | undefined): boolean {
     const { ctx, stream } = this
-    if (ctx.replaying) return
-    let refusal = limitsOf(stream)?.maxbacklog === undefined ? undefined : backlogRefusal(ctx, stream)
-    if (mayLimitTenants(stream)) refusal ??= tenantRefusal(stream, ctx.request, this.from, this.to)
+    if (ctx.replaying) return true
+    this.requireBacklogRoom()
+    if (!surveyTenants(stream, ctx.request, [this], survey)) return false
+    this.requireTenantRoom(survey)
+    return true
+  }
+
+  /** @throws ReplyError */
+  requireBacklogRoom(): void {
+    if (limitsOf(this.stream)?.maxbacklog !== undefined) this.#refuse(backlogRefusal(this.ctx, this.stream))
+  }
+
+  /** @param survey in its last step @throws ReplyError */
+  requireTenantRoom(survey: RoomSurvey | undefined): void {
+    if (mayLimitTenants(this.stream)) this.#refuse(tenantRefusal(this.stream, this.ctx.request, this, survey))
+  }
+
+  #refuse(refusal: string | undefined): void {
     if (refusal === undefined) return
-    ctx.server.timers?.count('backlog-refusals', 1)
+    this.ctx.server.timers?.count('backlog-refusals', 1)
     throw new ReplyError(refusal)
   }
 
@@ -60,8 +76,8 @@ export function governsAdditions(stream: StreamValue): boolean {
   )
 }
 
-/** As XADD with `*`. Writes no reply. @throws ReplyError before any change */
-export function addJob(ctx: CommandContext, arrival: JobArrival): void {
+/** As the last step of XADD with `*`. Writes no reply. @throws ReplyError before any change */
+export function addJob(ctx: CommandContext, arrival: JobArrival, survey: RoomSurvey | undefined): void {
   const { key, stream } = arrival.target
   const { from, to } = arrival.request
   const fields = ctx.request.encoded(from, to)
@@ -69,7 +85,10 @@ export function addJob(ctx: CommandContext, arrival: JobArrival): void {
   if (id === undefined) throw new ReplyError(streamErrors.exhausted)
   if (fields.to - fields.from > FIELD_BYTES_MAX) throw new ReplyError(streamErrors.tooLarge)
   const addition = new PolicyAddition(ctx, key, stream, from, to, arrival)
-  addition.admit()
+  if (!ctx.replaying) {
+    addition.requireBacklogRoom()
+    addition.requireTenantRoom(survey)
+  }
   const record = addition.prepare(id)!
   stream.append(id, (to - from) / 2, ctx.request.buffer, fields.from, fields.to, nodeLimits(ctx))
   record()

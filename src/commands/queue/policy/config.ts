@@ -73,7 +73,7 @@ function replyStreamConfig(ctx: CommandContext, stream: StreamValue): void {
   const policy = policyOf(stream)
   const limits = policy?.limits ?? {}
   const idempotence = stream.idempotence.limits ?? idempotenceDefaults(ctx)
-  const slowest = slowestGroup(stream)
+  const slowest = slowestGroup(stream, policy)
   const dueMs = policy === undefined ? Infinity : nextDueMs(policy)
   const fields: (readonly [string, number | string | undefined])[] = [
     ['maxage', limits.maxage],

@@ -1,6 +1,8 @@
 // XADD. It never looks at an entry's fields: their bytes go from the request to the stream's last page.
 
 import { ReplyError, replyErrors } from '../../../base/errors.js'
+import { step } from '../../../base/steps.js'
+import type { Steps } from '../../../base/steps.js'
 import { streamErrors } from '../../../base/stream-errors.js'
 import {
   compareIds,
@@ -14,8 +16,9 @@ import {
 } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Request } from '../../../resp/request.js'
-import { untilSearched } from '../../../types/stream/stream-api.js'
-import type { ReferenceSearch, StreamValue } from '../../../types/stream/stream-api.js'
+import { ReferenceSearch } from '../../../types/stream/groups/reference-search.js'
+import { RoomSurvey } from '../../../types/stream/groups/room-survey.js'
+import type { StreamValue } from '../../../types/stream/stream-api.js'
 import { windowRoom } from '../../../types/stream/packed/packed-idempotence.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
@@ -130,9 +133,9 @@ function roomFor({ starts, to, argc }: Request, { idIndex, idempotence }: AddOpt
 
 /**
  * Checks, appends, and then journals and notifies. Nothing is changed before the append, except by a trim's steps.
- * False after such a step.
+ * False if a further step must follow.
  */
-function runAdd(ctx: CommandContext, options: AddOptions, search?: ReferenceSearch): boolean {
+function runAdd(ctx: CommandContext, options: AddOptions, search?: ReferenceSearch, survey?: RoomSurvey): boolean {
   const { key, idIndex, idempotence } = options
   const { request } = ctx
   if (idempotence !== undefined && options.id !== undefined && !ctx.replaying)
@@ -151,10 +154,10 @@ function runAdd(ctx: CommandContext, options: AddOptions, search?: ReferenceSear
     return true
   }
   const id = newId(options, stream, ctx.nowMs)
-  const trim = options.trim && new PlannedTrim(ctx, key, options.trim, stream, 1, search)
   const fields = request.encoded(idIndex + 1)
   if (fields.to - fields.from > FIELD_BYTES_MAX) throw new ReplyError(streamErrors.tooLarge)
-  if (addition !== undefined && !options.trim?.removedEarlier) addition.admit()
+  if (addition !== undefined && !options.trim?.removedEarlier && !addition.admit(survey)) return false
+  const trim = options.trim && new PlannedTrim(ctx, key, options.trim, stream, 1, search)
   // The entry comes with the last step, so a command that is cut off has added nothing.
   if (trim?.isStep === true) {
     trim.takeStep(stream!)
@@ -180,6 +183,13 @@ function runAdd(ctx: CommandContext, options: AddOptions, search?: ReferenceSear
   trim?.finish()
   addition?.finish()
   return true
+}
+
+function* addInSteps(ctx: CommandContext, options: AddOptions): Steps {
+  using search = new ReferenceSearch()
+  using survey = new RoomSurvey()
+  yield
+  while (!(yield* step(() => runAdd(ctx, options, search, survey))));
 }
 
 function journalTrimmedAdd(ctx: CommandContext, options: AddOptions, id: StreamId, trim: PlannedTrim): void {
@@ -221,5 +231,5 @@ export const xadd = defineStreamCommand<AddOptions>({
   complexity: 'O(1) to add; to trim, O(N) in the entries removed',
   tips: ['nondeterministic_output'],
   parse: parseAdd,
-  run: (ctx, options) => untilSearched(runAdd, ctx, options),
+  run: (ctx, options) => (runAdd(ctx, options) ? undefined : addInSteps(ctx, options)),
 })

@@ -7,7 +7,7 @@ import { streamErrors } from '../../../base/stream-errors.js'
 import { compareIds, ID_MAX, isZeroId, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { GroupLowering } from '../../../types/stream/groups/group-lowering.js'
-import { hasManyGroups } from '../../../types/stream/stream-api.js'
+import { hasManyGroups, Stream } from '../../../types/stream/stream-api.js'
 import type { Count, StreamValue } from '../../../types/stream/stream-api.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
@@ -70,7 +70,6 @@ function setId(ctx: CommandContext, { key, id, entriesAdded, maxDeletedId }: Set
   const isLower = compareIds(id, stream.lastId) < 0
   stream.setId(id, entriesAdded, maxDeletedId)
   if (isLower) extensionOf(stream)?.afterLowering(stream)
-  ctx.reply.ok()
   ctx.changed()
   ctx.notify('t', 'xsetid', key)
 }
@@ -79,11 +78,19 @@ function* setIdAmongMany(ctx: CommandContext, options: SetIdOptions): Steps {
   const lowering = new GroupLowering(options.id, options.entriesAdded)
   const advance = (): boolean => {
     const stream = checkedStream(ctx, options)
-    if (hasManyGroups(stream) && !lowering.advance(stream, bytes => ctx.reserveMemory(bytes))) return false
+    if (hasManyGroups(stream) && !lowering.prepare(stream, bytes => ctx.reserveMemory(bytes))) return false
     setId(ctx, options, stream)
     return true
   }
   while (!(yield* step(advance)));
+  const finish = (): boolean => {
+    const stream = streamToWrite(ctx, options.key)
+    if (!(stream instanceof Stream)) return true
+    lowering.finish(stream)
+    return lowering.isFinished
+  }
+  if (!lowering.isFinished) while (!(yield* step(finish)));
+  ctx.reply.ok()
 }
 
 export const xsetid = defineStreamCommand<SetIdOptions>({
@@ -96,6 +103,8 @@ export const xsetid = defineStreamCommand<SetIdOptions>({
   parse: parseSetId,
   run(ctx, options) {
     const stream = checkedStream(ctx, options)
-    return hasManyGroups(stream) ? setIdAmongMany(ctx, options) : setId(ctx, options, stream)
+    if (hasManyGroups(stream)) return setIdAmongMany(ctx, options)
+    setId(ctx, options, stream)
+    return ctx.reply.ok()
   },
 })

@@ -4,10 +4,12 @@ import { compareIds } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { StreamGroup, StreamValue } from '../../stream/stream-value.js'
 import type { Stream } from '../../stream/stream.js'
-import type { StreamPolicy } from './stream-policy.js'
+import type { Candidate, SlowestSearch, StreamPolicy } from './stream-policy.js'
 
 /** So many are loaded anyway, and the first name among equals can be told. */
 const LOADED_MAX = 1024
+/** In about microseconds. */
+const EFFORT = { AT_ONCE: 2000, COUNT: 1, VISIT: 30 } as const
 
 export interface SlowestGroup {
   /** Undefined if no group has a backlog. */
@@ -21,9 +23,18 @@ function backlogOf(group: StreamGroup): number {
   return group.lag() + group.pendingCount
 }
 
-/** @throws PageMiss */
-export function slowestGroup(stream: StreamValue): SlowestGroup {
-  if (stream.groupCount > LOADED_MAX) return slowestScheduling(stream as Stream, slowestByFigures(stream as Stream))
+/** Among many groups that change meanwhile, it is the slowest of them as each was in its turn. @throws PageMiss */
+export function slowestGroup(stream: StreamValue, policy: StreamPolicy | undefined): SlowestGroup {
+  if (stream.groupCount > LOADED_MAX) {
+    const { name } = searchSlowest(stream as Stream, policy)
+    if (policy !== undefined) policy.slowestAttempts = 0
+    // A miss would begin the search again.
+    return stream.rows.misses.blocking(() =>
+      name === undefined || stream.group(name) === undefined
+        ? NOBODY
+        : { name, backlog: backlogOf(stream.group(name)!) },
+    )
+  }
   let { name, backlog } = NOBODY
   for (const group of stream.groups()) {
     const own = backlogOf(group)
@@ -32,25 +43,48 @@ export function slowestGroup(stream: StreamValue): SlowestGroup {
   return { name, backlog }
 }
 
-/** Visits only the scheduling groups that may be slower than those before them. None lags more than a plain one. */
-function slowestScheduling(stream: Stream, slowest: SlowestGroup): SlowestGroup {
-  let { name, backlog } = slowest
-  let [lastId, lag]: [StreamId | undefined, number] = [undefined, 0]
-  const candidates: { number: number; bound: number }[] = []
+/** No group has a larger backlog than the result. The policy keeps the progress for all who ask. @throws PageMiss */
+function searchSlowest(stream: Stream, policy: StreamPolicy | undefined): SlowestGroup {
+  // Only a stream with a policy has scheduling groups.
+  if (policy === undefined) return slowestByFigures(stream)
+  if (policy.slowestSearch === undefined) {
+    policy.slowestSearch = beginSearch(stream)
+    policy.slowestAttempts++
+  }
+  const search = policy.slowestSearch
+  // Each further attempt does more at once, so that steady changes cannot keep it from ending.
+  while (!searchSome(stream, search, EFFORT.AT_ONCE * 2 ** policy.slowestAttempts)) stream.rows.misses.yield()
+  policy.slowestSearch = undefined
+  return { name: search.name, backlog: search.backlog }
+}
+
+function beginSearch(stream: Stream): SlowestSearch {
+  const { name, backlog } = slowestByFigures(stream)
+  const candidates: Candidate[] = []
   stream.groupTable.eachFigures(figures => {
-    if (!figures.isScheduling || stream.length + figures.pendingAtMost <= backlog) return
-    const id = figures.lastDeliveredId
-    if (lastId === undefined || compareIds(id, lastId) !== 0) [lastId, lag] = [id, stream.countAfter(id)]
-    candidates.push({ number: figures.number, bound: lag + figures.pendingAtMost })
+    const { number, isScheduling, pendingAtMost } = figures
+    if (isScheduling && stream.length + pendingAtMost > backlog)
+      candidates.push({ number, pendingAtMost, lastDeliveredId: figures.lastDeliveredId })
   })
-  for (const { number, bound } of candidates.sort((a, b) => b.bound - a.bound)) {
-    if (bound <= backlog) break
+  return { name, backlog, candidates, lengthUntrimmed: stream.length }
+}
+
+/** Visits only the groups that may be slower than those before them: none lags more than a plain one. True if done. */
+function searchSome(stream: Stream, search: SlowestSearch, effort: number): boolean {
+  const { candidates } = search
+  // An entry that has gone since the search began may have become pending before.
+  const removed = search.lengthUntrimmed - stream.length
+  for (let left = effort; candidates.length > 0; candidates.pop()) {
+    if ((left -= EFFORT.COUNT) < 0) return false
+    const { number, pendingAtMost, lastDeliveredId } = candidates.at(-1)!
+    if (stream.countAfter(lastDeliveredId) + pendingAtMost + removed <= search.backlog) continue
+    left -= EFFORT.VISIT
     stream.groupTable.visit(number, group => {
       const own = backlogOf(group)
-      if (own > backlog) [name, backlog] = [group.name, own]
+      if (own > search.backlog) [search.name, search.backlog] = [group.name, own]
     })
   }
-  return { name, backlog }
+  return true
 }
 
 /** Of the groups that are not scheduling. It counts the lag only of a group that is behind all with more pending. */
@@ -82,10 +116,19 @@ function slowestByFigures(stream: Stream): SlowestGroup {
  * @param enough a result up to this may be only an upper bound
  */
 export function knownSlowestGroup(stream: StreamValue, policy: StreamPolicy, enough = -1): SlowestGroup {
-  if (stream.object === undefined) return slowestGroup(stream)
-  const known = policy.slowest
-  if (known !== undefined && known.backlog <= enough) return known
-  const group = known?.name === undefined ? undefined : stream.group(known.name)
-  if (group !== undefined && backlogOf(group) === known!.backlog) return known!
-  return (policy.slowest = slowestGroup(stream))
+  if (stream.object === undefined) return slowestGroup(stream, policy)
+  if (holds(stream, policy.slowest, enough)) return policy.slowest!
+  if (stream.groupCount <= LOADED_MAX) return (policy.slowest = slowestGroup(stream, policy))
+  // Only a search without a pause is sure to be exact.
+  if (policy.slowestSearch !== undefined) policy.slowest = searchSlowest(stream as Stream, policy)
+  if (!holds(stream, policy.slowest, enough)) policy.slowest = searchSlowest(stream as Stream, policy)
+  policy.slowestAttempts = 0
+  return policy.slowest!
+}
+
+function holds(stream: StreamValue, known: SlowestGroup | undefined, enough: number): boolean {
+  if (known === undefined) return false
+  if (known.backlog <= Math.max(enough, 0)) return true
+  const group = known.name === undefined ? undefined : stream.group(known.name)
+  return group !== undefined && backlogOf(group) === known.backlog
 }

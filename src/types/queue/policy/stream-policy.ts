@@ -1,6 +1,7 @@
 // The policy record of a stream: its typed settings, and the timer and sync that a write to the stream calls for. A
 // stream also has one when only its groups have policies, because their timers find the key through it.
 
+import type { StreamId } from '../../../base/stream-id.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import type { PagedExtension } from '../../stream/extension.js'
 import { JOB_TREE } from '../jobs/job-indexes.js'
@@ -41,9 +42,31 @@ export interface StreamSettings {
 /** When the policy's timer may have work after a write to a paged stream. Reads no page. */
 type DueAfterWrite = (stream: TreeOwner, limits: StreamSettings, nowMs: number) => number
 
+/** A scheduling group, as it was when a search began. */
+export interface Candidate {
+  readonly number: number
+  readonly pendingAtMost: number
+  readonly lastDeliveredId: StreamId
+}
+
+/** A search for the slowest of many groups. Only its candidates may have a larger backlog than it has found. */
+export interface SlowestSearch {
+  name: string | undefined
+  backlog: number
+  readonly candidates: Candidate[]
+  /** The stream's length, had no entry gone since the search began. */
+  lengthUntrimmed: number
+}
+
 export class StreamPolicy extends PolicyRecord implements PagedExtension, WriteObserver {
   /** In pages: no group has more unread and pending entries, and this one had so many. Undefined when unknown. */
   slowest: { readonly name: string | undefined; backlog: number } | undefined = undefined
+  /** Under way, for `slowest`. */
+  slowestSearch: SlowestSearch | undefined = undefined
+  /** The searches that have begun since one gave an answer. */
+  slowestAttempts = 0
+  /** Entries added since the stream was loaded. */
+  additions = 0
   /** Scheduled entries are due, but the stream cannot take them. */
   scheduleBlocked = false
   /** On a full disk: the scheduled entries below this key all repeat, and wait for space. */
@@ -107,7 +130,7 @@ export class StreamPolicy extends PolicyRecord implements PagedExtension, WriteO
 
   protected override settingsChanged(): void {
     this.retentionPausedUntilMs = 0
-    this.slowest = undefined
+    this.slowest = this.slowestSearch = undefined
   }
 
   get schedule(): ItemTree {
@@ -147,11 +170,15 @@ export class StreamPolicy extends PolicyRecord implements PagedExtension, WriteO
   }
 
   onAppended(): void {
+    this.additions++
     if (this.slowest !== undefined) this.slowest.backlog++
+    if (this.slowestSearch === undefined) return
+    this.slowestSearch.backlog++
+    this.slowestSearch.lengthUntrimmed++
   }
 
   onReferencesAdded(): void {
-    this.slowest = undefined
+    this.slowest = this.slowestSearch = undefined
   }
 
   afterWrite(nowMs: number): boolean {

@@ -81,6 +81,8 @@ export class TimerIndex extends Row {
   resets = 0
   /** Timers are missing until every stream has registered again. */
   incomplete = false
+  /** While it is incomplete: the ids of the streams that have registered without the timers of their many groups. */
+  readonly crowdedStreams = new Set<number>()
   /** The latest Unix ms at which a deadline may have been set. A clock that shows less has stepped back. */
   latestMs = 0
   #timers = new ItemTree(this)

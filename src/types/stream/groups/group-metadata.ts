@@ -232,9 +232,14 @@ export abstract class GroupMetadata extends Row {
   /** The stream says that no more than `entriesAdded` were ever added. */
   boundPosition(entriesAdded: Count): void {
     this.isPositionVerified = false
-    if (this.position === undefined || this.position <= entriesAdded) return
+    if (this.position !== undefined && this.position > entriesAdded) this.setPosition(entriesAdded)
+  }
+
+  /** Leaves the last delivered ID as it is. */
+  setPosition(position: Count | undefined): void {
     this.markDirty()
-    this.position = entriesAdded
+    this.isPositionVerified = false
+    this.position = atMost(position, this.stream.entriesAdded)
   }
 
   get pendingCount(): number {
