@@ -13,6 +13,7 @@ export { CancelledError, JobFailedError, JobNotFoundError, RequestTimeoutError, 
 export { RetryLaterError } from './errors.js'
 export { HandlerTimeoutError } from '../common/handler-timeout.js'
 export { UsageError } from '../shared/usage-error.js'
+export type { Duration } from '../shared/durations.js'
 export type { JobState } from '../shared/job-limits.js'
 export { JobQueue } from './jobs/job-queue.js'
 export type { JobQueueEvents } from './jobs/job-queue.js'

@@ -1,5 +1,6 @@
 // The policies of streams and groups as objects, and their translation from XCFGGET and XTENANTS.
 
+import type { Duration } from '../shared/durations.js'
 import { UsageError } from '../shared/usage-error.js'
 import { GROUP_OPTIONS, policyArguments, STREAM_OPTIONS, takeOptions } from '../shared/policy-options.js'
 import type {
@@ -20,7 +21,7 @@ import { requireMillrace } from '../common/server-check.js'
 import { isRefusal } from './error-kinds.js'
 
 /** `null` means not set. */
-export interface StreamPolicy extends StreamOptions {}
+export interface StreamPolicy extends StreamOptions<Duration> {}
 
 /** How far back `XADD … IDMP` recognizes a resend. A change makes the stream forget the IDs that it knows. */
 export interface IdempotenceWindow {
@@ -30,7 +31,7 @@ export interface IdempotenceWindow {
   idmpMaxsize: number
 }
 
-export interface StreamStatus extends StreamPolicy, IdempotenceWindow {
+export interface StreamStatus extends StreamOptions, IdempotenceWindow {
   maxBytes: number | null
   bytes: number
   backlog: number
@@ -44,7 +45,7 @@ export interface StreamStatus extends StreamPolicy, IdempotenceWindow {
 }
 
 /** `null` means not set. */
-export interface GroupPolicy extends GroupOptions {}
+export interface GroupPolicy extends GroupOptions<Duration> {}
 
 /** `weights` has the first 1,000 of `weightedTenants`, and `pauseMs` is the time that remains. */
 export interface GroupStatus extends GroupOptions {
@@ -89,10 +90,10 @@ export interface Tenant {
 }
 
 /** In place of the group's limits per tenant. `null` means not set. */
-export interface TenantLimits extends TenantOptions {}
+export interface TenantLimits extends TenantOptions<Duration> {}
 
 /** `pauseMs` is the time that remains. */
-export interface TenantStatus extends TenantLimits {
+export interface TenantStatus extends TenantOptions {
   /** Its unfinished entries, and those of them that have an owner. */
   backlog: number
   inFlight: number
@@ -111,7 +112,7 @@ export function groupArguments(policy: Partial<GroupPolicy>, { keyPrefix = '' } 
   checkDefined(policy, ['filter'])
   const { deadLetter } = policy
   const prefixed = typeof deadLetter === 'string' ? { ...policy, deadLetter: keyPrefix + deadLetter } : policy
-  return policyArguments(GROUP_OPTIONS, prefixed)
+  return policyArguments<GroupPolicy>(GROUP_OPTIONS, prefixed)
 }
 
 /**

@@ -52,7 +52,7 @@ export async function setPrefixPolicy(
   policy: Partial<StreamPolicy>,
 ): Promise<void> {
   checkArity(arguments, 3)
-  await sendPolicy(redis, 'XPREFIXSET', prefix, policyArguments(STREAM_OPTIONS, policy))
+  await sendPolicy(redis, 'XPREFIXSET', prefix, policyArguments<StreamPolicy>(STREAM_OPTIONS, policy))
 }
 
 /** Gives all present and future streams under the prefix this group, or changes its options. */

@@ -33,7 +33,7 @@ export async function setTenant(
 ): Promise<void> {
   checkArity(arguments, 5)
   checkStrings({ tenant })
-  const changes = policyArguments(TENANT_OPTIONS, limits)
+  const changes = policyArguments<TenantLimits>(TENANT_OPTIONS, limits)
   await Connection.borrow(redis).textWithSubcommand('XTENANT', 'SET', key, group, tenant, changes)
 }
 

@@ -1,35 +1,36 @@
 // The options of stream and group policies, for the server, the client helpers and the console: their names, and their
 // forms as arguments of XCFGSET and as fields of XCFGGET.
 
+import { inMs } from './durations.js'
 import { UsageError } from './usage-error.js'
 
-/** `null` means not set. */
-export interface StreamOptions {
-  maxAgeMs: number | null
+/** `null` means not set. A client may set a `Time` as a Duration, and reads milliseconds. */
+export interface StreamOptions<Time = number> {
+  maxAgeMs: Time | null
   maxLen: number | null
   /** Can be set as a size, such as '10mb'. */
   maxBytes: number | string | null
   drop: 'acked' | 'any' | null
   maxBacklog: number | null
   fsync: 'always' | null
-  idleTtlMs: number | null
+  idleTtlMs: Time | null
   /** Of the pages that are written from now on. The default is 'lz4'. */
   compression: 'lz4' | 'zstd' | null
 }
 
-export interface Rate {
+export interface Rate<Time = number> {
   count: number
-  periodMs: number
+  periodMs: Time
 }
 
 /** `null` means not set. */
-export interface GroupOptions {
-  ackWaitMs: number | null
+export interface GroupOptions<Time = number> {
+  ackWaitMs: Time | null
   maxDeliver: number | null
-  backoff: { minMs: number; maxMs: number } | null
+  backoff: { minMs: Time; maxMs: Time } | null
   deadLetter: string | null
   maxPending: number | null
-  consumerTtlMs: number | null
+  consumerTtlMs: Time | null
   orderBy: string | null
   lookAhead: number | null
   fairBy: string | null
@@ -37,21 +38,21 @@ export interface GroupOptions {
   weights: Record<string, number | null> | null
   priorityBy: string | null
   maxPendingPer: number | null
-  rate: Rate | null
-  ratePer: Rate | null
+  rate: Rate<Time> | null
+  ratePer: Rate<Time> | null
   filter: { field: string; values: string[] } | null
   /** From now. */
-  pauseMs: number | null
+  pauseMs: Time | null
   maxBacklogPer: number | null
   /** What becomes of an entry that the group gives up on. By default it is kept as a dead letter. */
   exhausted: 'keep' | 'discard' | null
 }
 
 /** What XTENANT SET gives one tenant. `null` means not set. */
-export interface TenantOptions {
+export interface TenantOptions<Time = number> {
   /** From now. */
-  pauseMs: number | null
-  rate: Rate | null
+  pauseMs: Time | null
+  rate: Rate<Time> | null
   maxPending: number | null
   maxBacklog: number | null
   weight: number | null
@@ -188,11 +189,12 @@ export function policyArguments<Options>(
       const parts = Object.keys(PARTS[kind]!)
       if (Object.keys(value).length > parts.length || parts.some(part => (value as Parts)[part] === undefined))
         throw new UsageError(`${name} must be { ${parts.join(', ')} } or null`)
-      return [keyword, ...parts.map(part => (value as Parts)[part] as number)]
+      const given = parts.map(part => [part, (value as Parts)[part] as number] as const)
+      return [keyword, ...given.map(([part, one]) => (part.endsWith('Ms') ? inMs(`${name}.${part}`, one) : one))]
     }
     if (typeof value !== 'string') return [keyword, value as number]
     if (/^none$/i.test(encode(value))) throw new UsageError(`${name} cannot be '${value}'; use null to clear it`)
-    return [keyword, encode(value)]
+    return [keyword, kind === 'duration' ? inMs(name, value) : encode(value)]
   })
 }
 

@@ -1,6 +1,8 @@
 // Checks the options of a JobQueue, and has the server set the queue up with them.
 
 import { isDeepStrictEqual } from 'node:util'
+import { inMs } from '../../shared/durations.js'
+import type { Duration } from '../../shared/durations.js'
 import { UsageError } from '../../shared/usage-error.js'
 import { KEEP_MS_DEFAULT, KEEP_MS_MAX, KEEP_MS_MIN } from '../../shared/job-limits.js'
 import { GROUP_OPTIONS, policyArguments, STREAM_OPTIONS } from '../../shared/policy-options.js'
@@ -20,14 +22,14 @@ import type { JobDefaults, JobFieldNames } from './job-fields.js'
 export interface JobQueueOptions
   extends
     JobDefaults,
-    Partial<Omit<GroupOptions, (typeof NOT_FOR_QUEUES)[number]>>,
-    Partial<Omit<StreamOptions, (typeof NOT_FOR_QUEUES)[number]>> {
+    Partial<Omit<GroupOptions<Duration>, (typeof NOT_FOR_QUEUES)[number]>>,
+    Partial<Omit<StreamOptions<Duration>, (typeof NOT_FOR_QUEUES)[number]>> {
   /** An ioredis client, which stays open, or its options, or a URL. The default is 127.0.0.1:6379. */
   readonly redis?: RedisTarget | undefined
   /** How long a record stays after its job has ended (one day). */
-  readonly keepMs?: number | undefined
+  readonly keepMs?: Duration | undefined
   /** How long a dead job stays. By default, and with null, it stays until it is retried or removed. */
-  readonly keepDeadMs?: number | null | undefined
+  readonly keepDeadMs?: Duration | null | undefined
   /** The consumer group ('workers'). */
   readonly group?: string | undefined
 }
@@ -58,11 +60,18 @@ export function checkQueueOptions(options: JobQueueOptions): void {
   checkDefined(options, ['filter'])
   const { redis = {}, keepMs, keepDeadMs, encoding = 'auto', group = QUEUE_GROUP } = options
   checkTarget(redis)
-  checkWhole('keepMs', keepMs ?? KEEP_MS_DEFAULT, KEEP_MS_MAX, KEEP_MS_MIN)
-  checkWhole('keepDeadMs', keepDeadMs ?? KEEP_MS_MAX, KEEP_MS_MAX, KEEP_MS_MIN)
+  checkWhole('keepMs', inMs('keepMs', keepMs) ?? KEEP_MS_DEFAULT, KEEP_MS_MAX, KEEP_MS_MIN)
+  checkWhole('keepDeadMs', inMs('keepDeadMs', keepDeadMs) ?? KEEP_MS_MAX, KEEP_MS_MAX, KEEP_MS_MIN)
   checkUnique(options.unique)
   if (encoding !== 'auto' && encoding !== 'json') throw new UsageError("encoding must be 'auto' or 'json'")
   if (typeof group !== 'string') throw new UsageError('group must be a string')
+}
+
+/** An option with its durations as the server replies them. */
+function withMs(name: string, value: unknown): unknown {
+  if (name.endsWith('Ms')) return inMs(name, value)
+  if (!['backoff', 'rate', 'ratePer'].includes(name) || value === null) return value
+  return Object.fromEntries(Object.entries(value as object).map(([part, one]) => [part, withMs(part, one)]))
 }
 
 /** Reads what `XCFGSET key QUEUE` would reply. Undefined unless the queue exists, and has these options already. */
@@ -78,7 +87,7 @@ async function lookUp(connection: Connection, name: string, options: JobQueueOpt
   const stored = Object.entries({ ...policy, group, keepMs: keep, keepDeadMs: keepdead })
   const isKept = ([option, value]: [string, unknown]): boolean => {
     const given = options[option as keyof JobQueueOptions]
-    return given === undefined || isDeepStrictEqual(given, value)
+    return given === undefined || isDeepStrictEqual(withMs(option, given), value)
   }
   return stored.every(isKept) ? [...ofRecords, ...ofGroup] : undefined
 }
@@ -87,8 +96,8 @@ async function sendSetUp(connection: Connection, name: string, options: JobQueue
   const policy = Object.entries(options).filter(([option]) => Object.hasOwn(POLICY_OPTIONS, option))
   const args = policyArguments(POLICY_OPTIONS, Object.fromEntries(policy))
   if (options.group !== undefined) args.push('GROUP', options.group)
-  if (options.keepMs !== undefined) args.push('KEEP', options.keepMs)
-  if (options.keepDeadMs !== undefined) args.push('KEEPDEAD', options.keepDeadMs ?? 'NONE')
+  if (options.keepMs !== undefined) args.push('KEEP', inMs('keepMs', options.keepMs))
+  if (options.keepDeadMs !== undefined) args.push('KEEPDEAD', inMs('keepDeadMs', options.keepDeadMs) ?? 'NONE')
   try {
     return await connection.textWithKey<string[]>('XCFGSET', name, 'QUEUE', args)
   } catch (error) {

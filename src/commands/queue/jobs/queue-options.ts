@@ -4,8 +4,8 @@ import { KEEP_MS_MAX, KEEP_MS_MIN } from 'millrace-client/shared/job-limits'
 import { GROUP_OPTIONS, STREAM_OPTIONS } from 'millrace-client/shared/policy-options'
 import { NOT_FOR_QUEUES } from 'millrace-client/shared/queue-defaults'
 import { quoting, ReplyError } from '../../../base/errors.js'
-import { takeInRange } from '../../stream/arguments.js'
 import type { Args } from '../../table/args.js'
+import { takeDuration } from '../policy/durations.js'
 import { takeGroupOption } from '../policy/group-options.js'
 import type { GroupConfig } from '../policy/group-options.js'
 import { takeStreamOption } from '../policy/stream-options.js'
@@ -25,7 +25,7 @@ const KEYWORDS = ['GROUP', 'KEEP', 'KEEPDEAD', ...Object.values(OPTIONS).map(({ 
 
 /** @throws ReplyError */
 export function takeKeepMs(a: Args): number {
-  return takeInRange(a, 'KEEP', KEEP_MS_MIN, KEEP_MS_MAX)
+  return takeDuration(a, 'KEEP', KEEP_MS_MIN, KEEP_MS_MAX)
 }
 
 /** The arguments after QUEUE, in any order. @throws ReplyError */
@@ -38,7 +38,7 @@ export function parseQueueConfig(a: Args): QueueConfig {
     if (config.groupName === undefined && a.take('GROUP')) config.groupName = a.text()
     else if (config.keepMs === undefined && a.take('KEEP')) config.keepMs = takeKeepMs(a)
     else if (config.keepDeadMs === undefined && a.take('KEEPDEAD')) {
-      config.keepDeadMs = a.take('NONE') ? 0 : takeInRange(a, 'KEEPDEAD', KEEP_MS_MIN, KEEP_MS_MAX)
+      config.keepDeadMs = a.take('NONE') ? 0 : takeDuration(a, 'KEEPDEAD', KEEP_MS_MIN, KEEP_MS_MAX)
     } else if (!takeStreamOption(a, config.ofStream) && !takeGroupOption(a, config.ofGroup, KEYWORDS)) {
       throw new ReplyError(quoting`ERR unknown or repeated queue option '${a.text()}'`)
     }

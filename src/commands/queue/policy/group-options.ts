@@ -8,6 +8,7 @@ import type { GroupPolicy, SettingOptions } from '../../../types/queue/delivery/
 import { inherit } from '../../../types/queue/prefix/resolve.js'
 import { takeInRange } from '../../stream/arguments.js'
 import type { Args } from '../../table/args.js'
+import { takeDuration } from './durations.js'
 
 /** About 317 years: a due time still fits in 48 bits. */
 const NUMBER_MAX = 10 ** 13
@@ -85,16 +86,17 @@ function takeValue(a: Args, { keyword, kind, choices }: PolicyOption, keywords =
   if (choices !== undefined) return takeChoice(a, keyword, Object.keys(choices))
   if (kind === 'range') {
     if (a.remaining < 2) throw new ReplyError(`ERR ${keyword} needs a minimum and a maximum, or NONE`)
-    const minMs = takePolicyNumber(a, `the ${keyword} minimum`, 0)
-    const maxMs = takePolicyNumber(a, `the ${keyword} maximum`, 0)
+    const minMs = takeDuration(a, `the ${keyword} minimum`, 0, NUMBER_MAX)
+    const maxMs = takeDuration(a, `the ${keyword} maximum`, 0, NUMBER_MAX)
     if (minMs > maxMs) throw new ReplyError(`ERR the ${keyword} minimum is greater than its maximum`)
     return { minMs, maxMs }
   }
-  if (kind !== 'rate') return takePolicyNumber(a, keyword, keyword === 'PAUSE' ? 0 : 1)
+  if (kind === 'duration') return takeDuration(a, keyword, keyword === 'PAUSE' ? 0 : 1, NUMBER_MAX)
+  if (kind !== 'rate') return takePolicyNumber(a, keyword, 1)
   if (a.remaining < 2) throw new ReplyError(`ERR ${keyword} needs a count and a period in milliseconds, or NONE`)
   return {
     count: takePolicyNumber(a, `the ${keyword} count`, 1),
-    periodMs: takePolicyNumber(a, `the ${keyword} period`, 1),
+    periodMs: takeDuration(a, `the ${keyword} period`, 1, NUMBER_MAX),
   }
 }
 

@@ -1,6 +1,7 @@
 // Parses and applies the options of a stream's policy.
 
 import { GROUP_OPTIONS, STREAM_OPTIONS } from 'millrace-client/shared/policy-options'
+import type { PolicyOption } from 'millrace-client/shared/policy-options'
 import { quoting, ReplyError, replyErrors } from '../../../base/errors.js'
 import { parseSize } from '../../../base/sizes.js'
 import { streamErrors } from '../../../base/stream-errors.js'
@@ -13,10 +14,11 @@ import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { profileOf } from '../prefix/adoption.js'
 import { takeIdempotenceLimit } from '../../stream/write/idempotence.js'
+import { takeDuration } from './durations.js'
 import { takeChoice } from './group-options.js'
 import { ensureStreamPolicy } from './policies.js'
 
-const OPTIONS = Object.values(STREAM_OPTIONS).map(({ keyword }) => keyword)
+const OPTIONS = Object.values(STREAM_OPTIONS)
 const SIZE_BYTES_MAX = 32
 
 /** Undefined: not set. */
@@ -39,10 +41,10 @@ export function parseStreamConfig(a: Args): StreamConfig {
 
 /** False if no option of a policy comes next. @throws ReplyError */
 export function takeStreamOption(a: Args, changes: StreamConfig['changes']): boolean {
-  const option = OPTIONS.find(word => a.take(word))
+  const option = OPTIONS.find(({ keyword }) => a.take(keyword))
   if (option === undefined) return false
-  if (changes.has(option)) throw new ReplyError(`ERR ${option} is given twice`)
-  changes.set(option, takeValue(a, option))
+  if (changes.has(option.keyword)) throw new ReplyError(`ERR ${option.keyword} is given twice`)
+  changes.set(option.keyword, takeValue(a, option))
   return true
 }
 
@@ -55,19 +57,20 @@ function unknownOption(a: Args, { changes }: StreamConfig): string {
   return changes.size === 0 ? replyErrors.syntax : quoting`ERR unknown or incomplete stream option '${a.text()}'`
 }
 
-function takeValue(a: Args, option: string): Value {
+function takeValue(a: Args, { keyword: option, kind }: PolicyOption): Value {
   if (a.remaining === 0) throw new ReplyError(`ERR ${option} needs a value, or NONE`)
   if (a.take('NONE')) return undefined
   if (option === 'DROP') return takeChoice(a, option, ['acked', 'any'])
   if (option === 'FSYNC') return takeChoice(a, option, ['always'])
   if (option === 'COMPRESSION') return takeChoice(a, option, ['lz4', 'zstd'])
-  if (option === 'MAXBYTES') return takeSize(a)
-  return takeInRange(a, option, option === 'MAXBACKLOG' || option === 'IDLETTL' ? 1 : 0, Number.MAX_SAFE_INTEGER)
+  if (kind === 'size') return takeSize(a, option)
+  const min = ['MAXAGE', 'MAXLEN'].includes(option) ? 0 : 1
+  return (kind === 'duration' ? takeDuration : takeInRange)(a, option, min, Number.MAX_SAFE_INTEGER)
 }
 
-function takeSize(a: Args): number {
+function takeSize(a: Args, option: string): number {
   const bytes = a.request.lengths[a.at] > SIZE_BYTES_MAX ? undefined : parseSize(a.text())
-  if (bytes === undefined) throw new ReplyError('ERR MAXBYTES must be a number of bytes, or a size such as 10mb')
+  if (bytes === undefined) throw new ReplyError(`ERR ${option} must be a number of bytes, or a size such as 10mb`)
   return bytes
 }
 
