@@ -295,6 +295,23 @@ export class ExecContext implements CommandContext {
     this.#sink.add(database, args)
   }
 
+  asSideEffects<T>(work: () => T): T {
+    const [commandDirty, explicitEffects, reservedBytes] = [
+      this.#commandDirty,
+      this.#explicitEffects,
+      this.#reservedBytes,
+    ]
+    // The request is not among them.
+    this.#explicitEffects++
+    try {
+      return work()
+    } finally {
+      this.#commandDirty = commandDirty
+      this.#explicitEffects = explicitEffects
+      if (this.#reservedBytes !== Infinity) this.#reservedBytes = reservedBytes
+    }
+  }
+
   inDatabase<T>(index: number, read: () => T): T {
     const { db } = this
     this.db = this.keyspace.database(index)

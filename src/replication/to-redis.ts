@@ -42,6 +42,7 @@ export const TRANSLATIONS = new Map<string, Translation>([
   [UPSTREAM_COMMAND, () => []],
   [IMPORT_COMMAND, ({ request }) => (request.is(2, 'POLICY') ? [] : needsFullSync())],
   ['XPREFIXSET', () => []],
+  ['XPREFIXSETID', () => []],
   ['XPREFIXDEL', () => []],
   ['XPREFIXLOAD', () => []],
   ['XPREFIXADOPTED', () => []],

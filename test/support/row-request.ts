@@ -85,6 +85,7 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
   'xtenant|get': 'K g a',
   'xtenant|purge': 'K g a',
   xprefixset: 'unused: GROUP g',
+  xprefixsetid: 'unused: g 0',
   xprefixget: 'unused:',
   xprefixdel: 'absent:',
   xredriveprefix: 'unused: g',

@@ -244,7 +244,7 @@ function writeOf(before: Catalog, after: Catalog): Change {
 }
 
 function unreached({ message }: Error): never {
-  throw new ReplyError(`UNCONFIRMED The group is defined, but a shard may not have it yet: ${printable(message)}`)
+  throw new ReplyError(`UNCONFIRMED The change is made, but a shard may not have it yet: ${printable(message)}`)
 }
 
 function unconfirmed({ message }: Error): never {

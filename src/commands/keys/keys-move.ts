@@ -6,6 +6,8 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import { noteRenamedQueue } from '../queue/jobs/renamed-queues.js'
+import { adoptStream } from '../queue/prefix/adoption.js'
+import { queuesOf } from '../queue/queues-of.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineKeyCommand, Flag, keysAt } from '../table/spec.js'
@@ -44,6 +46,8 @@ function parseTwoKeys(args: Args): TwoKeys {
 
 /** Moves the value of `from`; what `to` held is dropped. `from` exists. */
 function rename(ctx: CommandContext, from: string, to: string): void {
+  // Under its new key it would count as a new stream, for which no order is meant.
+  if (!ctx.replaying && queuesOf(ctx.db).prefixes?.adoption.orders.length) adoptStream(ctx, from)
   const before = ctx.db.peek(to)?.type
   const taken = ctx.db.detach(from)!
   const entry = ctx.db.put(to, taken.value)

@@ -20,7 +20,7 @@ import { xjobended, xjobfields, xjobget, xjobwait } from './jobs/job-read.js'
 import { xjobcancel, xjobdone } from './jobs/job-write.js'
 import { xcfgrestore } from './policy/config-restore.js'
 import { xcfgget, xcfgset } from './policy/config.js'
-import { xprefixdel, xprefixget, xprefixlist, xprefixset } from './prefix/prefix-commands.js'
+import { xprefixdel, xprefixget, xprefixlist, xprefixset, xprefixsetid } from './prefix/prefix-commands.js'
 import { xreadprefix } from './prefix/prefix-read.js'
 import { xredriveprefix } from './prefix/prefix-redrive.js'
 import { xscheduled } from './schedule/list.js'
@@ -60,6 +60,7 @@ export const queueCommands: readonly CommandSpec<never>[] = [
   xprefixget,
   xprefixlist,
   xprefixset,
+  xprefixsetid,
   xreadprefix,
   xredrive,
   xredriveprefix,

@@ -11,11 +11,12 @@ import { growsByDraining } from './delivery/disk-limits.js'
 import { wakeLimitedReaders } from './delivery/failures.js'
 import { startReindexing } from './delivery/group-timer.js'
 import { takeBack } from './delivery/idle-consumers.js'
+import { advanceIndex, STEP_ENTRIES } from './delivery/indexing.js'
 import { requireOrdinaryStream } from './delivery/namesakes.js'
 import { FailureOptions, runNack } from './delivery/nack.js'
 import { PolicyOutcome } from './delivery/policy-outcome.js'
 import { canProgress, choose, nextPollMs } from './delivery/policy-read.js'
-import { PURGE_RUNS } from './delivery/purging.js'
+import { awaitsPurge, PURGE_RUNS } from './delivery/purging.js'
 import { beginRewind, prepareRepeats, reserveRewind } from './delivery/rewind.js'
 import { prepareGroupDestroy } from './jobs/group-destroy.js'
 import { arrivalOf, countDuplicates } from './jobs/job-arrival.js'
@@ -26,6 +27,7 @@ import { afterAcknowledgement } from './policy/acknowledged.js'
 import { governsAdditions, PolicyAddition } from './policy/addition.js'
 import { policyGroup } from './policy/policies.js'
 import { adoptStream } from './prefix/adoption.js'
+import { requireNoDestroyOrder } from './prefix/ordered-changes.js'
 
 export const queueExtension: CommandExtension = {
   onLookup(ctx, key, stream) {
@@ -60,9 +62,14 @@ export const queueExtension: CommandExtension = {
     }
     wakeLimitedReaders(ctx, key, group)
   },
+  prepareMove(ctx, target, id) {
+    if (!awaitsPurge(deliveryOf(target.group), id)) return true
+    startReindexing(ctx, target)
+    advanceIndex(ctx, target, STEP_ENTRIES)
+    return !awaitsPurge(deliveryOf(target.group), id)
+  },
   moveGroup(ctx, { key, stream, group }, id, setId) {
-    const purgedTo = ctx.replaying ? undefined : deliveryOf(group)?.scheduler.purges.to
-    if (purgedTo !== undefined && compareIds(id, purgedTo) < 0) throw new ReplyError(PURGE_RUNS)
+    if (!ctx.replaying && awaitsPurge(deliveryOf(group), id)) throw new ReplyError(PURGE_RUNS)
     const mayRewind = !ctx.replaying && compareIds(group.lastPendingId() ?? id, id) > 0
     if (mayRewind) reserveRewind(ctx, { key, stream, group })
     endRemoved(ctx, key, stream, group.name)
@@ -75,6 +82,7 @@ export const queueExtension: CommandExtension = {
       startReindexing(ctx, { key, ...policyGroup(ctx, key, group.name) })
   },
   afterLowering: limitAgeMarks,
+  beforeCreate: requireNoDestroyOrder,
   beforeDestroy: prepareGroupDestroy,
   claimRules(ctx, target, consumer, justId) {
     const delivery = deliveryOf(target.group)

@@ -33,10 +33,14 @@ export interface CommandExtension {
   takeBack(ctx: CommandContext, target: KeyedGroup, consumer: string, isFirstStep: boolean): number
   /** Pending entries have gone with their consumer, and that is journaled. `ids` may be only the first of them. */
   afterDrop(ctx: CommandContext, target: KeyedGroup, ids: readonly StreamId[]): void
+  /** False if the group cannot move to `id` yet. It then takes a step of the work that is in the way. */
+  prepareMove(ctx: CommandContext, target: KeyedGroup, id: StreamId): boolean
   /** @param setId makes `id` the group's last delivered ID, and journals that @throws ReplyError */
   moveGroup(ctx: CommandContext, target: KeyedGroup, id: StreamId, setId: () => void): void
   /** XSETID has lowered the last ID. Replay calls this too, so it journals nothing. */
   afterLowering(stream: StreamValue): void
+  /** Before XGROUP CREATE, also for a plain or a missing stream. @throws ReplyError */
+  beforeCreate(ctx: CommandContext, key: string, group: string): void
   beforeDestroy(ctx: CommandContext, key: string, stream: StreamValue, group: string): void
   claimRules(ctx: CommandContext, target: KeyedGroup, consumer: string, justId: boolean): ClaimRules | undefined
   /** For the options of XNACK that Redis lacks, which work on plain streams too. */

@@ -86,6 +86,8 @@ export interface CommandContext {
    * be journaled, and stays if the command fails.
    */
   sideEffect(database: number, args: readonly EffectArgument[]): void
+  /** Runs `work`, whose effects are all side effects. */
+  asSideEffects<T>(work: () => T): T
   /** As reserveEffects(), for a side effect; false when there is no room. */
   reserveSideEffect(bytes: number): boolean
   /** The command may change this stream, which is under a prefix: its place in the ready set is settled afterwards. */

@@ -44,7 +44,7 @@ t.test('prefix groups', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
     t.same(await high.call('XACKDEL', key, 'g', 'ACKED', 'IDS', 1, '1-0'), [2], 'the new group needs it')
 
     const rejoin = cluster.network.partition([high], [low])
-    await t.rejects(define('h: GROUP late'), /^UNCONFIRMED The group is defined, but a shard may not have it yet/)
+    await t.rejects(define('h: GROUP late'), /^UNCONFIRMED The change is made, but a shard may not have it yet/)
     rejoin()
     t.equal(await define('h: GROUP late'), 'OK', 'a second attempt reaches the shard')
     t.has(await fields(high, 'XPREFIXGET', 'h:'), { groups: ['audit', 'g', 'late'] })

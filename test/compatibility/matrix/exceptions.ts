@@ -26,7 +26,7 @@ export const UNSENT: ReadonlyMap<string, string> = new Map([
   ...['xdelletters', 'xtenant', 'xtenant|set', 'xtenant|get', 'xtenant|purge', 'xtenant|help'].map(
     name => [name, 'the reference has no such command; test/server/delivery proves it'] as const,
   ),
-  ...['xprefixset', 'xprefixget', 'xprefixdel', 'xprefixlist', 'xreadprefix', 'xredriveprefix'].map(
+  ...['xprefixset', 'xprefixsetid', 'xprefixget', 'xprefixdel', 'xprefixlist', 'xreadprefix', 'xredriveprefix'].map(
     name => [name, 'no row of the reference takes a prefix in place of keys; test/server/prefix proves it'] as const,
   ),
   ['xcopies', 'the reference has no such command; test/server/cli/events proves it'],

@@ -2,6 +2,7 @@
 
 import { compareIds, formatId, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
 import type { Backlog } from '../../../types/queue/scheduler/backlog.js'
 import { PURGE_BY, PURGE_FROM } from '../../../types/queue/scheduler/purges.js'
 import { subQueueOf, tenantOf } from '../../../types/queue/scheduler/route.js'
@@ -9,6 +10,12 @@ import type { Scheduler } from '../../../types/queue/scheduler/scheduler.js'
 import type { PolicyOutcome } from './policy-outcome.js'
 
 export const PURGE_RUNS = 'TRYAGAIN The group has yet to remove the entries of an earlier XTENANT PURGE'
+
+/** Whether the group cannot move to `id` before a purge has ended. */
+export function awaitsPurge(delivery: GroupDelivery | undefined, id: StreamId): boolean {
+  const purgedTo = delivery?.scheduler.purges.to
+  return purgedTo !== undefined && compareIds(id, purgedTo) < 0
+}
 
 /** Looking at an entry costs far less than removing it. */
 const SEEN_PER_REMOVED = 4

@@ -20,6 +20,7 @@ import { requireOrdinaryStream } from '../delivery/namesakes.js'
 import { PolicyOutcome } from '../delivery/policy-outcome.js'
 import { setGroupConfig } from '../policy/group-config.js'
 import { createMember, STREAM_BYTES } from '../prefix/absent-streams.js'
+import { requireNoDestroyOrder } from '../prefix/ordered-changes.js'
 import { setPolicy } from '../policy/stream-options.js'
 import { queuesOf } from '../queues-of.js'
 import { findGroupStart, FROM_THE_START } from './group-restore.js'
@@ -47,6 +48,7 @@ export function setQueueConfig(ctx: CommandContext, key: string, config: QueueCo
     const letterKey = letterTargetOf(queuesOf(ctx.db), key, deliveryOf(found?.group(settings.group))?.policy)
     for (const one of [letterKey ?? [], jobs?.letterStreams ?? []].flat()) requireKeyAccess(ctx, 'XCFGSET', one, 'W')
   }
+  if (plan.createsGroup) requireNoDestroyOrder(ctx, key, settings.group)
   if (plan.createsGroup) requireRoom(ctx, key, found)
   const start = plan.createsGroup && jobs !== undefined ? findGroupStart(found!, jobs) : FROM_THE_START
   const effectBytes = STREAM_BYTES + key.length + settings.group.length

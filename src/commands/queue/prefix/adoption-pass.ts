@@ -115,7 +115,8 @@ function visit(ctx: CommandContext, pass: Pass, key: string): boolean {
 }
 
 /** Whether the stream can keep its profile, which gets the new values when the pass ends. */
-function mayStay(ctx: CommandContext, { entry, profile, missing, origins }: Adoption): boolean {
+function mayStay(ctx: CommandContext, { entry, profile, missing, origins, orders }: Adoption): boolean {
+  if (orders.length > 0) return false
   const { adoption: state, profiles } = queuesOf(ctx.db).prefixes!
   const stream = entry.value as StreamValue
   const present = membershipOf(stream)?.isCounted === true ? profileOf(ctx, stream) : undefined

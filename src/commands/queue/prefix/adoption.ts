@@ -24,6 +24,7 @@ import { enter, enterAlone, leave, recount } from '../../../types/queue/prefix/c
 import type { LetterOrigins } from '../../../types/queue/prefix/letter-origins.js'
 import { membershipBytes, NO_PROFILE, uncounted } from '../../../types/queue/prefix/membership.js'
 import type { Profile } from '../../../types/queue/prefix/membership.js'
+import type { Order } from '../../../types/queue/prefix/orders.js'
 import type { CountedProfile } from '../../../types/queue/prefix/profiles.js'
 import { inherit, INHERITED, ownSettings } from '../../../types/queue/prefix/resolve.js'
 import { eachExtendedGroup } from '../../../types/stream/stream-api.js'
@@ -32,6 +33,7 @@ import type { Stream, StreamGroup, StreamValue } from '../../../types/stream/str
 import type { CommandContext } from '../../table/context.js'
 import { queuesOf } from '../queues-of.js'
 import { newOrigins, ORIGINS_EFFECT_BYTES, overlookedSources, sourcesOfNewest, storeOrigins } from './letter-targets.js'
+import { carryOutOrder, ordersFor } from './ordered-changes.js'
 
 export const APPLY_COMMAND = 'XPREFIXAPPLY'
 
@@ -63,6 +65,8 @@ export interface Adoption {
   readonly missing: readonly string[]
   /** Undefined if they stay. */
   readonly origins: LetterOrigins | undefined
+  /** To carry out first. */
+  readonly orders: readonly Order[]
 }
 
 /**
@@ -93,34 +97,51 @@ export function planAdoption(
 ): Adoption | undefined {
   const space = queuesOf(db).prefixes
   const entry = db.findEvenExpired(key)
-  if (space === undefined || entry?.type !== 'stream') return undefined
+  if (space === undefined || entry?.type !== 'stream' || key === space.adoption.orderedKey) return undefined
   const stream = entry.value as StreamValue
   const planFor = (origins: LetterOrigins | undefined): Adoption => {
     const profile = space.profiles.of(key, origins ?? letterOriginsOf(stream))
-    const missing = [...(profile?.groups.keys() ?? [])].filter(name => stream.group(name) === undefined)
-    return { entry, profile, missing, origins }
+    const orders = db === ctx.db ? ordersFor(ctx, space, entry, profile) : []
+    return { entry, profile, missing: missingIn(stream, profile), origins, orders }
   }
   const known = [...sources, ...overlookedSources(space, key, stream)]
   const plan = planFor(newOrigins(space, key, stream, known))
   // A replica has the same strays, and needs the effect even if it changes nothing.
   const isUnadopted = space.adoption.unadopted.has(key)
-  if (plan.origins === undefined && plan.missing.length === 0 && isBound(ctx, stream, plan.profile) && !isUnadopted) {
-    return undefined
-  }
+  const isWhole = plan.origins === undefined && plan.missing.length + plan.orders.length === 0
+  if (isWhole && isBound(ctx, stream, plan.profile) && !isUnadopted) return undefined
   // What a producer adds is a job, whatever its fields.
   const isProduced = isUnadopted && ctx.request.argc > 0 && ctx.request.is(0, 'XADD')
   const found = isProduced ? [] : sourcesOfNewest(key, stream)
   return found.length === 0 ? plan : planFor(newOrigins(space, key, stream, [...known, ...found]))
 }
 
-export function carryOut(ctx: CommandContext, db: Database, { entry, missing, origins }: Adoption): boolean {
+function missingIn(stream: StreamValue, profile: Profile | undefined): string[] {
+  return [...(profile?.groups.keys() ?? [])].filter(name => stream.group(name) === undefined)
+}
+
+export function carryOut(ctx: CommandContext, db: Database, adoption: Adoption): boolean {
+  const { entry, profile, origins, orders } = adoption
   const key = entry.name
-  const bytes = missing.reduce((sum, name) => sum + FRAMING_BYTES + name.length, FRAMING_BYTES + key.length)
+  const names = [...adoption.missing, ...orders.map(({ group }) => group)]
   const originsBytes = origins === undefined ? 0 : ORIGINS_EFFECT_BYTES + key.length
-  if (!db.mayChange(key) || !ctx.reserveSideEffect(bytes + originsBytes)) return false
+  const bytes = names.reduce(
+    (sum, name) => sum + FRAMING_BYTES + name.length,
+    FRAMING_BYTES + key.length + originsBytes,
+  )
+  if (!db.mayChange(key) || !ctx.reserveSideEffect(bytes)) return false
   // Corruption shows here, before the first change.
   if (!entry.isPacked) (entry.value as Stream).groupTable.open()
   ctx.keyspace.rows.misses.disarm()
+  for (const order of orders) {
+    const isDone = db.fenced(key, () => {
+      const isCarriedOut = carryOutOrder(ctx, entry, order)
+      recount(queuesOf(db), key, savePolicies(db, entry), ctx)
+      return isCarriedOut
+    })
+    if (!isDone || !ctx.reserveSideEffect(bytes)) return false
+  }
+  const missing = orders.length === 0 ? adoption.missing : missingIn(entry.value as StreamValue, profile)
   db.fenced(key, () => {
     if (origins !== undefined) storeOrigins(ctx, db, entry, origins)
     applyProfile(ctx, db, entry, missing)

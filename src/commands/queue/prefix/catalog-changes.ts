@@ -1,10 +1,12 @@
-// What XPREFIXSET and XPREFIXDEL make of a catalog. These functions look at no data.
+// What XPREFIXSET, XPREFIXSETID and XPREFIXDEL make of a catalog. These functions look at no data.
 
 import { ReplyError } from '../../../base/errors.js'
 import { weightsOf } from '../../../types/queue/delivery/group-policy.js'
 import type { GroupPolicy } from '../../../types/queue/delivery/group-policy.js'
 import { definitionOf, encodeDefinition, PREFIX_BYTES_MAX } from '../../../types/queue/prefix/catalog.js'
 import type { Catalog, Definition } from '../../../types/queue/prefix/catalog.js'
+import { latestOrders, withOrder } from '../../../types/queue/prefix/orders.js'
+import type { Order } from '../../../types/queue/prefix/orders.js'
 import { inherit, overlay } from '../../../types/queue/prefix/resolve.js'
 import { ownAfter } from '../policy/group-options.js'
 import type { GroupConfig } from '../policy/group-options.js'
@@ -18,20 +20,38 @@ export const PREFIX_LIMITS = {
   groups: 1024,
   groupsPerStream: 16,
   weights: 1000,
+  /** That have not reached all streams. */
+  orders: 4096,
   catalogBytes: 1 << 20,
   /** The same, if each prefix counts the shorter ones that it inherits from. */
   resolvedBytes: 16 << 20,
 } as const
 
+function presentOrNew(catalog: Catalog, prefix: string): Definition {
+  return definitionOf(catalog, prefix) ?? { prefix, settings: {}, groups: [], serial: catalog.serial }
+}
+
+export function hasGroup(catalog: Catalog, prefix: string, group: string): boolean {
+  return definitionOf(catalog, prefix)?.groups.some(({ name }) => name === group) === true
+}
+
+/** The time puts the order after those that a restored etcd has forgotten. */
+export function addOrder(catalog: Catalog, order: Omit<Order, 'serial'>, nowMs: number): Catalog {
+  const serial = Math.max((catalog.serial ?? 0) + 1, nowMs)
+  const definitions = catalog.definitions.map(one => (one.prefix === order.prefix ? { ...one, serial } : one))
+  const orders = latestOrders(withOrder(catalog.orders ?? [], { serial, ...order }))
+  return { ...catalog, definitions, serial, orders }
+}
+
 /** @throws ReplyError */
 export function setStreamOptions(catalog: Catalog, prefix: string, changes: StreamConfig['changes']): Catalog {
-  const present = definitionOf(catalog, prefix) ?? { prefix, settings: {}, groups: [] }
+  const present = presentOrNew(catalog, prefix)
   return withDefinition(catalog, { ...present, settings: withChanges(present.settings, changes) })
 }
 
 /** @throws ReplyError */
 export function setGroupOptions(catalog: Catalog, prefix: string, config: GroupConfig, nowMs: number): Catalog {
-  const present = definitionOf(catalog, prefix) ?? { prefix, settings: {}, groups: [] }
+  const present = presentOrNew(catalog, prefix)
   const name = config.group
   const settingsIn = (one: Definition): GroupPolicy => one.groups.find(group => group.name === name)?.settings ?? {}
   const outer = catalog.definitions.filter(one => one !== present && prefix.startsWith(one.prefix)).map(settingsIn)
@@ -53,7 +73,9 @@ export function deleteDefinition(catalog: Catalog, prefix: string, group: string
     if (groups.length === definition.groups.length) return [definition]
     return groups.length + Object.keys(definition.settings).length === 0 ? [] : [{ ...definition, groups }]
   })
-  return { ...catalog, definitions }
+  const after = { ...catalog, definitions }
+  const orders = catalog.orders?.filter(one => one.kind === 'destroy' || hasGroup(after, one.prefix, one.group))
+  return { ...after, orders }
 }
 
 function groupSettings(before: GroupPolicy, outer: GroupPolicy, config: GroupConfig, nowMs: number): GroupPolicy {

@@ -13,9 +13,10 @@ import type { CommandContext } from '../../table/context.js'
 import { defineContainer } from '../../shared/container.js'
 import { helpRow } from '../../shared/help.js'
 import { defineStreamCommand, Flag, keysAt } from '../../table/spec.js'
-import { extensionOf } from '../extension.js'
+import { commandExtension, extensionOf } from '../extension.js'
 import { putStream, withRoom } from '../forms.js'
 import { noteSeen } from './consumers.js'
+import { destroyGroup, moveGroup } from './lifecycle.js'
 import { streamToWrite } from '../lookup.js'
 import type { KeyedGroup } from '../target.js'
 import { isOverdrawn, requireConsumerRoom, requireGroupRoom } from './disk-limits.js'
@@ -92,6 +93,7 @@ function runCreate(ctx: CommandContext, options: GroupOptions): void {
   if (options.excess !== undefined) throw options.excess
   const id = options.id === DOLLAR ? (known?.lastId ?? ID_MIN) : unwrap(options.id)
   if (known?.group(group) !== undefined) throw new ReplyError(streamErrors.groupExists)
+  commandExtension()?.beforeCreate(ctx, key, group)
   requireGroupRoom(ctx)
   const stream = withRoom(ctx, key, known, group.length) ?? putStream(ctx, key, group.length)
   if (known === undefined) ctx.signalModified(key)
@@ -129,17 +131,12 @@ const setId = defineStreamCommand<GroupOptions>({
     if (options.excess !== undefined) throw options.excess
     const stream = streamNeeded(ctx, key)
     const id = options.id === DOLLAR ? stream.lastId : unwrap(options.id)
-    const move = (): void => {
-      group.setId(id, options.entriesRead)
+    moveGroup(ctx, { key, stream, group }, id, options.entriesRead, () => {
       ctx.reply.ok()
       const read = options.entriesRead === undefined ? [] : ['ENTRIESREAD', options.entriesRead]
       if (options.id === DOLLAR) ctx.effect('XGROUP', 'SETID', key, options.group, formatId(id), ...read)
       else ctx.changed()
-      ctx.notify('t', 'xgroup-setid', key)
-    }
-    const extension = extensionOf(stream)
-    if (extension === undefined) move()
-    else extension.moveGroup(ctx, { key, stream, group }, id, move)
+    })
   },
 })
 
@@ -152,15 +149,7 @@ const destroy = defineStreamCommand({
   complexity: 'O(1); consumers and pending entries are reclaimed in the background',
   parse: a => ({ key: a.key(), group: a.text() }),
   run(ctx, { key, group }) {
-    const stream = streamNeeded(ctx, key)
-    extensionOf(stream)?.beforeDestroy(ctx, key, stream, group)
-    const destroyed = stream.destroyGroup(group, rest => ctx.keyspace.freeLazily(rest))
-    ctx.reply.integer(destroyed ? 1 : 0)
-    if (!destroyed) return
-    ctx.changed()
-    // Who waits for this group must hear that it is gone; for WATCH, as in Redis, nothing has changed.
-    ctx.wake(key)
-    ctx.notify('t', 'xgroup-destroy', key)
+    ctx.reply.integer(Number(destroyGroup(ctx, key, streamNeeded(ctx, key), group, () => ctx.changed())))
   },
 })
 

@@ -2,6 +2,8 @@
 
 import { PassPause } from '../policy/pass-pause.js'
 import { commonPrefix, overlap } from './letter-origins.js'
+import { withOrder } from './orders.js'
+import type { Order } from './orders.js'
 
 /** With more, a pass over all keys finds them. */
 const UNADOPTED_MAX = 1024
@@ -18,6 +20,7 @@ export type StoredAdoption = [
   unadopted: string[],
   hasLostTrack: boolean,
   unchecked?: readonly string[],
+  orders?: readonly Order[],
 ]
 
 /** One walk over the keys. A change does not start it over, but is left to the next. */
@@ -56,6 +59,10 @@ export class AdoptionState {
   needsRoom = false
   /** Prefixes under which this server's tickets and timers may be late, since options have changed in place. */
   unchecked: readonly string[] = []
+  /** Those that a stream under a changed prefix may not have been through. */
+  orders: readonly Order[] = []
+  /** The stream in which an order is being carried out. Its lookups must not begin another adoption. */
+  orderedKey: string | undefined = undefined
   readonly #owner: AdoptionOwner
   readonly #isUnderPrefix: (key: string) => boolean
   /** Prefixes whose streams may have an outdated profile. Replicas have the same, so they are forgotten all at once. */
@@ -70,15 +77,16 @@ export class AdoptionState {
     this.#isUnderPrefix = isUnderPrefix
   }
 
-  load([changed, unadopted, hasLostTrack, unchecked = []]: StoredAdoption): void {
+  load([changed, unadopted, hasLostTrack, unchecked = [], orders = []]: StoredAdoption): void {
     for (const key of unadopted) this.unadopted.add(key)
     this.#changed = this.#unvisited = changed
     this.#hasLostTrack = hasLostTrack
     this.unchecked = unchecked
+    this.orders = orders
   }
 
   stored(): StoredAdoption {
-    return [this.#changed, [...this.unadopted], this.#hasLostTrack, this.unchecked]
+    return [this.#changed, [...this.unadopted], this.#hasLostTrack, this.unchecked, this.orders]
   }
 
   get needsPass(): boolean {
@@ -159,6 +167,11 @@ export class AdoptionState {
     this.isStalled = this.needsRoom = false
   }
 
+  noteOrder(order: Order): void {
+    this.orders = withOrder(this.orders, order)
+    this.noteChange(order.prefix)
+  }
+
   /** Options under the prefix have changed in place. */
   noteUpdate(prefix: string): void {
     this.unchecked = withPrefix(this.unchecked, prefix)
@@ -175,6 +188,7 @@ export class AdoptionState {
   /** @param isOwn this server has made the pass, and not its primary */
   forgetChanges(isOwn: boolean): void {
     this.#changed = this.#unvisited = []
+    this.orders = []
     if (isOwn) this.#hasLostTrack = false
     this.#abandonPass()
   }

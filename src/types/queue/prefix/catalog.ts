@@ -5,6 +5,8 @@ import { ROUTING_SETTINGS } from '../delivery/group-policy.js'
 import type { GroupPolicy } from '../delivery/group-policy.js'
 import { isScalars } from '../policy/policy-codec.js'
 import type { Scalars } from '../policy/policy-codec.js'
+import { isOrder } from './orders.js'
+import type { Order } from './orders.js'
 
 export interface GroupDefinition {
   readonly name: string
@@ -19,6 +21,8 @@ export interface Definition {
   readonly settings: Scalars
   /** Ascending by name. */
   readonly groups: readonly GroupDefinition[]
+  /** That of its last order, or of the catalog when the prefix was defined. */
+  readonly serial?: number | undefined
 }
 
 export interface Catalog {
@@ -26,6 +30,10 @@ export interface Catalog {
   readonly stamp: number
   /** Ascending by prefix. */
   readonly definitions: readonly Definition[]
+  /** That of the last order; undefined before the first. */
+  readonly serial?: number | undefined
+  /** The latest ones, in their order. */
+  readonly orders?: readonly Order[] | undefined
 }
 
 export const PREFIX_BYTES_MAX = 1024
@@ -36,13 +44,13 @@ const encodings = new WeakMap<Definition, string>()
 
 /** Equal definitions have equal encodings. */
 export function encodeDefinition(definition: Definition): string {
-  return encodings.getOrInsertComputed(definition, ({ prefix, settings }) => {
+  return encodings.getOrInsertComputed(definition, ({ prefix, settings, serial }) => {
     const groups = definition.groups.map(one => ({
       name: one.name,
       settings: sorted(one.settings),
       pausedFor: one.pausedFor,
     }))
-    return JSON.stringify({ prefix, settings: sorted(settings), groups })
+    return JSON.stringify({ prefix, settings: sorted(settings), groups, serial })
   })
 }
 
@@ -69,6 +77,7 @@ export function haveSameShape(a: Catalog, b: Catalog): boolean {
     const after = b.definitions[i]
     return before === after || textOf(before) === textOf(after)
   }
+  if (a.serial !== b.serial) return false
   return a.stamp > 0 === b.stamp > 0 && a.definitions.length === b.definitions.length && a.definitions.every(isKept)
 }
 
@@ -80,25 +89,28 @@ export function shapeOf(settings: Scalars, withCheckedValues: boolean): unknown[
 }
 
 /** JSON. */
-export function encodeCatalog({ stamp, definitions }: Catalog): string {
-  return `{"stamp":${stamp},"definitions":[${definitions.map(encodeDefinition).join()}]}`
+export function encodeCatalog({ stamp, definitions, serial, orders = [] }: Catalog): string {
+  const ordered = serial === undefined ? '' : `,"serial":${serial},"orders":${JSON.stringify(orders)}`
+  return `{"stamp":${stamp},"definitions":[${definitions.map(encodeDefinition).join()}]${ordered}}`
 }
 
 /** @throws CorruptionError */
 export function decodeCatalog(text: string): Catalog {
   try {
     const catalog = JSON.parse(text) as Catalog
-    if (Number.isSafeInteger(catalog.stamp) && catalog.definitions.every(isDefinition)) return catalog
+    const { stamp, definitions, serial = 0, orders = [] } = catalog
+    if ([stamp, serial].every(Number.isSafeInteger) && definitions.every(isDefinition) && orders.every(isOrder))
+      return catalog
   } catch {
     // Reported below.
   }
   throw new CorruptionError('the prefix definitions are malformed')
 }
 
-function isDefinition({ prefix, settings, groups }: Definition): boolean {
+function isDefinition({ prefix, settings, groups, serial = 0 }: Definition): boolean {
   const isGroup = (group: GroupDefinition): boolean =>
     typeof group.name === 'string' && isScalars(group.settings) && Number.isSafeInteger(group.pausedFor ?? 0)
-  return typeof prefix === 'string' && isScalars(settings) && groups.every(isGroup)
+  return typeof prefix === 'string' && isScalars(settings) && groups.every(isGroup) && Number.isSafeInteger(serial)
 }
 
 export function definitionOf({ definitions }: Catalog, prefix: string): Definition | undefined {

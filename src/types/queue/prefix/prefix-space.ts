@@ -131,10 +131,18 @@ export class PrefixSpace {
         if (deadLetter !== undefined && this.longest(deadLetter) !== undefined) this.adoption.noteChange(deadLetter)
       }
     }
+    this.#takeOrders(previous.serial ?? 0)
     this.#forgetProfiles()
     const gone = queues.filter(queue => !this.#queues.has(queue.waitKey))
     for (const queue of gone) this.#dropQueue(queue)
     return gone
+  }
+
+  /** @param knownSerial that of the catalog before */
+  #takeOrders(knownSerial: number): void {
+    const { adoption } = this
+    for (const order of this.catalog.orders ?? []) if (order.serial > knownSerial) adoption.noteOrder(order)
+    adoption.orders = adoption.orders.filter(one => one.kind === 'destroy' || this.queue(one.prefix, one.group))
   }
 
   /** @param isOwn this server has made the pass, and not its primary */

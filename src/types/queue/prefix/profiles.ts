@@ -35,12 +35,20 @@ export interface CountedProfile extends Profile {
   readonly content: string
   /** The longest prefix of its streams. */
   readonly prefix: string
+  /** Its streams have been through the orders up to this one. */
+  readonly serial: number
   /** Counted streams that have it. */
   streams: number
 }
 
 /** What a profile gives its streams. Unlike its number, the JSON of this is the same on a primary and its replicas. */
-type ProfileContent = [settings: Scalars, groups: [string, GroupPolicy][], queues: number[], prefix: string]
+type ProfileContent = [
+  settings: Scalars,
+  groups: [string, GroupPolicy][],
+  queues: number[],
+  prefix: string,
+  serial?: number,
+]
 
 export type StoredProfile = [number: number, streams: number, content: string]
 
@@ -168,7 +176,8 @@ export class Profiles {
       queues,
       chain.at(-1)!.prefix,
     ]
-    return JSON.stringify(content)
+    const serial = Math.max(...chain.map(definition => definition.serial ?? 0))
+    return JSON.stringify(serial === 0 ? content : [...content, serial])
   }
 
   /**
@@ -219,7 +228,7 @@ export class Profiles {
   }
 
   #add(number: number, content: string): CountedProfile {
-    const [settings, groups, queues, prefix] = JSON.parse(content) as ProfileContent
+    const [settings, groups, queues, prefix, serial = 0] = JSON.parse(content) as ProfileContent
     const profile = {
       number,
       settings,
@@ -227,6 +236,7 @@ export class Profiles {
       queues,
       content,
       prefix,
+      serial,
       streams: 0,
       isReplaced: false,
     }
