@@ -1,8 +1,9 @@
 // Typed calls of the XPREFIX commands. In a cluster any primary changes the definitions of all, but counts only its own
 // streams, so figures are summed here.
 
-import { policyArguments, STREAM_OPTIONS } from '../shared/policy-options.js'
-import type { FieldValue, GroupOptions, StreamOptions } from '../shared/policy-options.js'
+import type { Duration } from '../shared/durations.js'
+import { policyArguments, PREFIX_OPTIONS } from '../shared/policy-options.js'
+import type { FieldValue, GroupOptions, PrefixOptions } from '../shared/policy-options.js'
 import { checkArity, checkStrings } from '../common/call-checks.js'
 import { Connection } from '../common/connection.js'
 import type { RedisClient } from '../common/redis-client.js'
@@ -11,8 +12,11 @@ import { lacksDefinition } from './error-kinds.js'
 import { selectionArguments } from './letters.js'
 import type { PrefixRedriveOptions } from './letters.js'
 import { groupArguments, groupStatusOf, inCamelCase, sendPolicy, statusOf } from './policies.js'
-import type { GroupPolicy, StreamPolicy } from './policies.js'
+import type { GroupPolicy } from './policies.js'
 import { primariesOf } from './primaries.js'
+
+/** `null` means not set. */
+export interface PrefixPolicy extends PrefixOptions<Duration> {}
 
 export interface PrefixListing {
   prefix: string
@@ -25,8 +29,11 @@ interface Adoption {
   adopting: 0 | 1
 }
 
-export interface PrefixStatus extends StreamOptions, Adoption {
+export interface PrefixStatus extends PrefixOptions, Adoption {
   maxBytes: number | null
+  maxTotalBytes: number | null
+  /** What `maxTotalBytes` limits. Null without that limit. */
+  totalBytes: number | null
   groups: string[]
 }
 
@@ -42,17 +49,17 @@ export interface PrefixGroupStatus extends GroupOptions, Adoption {
   oldestReadyMs: number | null
 }
 
-const SUMMED = ['streams', 'readyStreams', 'waitingStreams', 'backlog', 'lag', 'pending']
+const SUMMED = ['streams', 'totalBytes', 'readyStreams', 'waitingStreams', 'backlog', 'lag', 'pending']
 const HIGHEST = ['adopting', 'oldestReadyMs']
 
 /** Defaults for all streams under the prefix. Options that are left out stay as they are; `null` clears one. */
 export async function setPrefixPolicy(
   redis: RedisClient,
   prefix: string,
-  policy: Partial<StreamPolicy>,
+  policy: Partial<PrefixPolicy>,
 ): Promise<void> {
   checkArity(arguments, 3)
-  await sendPolicy(redis, 'XPREFIXSET', prefix, policyArguments<StreamPolicy>(STREAM_OPTIONS, policy))
+  await sendPolicy(redis, 'XPREFIXSET', prefix, policyArguments<PrefixPolicy>(PREFIX_OPTIONS, policy))
 }
 
 /** Gives all present and future streams under the prefix this group, or changes its options. */
@@ -75,7 +82,7 @@ export async function deletePrefix(redis: RedisClient, prefix: string, group?: s
 /** Null if the prefix is not defined. */
 export async function getPrefixPolicy(redis: RedisClient, prefix: string): Promise<PrefixStatus | null> {
   const replies = await askPrimaries(Connection.borrow(redis), prefix)
-  return total(replies.map(reply => statusOf<StreamOptions, PrefixStatus>(reply, STREAM_OPTIONS)))
+  return total(replies.map(reply => statusOf<PrefixOptions, PrefixStatus>(reply, PREFIX_OPTIONS)))
 }
 
 /** Null if the group is not defined. */

@@ -18,6 +18,11 @@ export interface StreamOptions<Time = number> {
   compression: 'lz4' | 'zstd' | null
 }
 
+export interface PrefixOptions<Time = number> extends StreamOptions<Time> {
+  /** Of all streams under the prefix together. Can be set as a size, such as '500gb'. */
+  maxTotalBytes: number | string | null
+}
+
 export interface Rate<Time = number> {
   count: number
   periodMs: Time
@@ -99,6 +104,11 @@ export const STREAM_OPTIONS: OptionTable<StreamOptions> = {
     ...option('COMPRESSION', 'choice', 'Compression', 'of new pages on disk, LZ4 by default'),
     choices: { lz4: 'LZ4 (faster)', zstd: 'zstd (smaller)' },
   },
+}
+
+export const PREFIX_OPTIONS: OptionTable<PrefixOptions> = {
+  ...STREAM_OPTIONS,
+  maxTotalBytes: option('MAXTOTALBYTES', 'size', 'Max total bytes', 'deletes the oldest entries beyond this sum'),
 }
 
 export const GROUP_OPTIONS: OptionTable<GroupOptions> = {

@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { JOB_STATES } from 'millrace-client/shared/job-limits'
-import { fieldsOfOption, GROUP_OPTIONS, STREAM_OPTIONS } from 'millrace-client/shared/policy-options'
+import { fieldsOfOption, GROUP_OPTIONS, PREFIX_OPTIONS, STREAM_OPTIONS } from 'millrace-client/shared/policy-options'
 import type { PolicyOption } from 'millrace-client/shared/policy-options'
 import { IDEMPOTENT_IDS, POLICIES } from '../../rdb/losses.js'
 import { fieldsOf, PAGE, shown } from './verify-pair.js'
@@ -40,7 +40,7 @@ export async function* comparePrefixes(pair: ServerPair, secondMayHaveMore: bool
   for (const prefix of new Set([...a.keys(), ...(secondMayHaveMore ? [] : b.keys())])) {
     const of = `prefix ${shown(prefix)}`
     yield pair.missing(of, a.has(prefix), b.has(prefix))
-    yield compareFields(pair, of, [...STREAM_FIELDS, 'groups'], await pair.both(['XPREFIXGET', prefix]))
+    yield compareFields(pair, of, [...namesOf(PREFIX_OPTIONS), 'groups'], await pair.both(['XPREFIXGET', prefix]))
     for (const group of a.get(prefix) as string[]) {
       const replies = await pair.both(['XPREFIXGET', prefix, 'GROUP', group])
       yield compareFields(pair, `group ${shown(group)} of ${of}`, GROUP_FIELDS, replies)

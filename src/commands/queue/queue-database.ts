@@ -119,17 +119,20 @@ export class QueueDatabase implements DatabaseExtension, StreamDatabase {
       this.prefixRegistry.spaceOf(this.db.index).adoption.addUnadopted(entry.name)
   }
 
-  /** A stream that cannot be read stays in the totals. */
+  /** A stream that cannot be read stays in the totals. Under MAXTOTALBYTES, a pass counts anew. */
   onRemoving(entry: KeyEntry): void {
     if (!this.isTracked(entry)) return
     this.db.generation.rows.misses.blocking(() => {
       this.prefixes?.adoption.removeUnadopted(entry.name)
-      unlessCorrupt(() => {
+      const hasLeft = unlessCorrupt(() => {
         const stream = entry.value as StreamValue
         this.#noteKeyChange(entry)
         leave(this, entry.name, stream)
         if (hasOwnPolicy(stream)) this.countOwnPolicy(-1)
-      }, undefined)
+        return true
+      }, false)
+      if (!hasLeft && this.prefixes?.totals.all.some(({ prefix }) => entry.name.startsWith(prefix)))
+        this.prefixes.rebuild()
     })
   }
 

@@ -39,6 +39,7 @@ export function withQueues(keyspace: Keyspace): KeyspaceQueues {
     *purge() {
       yield* timers.purge(({ generation, key }) => keyspace.databaseOf(generation)?.info(key) !== undefined)
       for (const queue of prefixes.queues.values()) yield* queue.purge()
+      for (const total of prefixes.totals.values()) yield* total.purge()
     },
     dropPackedTimers() {
       if (timers.timerCount === 0 || [...keyspace.allDatabases()].some(db => db.size > 0)) return

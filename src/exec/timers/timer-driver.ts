@@ -8,6 +8,7 @@ import { Task } from '../../base/task.js'
 import type { IsOver, SliceLimits } from '../../base/task.js'
 import { adoptSome, mayAdopt } from '../../commands/queue/prefix/adoption-pass.js'
 import { mayRecheck, recheckSome } from '../../commands/queue/prefix/retuning.js'
+import { cutSome, mayCut } from '../../commands/queue/prefix/total-limit.js'
 import { queuesOf } from '../../commands/queue/queues-of.js'
 import { runTimer } from '../../commands/queue/timer.js'
 import type { CommandContext } from '../../commands/table/context.js'
@@ -41,6 +42,8 @@ const BATCH = 32
 /** Timers that fell due within this time do not queue behind a backlog of older ones. */
 const RECENT_MS = 250
 const ADOPTED_PER_STEP = 32
+/** Each cut wakes a timer, and a batch of timers must keep up. */
+const CUT_PER_STEP = BATCH / 2
 const RETIMED_PER_STEP = 8
 const COLD_RUNS_MAX = 64
 const CACHED_GENERATIONS_MAX = 4096
@@ -280,21 +283,23 @@ export class TimerDriver implements PolicyTimers {
 
   /** Databases take turns, since the definitions of one may never stop changing. */
   #adopting(keyspace: Keyspace): Database | undefined {
-    const { server } = this.#executor
+    const { server, runner } = this.#executor
     const indexes: number[] = []
     for (const [index, space] of queuesOf(keyspace).prefixes.spaces) {
-      const hasWork = mayRecheck(server, space) || mayAdopt(server, space)
+      const hasWork =
+        mayRecheck(server, space) || mayAdopt(server, space) || mayCut(keyspace, space, runner.clock.nowMs)
       if (hasWork && keyspace.hasDatabase(index)) indexes.push(index)
     }
     return indexes.length === 0 ? undefined : keyspace.database(indexes[this.#adoptionSteps % indexes.length])
   }
 
   #adoptSome(keyspace: Keyspace, db: Database): void {
-    this.#runPass(keyspace, db, 'the adoption of streams', context => {
+    this.#runPass(keyspace, db, 'a pass over the streams of prefixes', context => {
       this.#adoptionSteps++
       const space = queuesOf(db).prefixes!
       if (mayAdopt(context.server, space)) adoptSome(context, ADOPTED_PER_STEP)
       if (mayRecheck(context.server, space)) recheckSome(context, ADOPTED_PER_STEP)
+      if (mayCut(keyspace, space, context.nowMs)) cutSome(context, CUT_PER_STEP)
     })
   }
 

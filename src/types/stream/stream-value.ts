@@ -80,6 +80,8 @@ export interface StreamValue extends KeyValue, StreamCounters {
   idAtRank(rank: number): StreamId
   /** The fewest entries from the front that have `bytes` together. */
   countCovering(bytes: number): number
+  /** The bytes of the first `count` entries. Reads one page at most. */
+  bytesBefore(count: number): number
   /** About the bytes of the first `max` entries from `start` on. Reads no entry. */
   bytesFrom(start: StreamId, max: number, backwards?: boolean): number
   /**

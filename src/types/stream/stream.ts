@@ -21,6 +21,7 @@ import type { LongRead } from '../long-read.js'
 import type { EntryList, EntryRange, RangeOrder, VisitFound } from './entries/entry-reads.js'
 import { fieldsOfEntry } from './entries/entry-run.js'
 import type { EncodedEntries, EntryRun, WireSlice } from './entries/entry-run.js'
+import { bytesOfFirst } from './entries/entry-sizes.js'
 import { PagedRange } from './entries/paged-range.js'
 import type { IdSource } from './id-source.js'
 import type { RoundOfGroups } from './groups/dropped-references.js'
@@ -255,6 +256,10 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   countCovering(bytes: number): number {
     return this.entries.countCovering(bytes)
+  }
+
+  bytesBefore(count: number): number {
+    return bytesOfFirst(this.entries.tree, count)
   }
 
   idsIn(start: StreamId, end: StreamId, max: number): StreamId[] {

@@ -11,7 +11,7 @@ import { deliveryOf } from '../../../types/queue/accessors.js'
 import {
   exceedsLimitsAtMs,
   finishedExcess,
-  hasRetention,
+  hasWorkUnder,
   planRetention,
 } from '../../../types/queue/policy/retention.js'
 import type { RetentionStep } from '../../../types/queue/policy/retention.js'
@@ -25,6 +25,7 @@ import { noteRemoval } from '../../stream/forms.js'
 import type { CommandContext } from '../../table/context.js'
 import { advanceAging } from '../clock/stream-aging.js'
 import { HeldEntries } from '../delivery/deleted-entries.js'
+import { reviewCut } from '../prefix/total-limit.js'
 import { Dropping } from './dropping.js'
 import { addToCounter, EFFECT_FRAMING_BYTES, ID_ARGUMENT_BYTES } from './policies.js'
 import { pausedUntilMs, postponedUntilMs } from './postponement.js'
@@ -60,7 +61,8 @@ function advancePass(pass: Pass): number {
   const { nowMs } = ctx
   const { longWork } = ctx.server.timers!
   const { limits } = policy
-  const dueMs = hasRetention(limits) && stream.length > 0 ? dueMsOf(pass) : Infinity
+  reviewCut(ctx, key, stream)
+  const dueMs = hasWorkUnder(stream, limits) && stream.length > 0 ? dueMsOf(pass) : Infinity
   if (dueMs > nowMs) {
     longWork.end(policy)
     return dueMs

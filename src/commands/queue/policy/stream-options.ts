@@ -1,6 +1,6 @@
 // Parses and applies the options of a stream's policy.
 
-import { GROUP_OPTIONS, STREAM_OPTIONS } from 'millrace-client/shared/policy-options'
+import { GROUP_OPTIONS, PREFIX_OPTIONS, STREAM_OPTIONS } from 'millrace-client/shared/policy-options'
 import type { PolicyOption } from 'millrace-client/shared/policy-options'
 import { quoting, ReplyError, replyErrors } from '../../../base/errors.js'
 import { parseSize } from '../../../base/sizes.js'
@@ -18,8 +18,9 @@ import { takeDuration } from './durations.js'
 import { takeChoice } from './group-options.js'
 import { ensureStreamPolicy } from './policies.js'
 
-const OPTIONS = Object.values(STREAM_OPTIONS)
 const SIZE_BYTES_MAX = 32
+
+type Options = Readonly<Record<string, PolicyOption>>
 
 /** Undefined: not set. */
 type Value = number | string | undefined
@@ -29,19 +30,23 @@ export interface StreamConfig {
   readonly changes: Map<string, Value>
 }
 
-export function parseStreamConfig(a: Args): StreamConfig {
+export function parseStreamConfig(a: Args, options: Options = STREAM_OPTIONS): StreamConfig {
   if (a.remaining === 0) throw new ReplyError(streamErrors.windowParameterMissing)
   const config: StreamConfig = { idempotence: {}, changes: new Map() }
   while (a.remaining > 0) {
     if (takeIdempotenceLimit(a, config.idempotence)) continue
-    if (!takeStreamOption(a, config.changes)) throw new ReplyError(unknownOption(a, config))
+    if (!takeStreamOption(a, config.changes, options)) throw new ReplyError(unknownOption(a, config))
   }
   return config
 }
 
 /** False if no option of a policy comes next. @throws ReplyError */
-export function takeStreamOption(a: Args, changes: StreamConfig['changes']): boolean {
-  const option = OPTIONS.find(({ keyword }) => a.take(keyword))
+export function takeStreamOption(
+  a: Args,
+  changes: StreamConfig['changes'],
+  options: Options = STREAM_OPTIONS,
+): boolean {
+  const option = Object.values(options).find(({ keyword }) => a.take(keyword))
   if (option === undefined) return false
   if (changes.has(option.keyword)) throw new ReplyError(`ERR ${option.keyword} is given twice`)
   changes.set(option.keyword, takeValue(a, option))
@@ -52,6 +57,8 @@ function unknownOption(a: Args, { changes }: StreamConfig): string {
   const option = Object.values(GROUP_OPTIONS).find(({ keyword }) => a.peekIs(keyword))?.keyword
   const command = a.request.is(0, 'XCFGSET') ? 'XCFGSET key' : 'XPREFIXSET prefix'
   if (option !== undefined) return `ERR ${option} is a group option: use ${command} GROUP group ${option}`
+  const { keyword: total } = PREFIX_OPTIONS.maxTotalBytes
+  if (a.peekIs(total)) return `ERR ${total} limits the streams of a prefix together: use XPREFIXSET prefix ${total}`
   if (a.peekIs('GROUP')) return 'ERR stream options and group options need separate commands'
   // A command with nothing of a policy in it gets Redis' reply.
   return changes.size === 0 ? replyErrors.syntax : quoting`ERR unknown or incomplete stream option '${a.text()}'`

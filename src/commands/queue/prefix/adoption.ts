@@ -190,7 +190,7 @@ export function applyProfile(ctx: CommandContext, db: Database, entry: KeyEntry,
 function fits(stream: PackedStream, profile: Profile | undefined, groups: readonly string[]): boolean {
   if (profile === undefined) return true
   if (stream.groupCount + groups.length > PACKED_LIMITS.groups) return false
-  const sectionBytes = SECTION.MEMBERSHIP + membershipBytes(profile.queues.length)
+  const sectionBytes = SECTION.MEMBERSHIP + membershipBytes(profile.queues.length, profile.totals.length > 0)
   return stream.makeRoom(groups.reduce((sum, name) => sum + GROUP.NAME + name.length, sectionBytes))
 }
 

@@ -7,6 +7,7 @@ import { definitionOf, encodeDefinition, PREFIX_BYTES_MAX } from '../../../types
 import type { Catalog, Definition } from '../../../types/queue/prefix/catalog.js'
 import { latestOrders, withOrder } from '../../../types/queue/prefix/orders.js'
 import type { Order } from '../../../types/queue/prefix/orders.js'
+import { MAX_TOTAL_BYTES } from '../../../types/queue/prefix/prefix-total.js'
 import { inherit, overlay } from '../../../types/queue/prefix/resolve.js'
 import { ownAfter } from '../policy/group-options.js'
 import type { GroupConfig } from '../policy/group-options.js'
@@ -19,6 +20,7 @@ export const PREFIX_LIMITS = {
   prefixes: 1024,
   groups: 1024,
   groupsPerStream: 16,
+  totalsPerStream: 8,
   weights: 1000,
   /** That have not reached all streams. */
   orders: 4096,
@@ -120,6 +122,9 @@ function checkLimits(definitions: readonly Definition[]): void {
     chain.push(definition)
     if (chain.reduce((sum, one) => sum + one.groups.length, 0) > limits.groupsPerStream) {
       refuse(`a stream can be in at most ${limits.groupsPerStream} prefix groups`)
+    }
+    if (chain.filter(({ settings }) => MAX_TOTAL_BYTES in settings).length > limits.totalsPerStream) {
+      refuse(`a stream can be under at most ${limits.totalsPerStream} prefixes with MAXTOTALBYTES`)
     }
     groups += definition.groups.length
     bytes += encodeDefinition(definition).length

@@ -2,7 +2,7 @@
 
 import type { KeyEntry } from '../../../keyspace/keyspace.js'
 import { deliveryOf, isQuiet, membershipOf, policyOf } from '../../../types/queue/accessors.js'
-import { hasRetention } from '../../../types/queue/policy/retention.js'
+import { hasWorkUnder } from '../../../types/queue/policy/retention.js'
 import { firstItems } from '../../../types/queue/policy/schedule.js'
 import { RETENTION_DELAY_MS } from '../../../types/queue/policy/stream-policy.js'
 import type { Timer } from '../../../types/queue/policy/timer-index.js'
@@ -72,7 +72,7 @@ function runGroupsAndRetention(ctx: CommandContext, key: string, stream: PackedS
   const advances = !isIdle && groups.some(group => group.isIndexed && nextAdvanceMs(ctx, group) <= ctx.nowMs)
   for (const group of groups) dueMs = Math.min(dueMs, runGroup(ctx, key, stream, group))
   if (dropsLast || isIdle) return Math.min(dueMs, runRetention(ctx, key, stream, policy))
-  const hasFinished = hasRetention(policy.limits) && (advances || unfinished() < before)
+  const hasFinished = hasWorkUnder(stream, policy.limits) && (advances || unfinished() < before)
   return hasFinished ? Math.min(dueMs, ctx.nowMs + RETENTION_DELAY_MS) : dueMs
 }
 

@@ -3,7 +3,7 @@
 import { awaited, step } from '../../../base/steps.js'
 import type { Steps } from '../../../base/steps.js'
 import { writeFields, writeMap } from '../../shared/reply-fields.js'
-import { fieldsOfOption, GROUP_OPTIONS, optionsIn, STREAM_OPTIONS } from 'millrace-client/shared/policy-options'
+import { fieldsOfOption, GROUP_OPTIONS, optionsIn, PREFIX_OPTIONS } from 'millrace-client/shared/policy-options'
 import type { GroupOptions } from 'millrace-client/shared/policy-options'
 import { familyOf } from '../../../base/dead-letter-key.js'
 import { quoting, ReplyError, replyErrors } from '../../../base/errors.js'
@@ -94,7 +94,7 @@ function parseSet(a: Args): {
   const prefix = takeName(a, 'prefix')
   if (a.remaining === 0) return { prefix, config: new Map() }
   if (a.take('GROUP')) return { prefix, ...parseGroup(a) }
-  const { idempotence, changes } = parseStreamConfig(a)
+  const { idempotence, changes } = parseStreamConfig(a, PREFIX_OPTIONS)
   if (Object.keys(idempotence).length > 0) {
     throw new ReplyError('ERR a prefix takes no IDMP limits: use XCFGSET, or the stream-idmp-* directives')
   }
@@ -189,7 +189,7 @@ export const xprefixset = defineQueueCommand({
   summary: 'Sets default options, or a group, for every stream whose key begins with a prefix.',
   complexity: 'O(D) in the definitions; present streams are adopted in the background',
   syntax:
-    'prefix [MAXAGE ms] [MAXLEN entries:integer] [MAXBYTES size] [DROP <ACKED | ANY>] ' +
+    'prefix [MAXAGE ms] [MAXLEN entries:integer] [MAXBYTES size] [MAXTOTALBYTES total-size] [DROP <ACKED | ANY>] ' +
     '[MAXBACKLOG backlog:integer] [FSYNC <ALWAYS | NONE>] [IDLETTL idle-ms:integer] ' +
     '[COMPRESSION <LZ4 | ZSTD>] ' +
     '[GROUP group [START <id | $>] [option value [option value ...]]]',
@@ -273,11 +273,12 @@ function replyPrefix(ctx: CommandContext, prefix: string): void {
   const space = queuesOf(ctx.db).prefixes
   const definition = space?.definition(prefix)
   if (space === undefined || definition === undefined) throw new ReplyError('ERR no such prefix')
-  const names = Object.values(STREAM_OPTIONS).map(({ keyword }) => keyword.toLowerCase())
+  const names = Object.values(PREFIX_OPTIONS).map(({ keyword }) => keyword.toLowerCase())
   writeFields(ctx.reply, [
     ...names.map(name => [name, definition.settings[name]] as const),
     ['groups', definition.groups.map(({ name }) => name)],
     ['streams', space.profiles.streamCount(prefix)],
+    ['total-bytes', space.totals.of(prefix)?.bytes],
     ['adopting', Number(space.adoption.isAdoptingUnder(prefix))],
   ])
 }

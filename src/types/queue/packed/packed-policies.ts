@@ -143,7 +143,8 @@ export class PackedPolicies implements PackedExtension<StreamGroup> {
 
   setMembership(membership: Membership): void {
     const { record } = this.#parent
-    const at = this.#resize(SECTION.MEMBERSHIP, ownOffset(record), membershipBytes(membership.marks.length))
+    const length = membershipBytes(membership.marks.length, membership.share !== undefined)
+    const at = this.#resize(SECTION.MEMBERSHIP, ownOffset(record), length)
     writeMembership((this.#membership = membership), record.view, at)
     record.view.setUint32(record.at + HEADER.EXTENSION_TAG, membership.profile)
   }

@@ -5,7 +5,7 @@ import type { PackedRecord } from '../../../storage/packed/packed-record.js'
 import { groupsOffset, hasSection, sectionOffset } from '../../stream/packed/layout.js'
 import { expectPacked } from '../../stream/packed/packed-check.js'
 import { OwnPolicy } from '../policy/own-policies.js'
-import { MEMBERSHIP, membershipBytes } from '../prefix/membership.js'
+import { MEMBERSHIP, membershipBytesAt } from '../prefix/membership.js'
 import { decodeStates } from './stored-states.js'
 
 /** The membership is followed by the stream's own settings, if flagged, and by the state of the policies. */
@@ -20,8 +20,7 @@ export function sectionBytes(record: PackedRecord): number {
 
 /** Counted from the section's start, as is stateOffset(). */
 export function ownOffset(record: PackedRecord): number {
-  const marks = record.bytes[record.at + sectionOffset(record) + SECTION.MEMBERSHIP + MEMBERSHIP.MARKS]
-  return SECTION.MEMBERSHIP + membershipBytes(marks)
+  return SECTION.MEMBERSHIP + membershipBytesAt(record.bytes, record.at + sectionOffset(record) + SECTION.MEMBERSHIP)
 }
 
 export function stateOffset(record: PackedRecord): number {

@@ -12,10 +12,10 @@ import type { PackedGroup } from '../../stream/packed/packed-group.js'
 import type { Profile } from '../prefix/membership.js'
 import { Queue } from '../scheduler/hold.js'
 import type { StreamGroup, StreamValue } from '../../stream/stream-value.js'
-import { needsMark } from './arrival.js'
+import { markedSpanMs, needsMark } from './arrival.js'
 import { isAheadOfClock } from './clock-steps.js'
 import { idleDueMs } from './idle.js'
-import { exceedsLimitsAtMs, hasRetention } from './retention.js'
+import { exceedsLimitsAtMs, hasRetention, hasWorkUnder } from './retention.js'
 import { dueMsOf } from './schedule.js'
 import { RETENTION_DELAY_MS } from './stream-policy.js'
 import type { StreamSettings } from './stream-policy.js'
@@ -61,9 +61,11 @@ function estimatedDueMs(stream: StreamValue, limits: StreamSettings, nowMs: numb
 }
 
 function retentionDueMs(stream: StreamValue, limits: StreamSettings, nowMs: number, mayRead: boolean): number {
-  if (!hasRetention(limits) || stream.length === 0) return Infinity
-  if (!mayRead && limits.maxage !== undefined && stream.cachedFirstId === undefined) return 0
-  if (limits.maxage !== undefined && needsMark(stream, limits.maxage, nowMs)) return 0
+  const spanMs = markedSpanMs(stream, limits.maxage, nowMs)
+  if ((spanMs === undefined && !hasRetention(limits)) || stream.length === 0) return Infinity
+  if (!mayRead && spanMs !== undefined && stream.cachedFirstId === undefined) return 0
+  if (spanMs !== undefined && needsMark(stream, spanMs, nowMs)) return 0
+  if (!hasWorkUnder(stream, limits)) return Infinity
   // Only a packed stream is short enough to look at each entry.
   const maySpareAll = stream.record !== undefined && limits.drop !== 'any'
   const sparesAll = maySpareAll && stream.groups().some(group => needsAll(stream, group))

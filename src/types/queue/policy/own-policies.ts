@@ -55,7 +55,8 @@ export class OwnPolicy {
     for (const [name, own] of this.groups) groups.set(name, inherit(own, base?.groups.get(name)))
     const settings = inherit(this.settings, base?.settings)
     this.#base = base
-    return (this.#inEffect = { number: base?.number ?? NO_PROFILE, settings, groups, queues: base?.queues ?? [] })
+    const { number = NO_PROFILE, queues = [], totals = [] } = base ?? {}
+    return (this.#inEffect = { number, settings, groups, queues, totals })
   }
 }
 

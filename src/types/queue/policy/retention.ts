@@ -8,6 +8,7 @@ import { findNeeded } from '../../stream/groups/reference-search.js'
 import type { ReferenceSearch } from '../../stream/groups/reference-search.js'
 import { jobsOf } from '../accessors.js'
 import type { StreamValue } from '../../stream/stream-value.js'
+import { countCut, shareOf } from '../prefix/shares.js'
 import { skipUnread } from '../scheduler/unread-runs.js'
 import { addedMsOf, isCounter, marksOfStream } from './arrival.js'
 import type { ClockSteps } from './clock-steps.js'
@@ -40,9 +41,14 @@ export function hasRetention({ maxage, maxlen, maxbytes }: StreamSettings): bool
   return (maxage ?? maxlen ?? maxbytes) !== undefined
 }
 
+/** Whether retention may have to remove entries: under a limit of the stream, or up to a cut of MAXTOTALBYTES. */
+export function hasWorkUnder(stream: StreamValue, limits: StreamSettings): boolean {
+  return hasRetention(limits) || shareOf(stream)?.cut !== undefined
+}
+
 /** The Unix ms from which some entry may be beyond a limit, unless the stream is written to. Opens no group. */
 export function exceedsLimitsAtMs(stream: StreamValue, { maxage, maxlen, maxbytes }: StreamSettings): number {
-  if (stream.length > (maxlen ?? Infinity) || isTooLarge(stream, maxbytes)) return 0
+  if (stream.length > (maxlen ?? Infinity) || isTooLarge(stream, maxbytes) || shareOf(stream)?.cut) return 0
   if (maxage === undefined) return Infinity
   const addedMs = addedMsOf(stream, stream.firstId)
   return addedMs === Infinity ? 0 : addedMs + maxage + 1
@@ -70,7 +76,8 @@ export interface RetentionQuery {
 /** @throws PageMiss */
 export function planRetention(stream: StreamValue, limits: StreamSettings, query: RetentionQuery): RetentionStep {
   const { nowMs, steps, cursor, isFrontOnly } = query
-  const excess = excessEntries(stream, limits, steps.before(limits.maxage ?? Infinity, nowMs))
+  const keptMs = steps.before(limits.maxage ?? Infinity, nowMs)
+  const excess = Math.max(excessEntries(stream, limits, keptMs), countCut(stream))
   const [read, finished] = [readCount(stream), finishedCount(stream)]
   const eligible = limits.drop === 'any' ? stream.length : isFrontOnly ? finished : read
   const end = Math.min(excess, eligible)

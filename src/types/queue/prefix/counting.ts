@@ -9,13 +9,14 @@ import { packedTimer, TIME_MS_MAX } from '../policy/timer-index.js'
 import type { TimerIndex, TimerTarget } from '../policy/timer-index.js'
 import type { StreamValue } from '../../stream/stream-value.js'
 import { HOLDS_LETTERS } from './letter-origins.js'
-import { MARK_COUNT_MAX, NO_MARK, NO_PROFILE, uncounted } from './membership.js'
+import { MARK_COUNT_MAX, NO_MARK, NO_PROFILE, NO_SHARE, uncounted } from './membership.js'
 import type { Mark, Profile } from './membership.js'
 import type { PrefixRegistry } from './prefix-registry.js'
 import type { PrefixSpace } from './prefix-space.js'
 import { readyAtMs } from './readiness.js'
 import { PARKED } from './ready-queue.js'
 import type { ReadyQueue } from './ready-queue.js'
+import { leaveTotals, recountShare } from './shares.js'
 
 /** The database of a stream. */
 export interface StreamDatabase {
@@ -57,7 +58,8 @@ export function enter(db: StreamDatabase, stream: StreamValue, number: number): 
   // The adoption may have replaced a corrupt queue. The pass that fills the new queue counts this stream.
   for (const id of profile.queues) registry.queues.get(id)?.count(1, 0, 0)
   const marks = profile.queues.map(() => NO_MARK)
-  setMembership(stream, { profile: number, isCounted: true, timer: 0, timerMs: 0, marks })
+  const share = profile.totals.length === 0 ? undefined : NO_SHARE
+  setMembership(stream, { profile: number, isCounted: true, timer: 0, timerMs: 0, marks, share })
 }
 
 /** Takes the stream out of the queues and totals, without changing it. */
@@ -71,6 +73,7 @@ export function leave(db: StreamDatabase, key: string, stream: StreamValue): voi
   if (profile === undefined) return
   registry.markDirty()
   profile.streams--
+  if (membership.share !== undefined) leaveTotals(db, key, stream)
   rebuildIfCorrupt(db, () => {
     for (const [i, { ticket, dueMs, lag, pending }] of membership.marks.entries()) {
       const queue = registry.queues.get(profile.queues[i])
@@ -109,6 +112,7 @@ export function recount(
     if (marks === membership.marks) marks = marks.slice()
     ;(marks as Mark[])[i] = mark
   }
+  const share = membership.share && recountShare(db, key, stream, membership.share, at.nowMs)
   const wantedMs = stream instanceof PackedStream ? (found.timerMs ?? packedDueMs(stream, profile, at.nowMs)) : Infinity
   // As every timer it is a lower bound, which only a run raises.
   if (wantedMs > TIME_MS_MAX) timerMs = timer = 0
@@ -118,8 +122,8 @@ export function recount(
   }
   const hasMoved = timer !== membership.timer || timerMs !== membership.timerMs
   if (hasMoved) moveTimer(db, key, stream, timer, timerMs)
-  if (hasMoved || marks !== membership.marks) {
-    setMembership(stream, { profile: membership.profile, isCounted: true, timer, timerMs, marks })
+  if (hasMoved || marks !== membership.marks || share !== membership.share) {
+    setMembership(stream, { profile: membership.profile, isCounted: true, timer, timerMs, marks, share })
   }
   if (stream.record === undefined) db.noteSettled(key, isSettled(stream, marks))
   return isWhole

@@ -20,6 +20,8 @@ export function verifyMember(registry: PrefixRegistry, key: string, stream: Stre
   if (profile !== undefined) {
     assert(key.startsWith(profile.prefix), 'a counted stream lies under the prefix of its profile')
     assert(membership!.marks.length === profile.queues.length, 'a counted stream has a mark for each of its queues')
+    const bytes = profile.totals.length === 0 ? undefined : stream.entryBytes
+    assert(membership!.share?.bytes === bytes, 'a stream under a total is counted with all its bytes')
     assert(stream.record !== undefined || membership!.timer === 0, 'a membership in pages has no timer')
   }
   if (!isReplay && !isQuiet(stream) && !mayBeCold(stream))

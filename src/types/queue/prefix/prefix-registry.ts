@@ -10,19 +10,22 @@ import { OwnPolicies } from '../policy/own-policies.js'
 import type { StoredOwnPolicies } from '../policy/own-policies.js'
 import { PrefixSpace } from './prefix-space.js'
 import type { SpaceOwner, StoredSpace } from './prefix-space.js'
+import type { PrefixTotal, StoredTotal } from './prefix-total.js'
 import type { CountedProfile } from './profiles.js'
 import type { ReadyQueue } from './ready-queue.js'
 
 const RECORD_KEY = Buffer.from('prefixes')
 const VERSION = 1
-/** An estimate for each queue and profile. */
+/** An estimate for each queue, total and profile. */
 const ITEM_BYTES = 256
+
+type StoredDatabase = [database: number, space: StoredSpace, totals?: StoredTotal[]]
 
 type Stored = [
   version: number,
   lastNumber: number,
   lastTimer: number,
-  spaces: [number, StoredSpace][],
+  spaces: StoredDatabase[],
   own?: StoredOwnPolicies,
 ]
 
@@ -37,6 +40,7 @@ export class PrefixRegistry extends Row implements SpaceOwner {
   /** By database. */
   readonly spaces = new Map<number, PrefixSpace>()
   readonly queues = new Map<number, ReadyQueue>()
+  readonly totals = new Map<number, PrefixTotal>()
   readonly profiles = new Map<number, CountedProfile>()
   readonly ownPolicies = new OwnPolicies(() => this.rows.misses.blocking(() => this.markDirty()))
   /** The running command has changed the key of a packed stream with FSYNC ALWAYS. */
@@ -76,7 +80,7 @@ export class PrefixRegistry extends Row implements SpaceOwner {
       this.#lastNumber = lastNumber
       this.#lastTimer = lastTimer
       if (own !== undefined) this.ownPolicies.load(own)
-      for (const [database, stored] of spaces) this.spaces.set(database, new PrefixSpace(this, stored))
+      for (const [database, ...stored] of spaces) this.spaces.set(database, new PrefixSpace(this, ...stored))
     } catch (error) {
       throw new CorruptionError(`meta row "prefixes": ${(error as Error).message}`)
     }
@@ -116,13 +120,14 @@ export class PrefixRegistry extends Row implements SpaceOwner {
     if (second !== undefined) this.spaces.set(a, second)
   }
 
-  /** For a queue or a profile. */
+  /** For a queue, a total or a profile. */
   newNumber(): number {
     // A profile is made on demand, also for a command that only reads.
     this.rows.misses.blocking(() => this.markDirty())
     return ++this.#lastNumber
   }
 
+  /** For the timer of a packed stream, or a ticket of a total. */
   newTimer(): number {
     this.markDirty()
     return ++this.#lastTimer
@@ -132,6 +137,7 @@ export class PrefixRegistry extends Row implements SpaceOwner {
   check(inspection: Inspection): void {
     inspection.attempt(() => this.load())
     for (const queue of this.queues.values()) queue.check(inspection)
+    for (const total of this.totals.values()) total.check(inspection)
   }
 
   markDirty(): void {
@@ -143,12 +149,14 @@ export class PrefixRegistry extends Row implements SpaceOwner {
   }
 
   encodeRow(): Buffer {
-    const spaces = Array.from(this.spaces, ([database, space]): [number, StoredSpace] => [database, space.stored()])
+    const spaces = Array.from(this.spaces, ([database, space]): StoredDatabase => {
+      return [database, space.stored(), space.totals.all.map(total => total.stored())]
+    })
     const stored: Stored = [VERSION, this.#lastNumber, this.#lastTimer, spaces, this.ownPolicies.stored()]
     return Buffer.from(packr.pack(stored))
   }
 
   rowBytes(): number {
-    return ITEM_BYTES * (1 + this.queues.size + this.profiles.size) + this.ownPolicies.sharedBytes
+    return ITEM_BYTES * (1 + this.queues.size + this.totals.size + this.profiles.size) + this.ownPolicies.sharedBytes
   }
 }

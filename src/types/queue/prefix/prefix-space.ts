@@ -3,19 +3,21 @@
 // Invariant: a stream is counted and has a profile with the content that its key gives, unless it is a stray or under a
 // changed prefix.
 
-import type { TreeOwner } from '../policy/item-tree.js'
 import { AdoptionState } from './adoption-state.js'
 import type { AdoptionOwner, StoredAdoption } from './adoption-state.js'
 import { decodeCatalog, EMPTY_CATALOG, encodeCatalog, encodeDefinition, haveSameShape } from './catalog.js'
 import type { Catalog, Definition, GroupDefinition } from './catalog.js'
 import { closestTo, commonPrefix, LETTERS_EXPECTED_FROM, namedSourceOf, NO_ORIGINS, overlap } from './letter-origins.js'
+import type { StoredTotal } from './prefix-total.js'
 import { Profiles } from './profiles.js'
 import type { CountedProfile, ProfileOwner, StoredProfile } from './profiles.js'
 import { queueKey, ReadyQueue } from './ready-queue.js'
 import type { StoredQueue } from './ready-queue.js'
 import { isLetterTarget } from './resolve.js'
+import { Totals } from './totals.js'
+import type { TotalsOwner } from './totals.js'
 
-export interface SpaceOwner extends TreeOwner, AdoptionOwner, ProfileOwner {
+export interface SpaceOwner extends TotalsOwner, AdoptionOwner, ProfileOwner {
   /** Of all databases, by id. */
   readonly queues: Map<number, ReadyQueue>
 }
@@ -30,6 +32,7 @@ interface OwnTarget extends GroupDefinition {
 export class PrefixSpace {
   readonly adoption: AdoptionState
   readonly profiles: Profiles
+  readonly totals: Totals
   /** Only setCatalog() changes it. */
   catalog = EMPTY_CATALOG
   readonly #owner: SpaceOwner
@@ -41,13 +44,14 @@ export class PrefixSpace {
   #ownTargets: OwnTarget[] = []
 
   /** @throws CorruptionError */
-  constructor(owner: SpaceOwner, stored?: StoredSpace) {
+  constructor(owner: SpaceOwner, stored?: StoredSpace, totals?: readonly StoredTotal[]) {
     this.#owner = owner
     this.adoption = new AdoptionState(owner, key => this.longest(key) !== undefined)
     this.profiles = new Profiles(owner, this)
+    this.totals = new Totals(owner)
     if (stored === undefined) return
     const [catalog, queues, profiles, ...adoption] = stored
-    this.#index(decodeCatalog(catalog), queues.values())
+    this.#index(decodeCatalog(catalog), queues.values(), totals)
     this.profiles.load(profiles)
     this.adoption.load(adoption)
   }
@@ -152,7 +156,7 @@ export class PrefixSpace {
     this.#forgetProfiles()
   }
 
-  /** Empties the queues. With new ids they void all marks, so a pass fills them again. */
+  /** Empties the queues and totals. With new ids they void all marks, so a pass fills them again. */
   rebuild(): void {
     this.#owner.rows.attempt.changes.exempt('prefix-state', () => this.#renewQueues())
     this.adoption.loseTrack()
@@ -179,6 +183,7 @@ export class PrefixSpace {
     this.#owner.markDirty()
     for (const queue of this.queues) this.#dropQueue(queue)
     this.#queues.clear()
+    this.totals.follow(EMPTY_CATALOG)
     this.#index(this.catalog)
   }
 
@@ -187,12 +192,13 @@ export class PrefixSpace {
     this.#owner.queues.delete(queue.id)
   }
 
-  #index(catalog: Catalog, stored?: Iterator<StoredQueue, undefined>): void {
+  #index(catalog: Catalog, stored?: Iterator<StoredQueue, undefined>, totals?: readonly StoredTotal[]): void {
     const owner = this.#owner
     const { definitions } = (this.catalog = catalog)
     this.#definitions = new Map(definitions.map(definition => [definition.prefix, definition]))
     this.#lengths = [...new Set(definitions.map(({ prefix }) => prefix.length))].sort((a, b) => b - a)
     this.profiles.clearCaches()
+    this.totals.follow(catalog, totals)
     this.#ownTargets = definitions.flatMap(({ prefix, groups }) =>
       groups.flatMap(group => {
         const { deadLetter } = group.settings
@@ -224,9 +230,10 @@ export class PrefixSpace {
   #forgetProfiles(): void {
     this.profiles.clearCaches()
     if (this.#owner.hasUncounted) return
+    const isGone = (id: number): boolean => !this.#owner.queues.has(id) && !this.#owner.totals.has(id)
     // Streams that were lost to corruption are still counted.
-    const isOutdated = ({ queues }: CountedProfile): boolean =>
-      !this.adoption.isAdopting && (this.isUnused || queues.some(id => !this.#owner.queues.has(id)))
+    const isOutdated = ({ queues, totals }: CountedProfile): boolean =>
+      !this.adoption.isAdopting && (this.isUnused || [...queues, ...totals].some(isGone))
     this.profiles.remove(profile => profile.streams <= 0 || isOutdated(profile))
   }
 }

@@ -7,8 +7,10 @@ import { shapeOf, sorted } from './catalog.js'
 import type { Catalog, Definition, GroupDefinition } from './catalog.js'
 import { hasOriginUnder, NO_ORIGINS, overlap } from './letter-origins.js'
 import type { Profile } from './membership.js'
+import { MAX_TOTAL_BYTES } from './prefix-total.js'
 import type { ReadyQueue } from './ready-queue.js'
 import { inherit, isLetterTarget, overlay } from './resolve.js'
+import type { Totals } from './totals.js'
 
 /**
  * Each change that needs a pass can add a profile to a prefix. The streams of the smallest ones are adopted instead.
@@ -26,6 +28,7 @@ export interface ProfileOwner {
 interface ProfileSource {
   readonly catalog: Catalog
   readonly adoption: AdoptionState
+  readonly totals: Totals
   longest(key: string): Definition | undefined
   queue(prefix: string, group: string): ReadyQueue | undefined
 }
@@ -48,6 +51,7 @@ type ProfileContent = [
   queues: number[],
   prefix: string,
   serial?: number,
+  totals?: number[],
 ]
 
 export type StoredProfile = [number: number, streams: number, content: string]
@@ -170,13 +174,19 @@ export class Profiles {
       }
     }
     const inEffect = (defaults: Scalars): Scalars => sorted(inherit({}, defaults))
+    const { [MAX_TOTAL_BYTES]: _total, ...defaults } = chain.reduce<Scalars>(
+      (all, one) => ({ ...all, ...one.settings }),
+      {},
+    )
+    const totals = chain.flatMap(({ prefix }) => this.#source.totals.of(prefix)?.id ?? [])
     const content: ProfileContent = [
-      inEffect(chain.reduce((all, { settings }) => ({ ...all, ...settings }), {})),
+      inEffect(defaults),
       Array.from(groups, ([name, own]) => [name, inEffect(own)]),
       queues,
       chain.at(-1)!.prefix,
     ]
     const serial = Math.max(...chain.map(definition => definition.serial ?? 0))
+    if (totals.length > 0) return JSON.stringify([...content, serial, totals])
     return JSON.stringify(serial === 0 ? content : [...content, serial])
   }
 
@@ -228,12 +238,13 @@ export class Profiles {
   }
 
   #add(number: number, content: string): CountedProfile {
-    const [settings, groups, queues, prefix, serial = 0] = JSON.parse(content) as ProfileContent
+    const [settings, groups, queues, prefix, serial = 0, totals = []] = JSON.parse(content) as ProfileContent
     const profile = {
       number,
       settings,
       groups: new Map(groups),
       queues,
+      totals,
       content,
       prefix,
       serial,

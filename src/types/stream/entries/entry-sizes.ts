@@ -63,6 +63,26 @@ export function sizeOfRange(
   return size
 }
 
+/** Exact, for which it reads one page at most. @throws PageMiss, CorruptionError */
+export function bytesOfFirst(tree: EntryTree, count: number): number {
+  let [left, bytes] = [count, 0]
+  for (const block of tree.blocks) {
+    if (left === 0) break
+    if (block.count <= left) {
+      left -= block.count
+      bytes += block.bodyBytes
+      continue
+    }
+    for (const node of tree.nodesOf(block)) {
+      if (left === 0) break
+      if (node.count > left) return bytes + tree.page(node).offsetOf(left) - tree.page(node).offsetOf(0)
+      left -= node.count
+      bytes += node.bodyBytes
+    }
+  }
+  return bytes
+}
+
 /** How many entries of the first page belong to the range. A page without an index counts as one. */
 function entriesFrom(page: WirePage | undefined, start: StreamId, backwards: boolean): number {
   if (page === undefined || page.arena !== undefined) return 1

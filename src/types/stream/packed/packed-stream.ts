@@ -294,6 +294,10 @@ export class PackedStream implements StreamValue, GroupsParent {
     return count
   }
 
+  bytesBefore(count: number): number {
+    return bytesBefore(this.record, count)
+  }
+
   bytesFrom(start: StreamId, max: number, backwards = false): number {
     const at = rankOf(this.record, start, backwards)
     const end = backwards ? Math.max(at - max, 0) : Math.min(at + max, this.length)
