@@ -53,6 +53,15 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'Group {{ $labels.group }} of {{ $labels.stream }} has not finished an entry after {{ $value | humanizeDuration }}.'
+      # One alert for each name, since a prefix group may be behind in thousands of streams.
+      - alert: MillraceRetentionHeld
+        expr: >-
+          sum by (job, instance, shard, db, group) (millrace_retention_held_bytes) > 0
+          unless on (job, instance, shard) millrace_info{role="replica"}
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Group {{ $labels.group }} keeps retention from removing {{ $value | humanize1024 }}B. Its streams are in millrace_retention_held_bytes.'
       - alert: MillraceDeadLetters
         expr: (millrace_group_dead_letters_waiting > 0 or millrace_prefix_dead_letters_waiting > 0) unless on (job, instance, shard) millrace_info{role="replica"}
         for: 5m

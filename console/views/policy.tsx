@@ -68,6 +68,32 @@ export function OptionList({ rows }: { rows: readonly PolicyRow[] }): ReactNode 
   )
 }
 
+export function OptionFields({ rows, warning }: { rows: readonly PolicyRow[]; warning: string }): ReactNode {
+  return (
+    <>
+      <p>{warning} Empty a field to clear its option.</p>
+      <div className="form-grid">
+        {rows.map(({ name, label, hint, choices, text }) => (
+          <Field key={name} {...{ name, label, hint, choices }} defaultValue={text} placeholder="Not set" />
+        ))}
+      </div>
+    </>
+  )
+}
+
+/** What a form of OptionFields does when it is confirmed. */
+export function savingChanges(
+  rows: readonly PolicyRow[],
+  save: PolicyProps['save'],
+): (values: FormValues) => Promise<string> {
+  return async values => {
+    const changes = policyChanges(rows, values)
+    if (Object.keys(changes).length === 0) return 'The policy is unchanged.'
+    await save(changes)
+    return 'Saved the policy.'
+  }
+}
+
 function Policy({ title, target, rows, warning, save, preview }: PolicyProps): ReactNode {
   if (rows === null)
     return (
@@ -75,12 +101,6 @@ function Policy({ title, target, rows, warning, save, preview }: PolicyProps): R
         Your user needs permission to run <code>XCFGGET</code>.
       </Empty>
     )
-  const run = async (values: FormValues): Promise<string> => {
-    const changes = policyChanges(rows, values)
-    if (Object.keys(changes).length === 0) return 'The policy is unchanged.'
-    await save(changes)
-    return 'Saved the policy.'
-  }
   const dialog = (
     <PreviewDialog
       title={`Edit the ${title.toLowerCase()}`}
@@ -90,15 +110,10 @@ function Policy({ title, target, rows, warning, save, preview }: PolicyProps): R
         const changes = policyChanges(rows, values)
         return preview?.(changes) ?? null
       }}
-      run={run}
+      run={savingChanges(rows, save)}
       mayBeEmpty
     >
-      <p>{warning} Empty a field to clear its option.</p>
-      <div className="form-grid">
-        {rows.map(({ name, label, hint, choices, text }) => (
-          <Field key={name} {...{ name, label, hint, choices }} defaultValue={text} placeholder="Not set" />
-        ))}
-      </div>
+      <OptionFields rows={rows} warning={warning} />
     </PreviewDialog>
   )
   return (

@@ -1,7 +1,7 @@
 // One prefix: a group of it as one queue, with its worst streams and dead letters, and its options.
 
 import type { ReactNode } from 'react'
-import { GROUP_OPTIONS, STREAM_OPTIONS } from 'millrace-client/shared/policy-options'
+import { GROUP_OPTIONS } from 'millrace-client/shared/policy-options'
 import type { PrefixDetail, PrefixQueueDetail, PrefixRef } from '../../src/http/api.js'
 import { ActionButton } from '../components/dialog.js'
 import { GroupTable, SEVERITIES, SeverityBadge } from '../components/group-table.js'
@@ -15,6 +15,7 @@ import { PrefixLetters } from './dead-letters.js'
 import { RedriveDialog } from './letter-actions.js'
 import { PausePrefix } from './pause.js'
 import { OptionList } from './policy.js'
+import { PrefixRetention } from './prefix-retention.js'
 import { ShardNotice } from './prefixes.js'
 
 /** A group without its own DEADLETTER may still have letters, if an enclosing or a nested prefix sets that option. */
@@ -104,9 +105,7 @@ function Details({ detail }: { detail: PrefixDetail }): ReactNode {
           This prefix has no group. It sets defaults for {plural(detail.streams, 'stream')}.
         </Notice>
       )}
-      <Card title="Stream defaults">
-        <OptionList rows={policyRows(STREAM_OPTIONS, detail.policy)} />
-      </Card>
+      <PrefixRetention detail={detail} />
     </>
   )
 }

@@ -7,6 +7,7 @@ import type { JobState } from 'millrace-client/shared/job-limits'
 import type {
   GroupLimit,
   GroupOptions,
+  PrefixOptions,
   StreamOptions,
   TenantLimit,
   TenantOptions,
@@ -149,6 +150,8 @@ export interface GroupFigures {
   readonly deadLettered: number
   /** Letters that were not redriven, at most the length of their stream. */
   readonly deadLetters: number
+  /** About the bytes beyond a limit that stay because this group has not finished them. */
+  readonly retentionHeldBytes: number
 }
 
 export interface GroupHealth extends GroupRef, GroupFigures {
@@ -249,6 +252,7 @@ export type Action =
   | JobChange
   | 'cancel'
   | PrefixAction
+  | 'prefix-policy'
 
 export type JobChange = 'retry' | 'promote' | 'remove'
 
@@ -395,7 +399,12 @@ export interface PrefixDetail extends PrefixRef {
   /** Some present streams of the database do not follow the latest definitions yet. */
   readonly adopting: boolean
   readonly scanning: boolean
-  readonly policy: StreamPolicy
+  readonly policy: Readonly<PrefixOptions>
+  /** What MAXTOTALBYTES limits, on this node. Null without that limit. */
+  readonly totalBytes: number | null
+  /** Groups under the prefix that hold retention back, the most bytes first. */
+  readonly holders: readonly GroupHealth[]
+  readonly allowed: readonly Action[]
   /** Null for a prefix without a group. */
   readonly queue: PrefixQueueDetail | null
 }
@@ -718,6 +727,7 @@ export interface PostRoutes {
   '/api/trim': Route<TrimRequest, { count: number }>
   /** Options that are left out stay as they are, and null clears one. */
   '/api/stream-policy': Route<StreamRef & { policy: Partial<StreamPolicy> }, Empty>
+  '/api/prefix-policy': Route<PrefixRef & { policy: Partial<PrefixOptions> }, Empty>
   '/api/group-policy': Route<GroupRef & { policy: Partial<GroupPolicy> }, Empty>
   '/api/tenant-limits': Route<TenantRef & { limits: Partial<TenantOptions> }, Empty>
   /** The group drops the tenant's undelivered entries and, with `retries`, up to 10,000 that wait for a retry. */

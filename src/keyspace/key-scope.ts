@@ -11,6 +11,8 @@ export interface KeyScope {
   mayChange(key: string): boolean
   /** When the node last took over slots, in Unix ms; 0 if never. */
   readonly acquiredAtMs: number
+  /** Whether a plan has yet to move slots to or from this primary. */
+  readonly isResharding: boolean
 }
 
 const VISITS_MAX = 4096

@@ -2,6 +2,7 @@
 
 import type { Redis } from 'ioredis'
 import { systemClock } from 'millrace-client/shared/clock'
+import { quoted } from '../../integrity/finding-text.js'
 import { fieldsOf } from './verify-pair.js'
 import type { Reply } from './verify-pair.js'
 
@@ -10,6 +11,18 @@ export interface Excess {
   readonly limits: readonly string[]
   /** False if one group keeps every entry, until it finishes them. */
   readonly isTrimmed: boolean
+}
+
+/** A note for each prefix of the key whose MAXTOTALBYTES may take the loaded entries. No stream can lift that limit. */
+export async function totalNotes(client: Redis, key: string, prefixes: readonly string[]): Promise<string> {
+  let notes = ''
+  for (const prefix of prefixes.filter(one => key.startsWith(one))) {
+    const { maxtotalbytes = null } = fieldsOf((await client.call('XPREFIXGET', Buffer.from(prefix, 'latin1'))) as Reply)
+    if (maxtotalbytes === null) continue
+    notes += `note: The prefix ${quoted(prefix)} has MAXTOTALBYTES, which removes the oldest entries first. `
+    notes += 'To keep them all, load the stream under another name.\n'
+  }
+  return notes
 }
 
 /**

@@ -15,7 +15,7 @@ import { timeText } from '../../base/time-text.js'
 import { CONNECTION_OPTIONS, connectTool, serverTarget, splitUrl } from './tool-connection.js'
 import type { ByteReader } from '../../storage/pages/byte-reader.js'
 import { quoted } from '../../integrity/finding-text.js'
-import { excessOf } from './exceeded-limits.js'
+import { excessOf, totalNotes } from './exceeded-limits.js'
 import type { Excess } from './exceeded-limits.js'
 import { LiftedLimits } from './lifted-limits.js'
 import { deadLetterAt, readPolicySection } from './policy-sections.js'
@@ -67,7 +67,8 @@ export const loadStreamTool = tool('load-stream', {
   const load = new StreamLoad(client, file, heading, key)
   const limits = options.keepLimits === true ? undefined : new LiftedLimits()
   const words = await load.run(options.replace === true, options.policies, limits, 'if needed').catch(notLoaded)
-  const { excess } = load
+  const { excess, totalNote } = load
+  if (totalNote !== '') output.err(totalNote)
   if (excess?.isTrimmed === true) output.err(limits!.note(key.latin1Slice()))
   else if (excess !== undefined && excess.limits.length > 0) {
     const exceeded = excess.limits.join(' and ')
@@ -146,6 +147,8 @@ async function prefixesOf(client: Redis): Promise<string[]> {
 export class StreamLoad {
   /** Set by a run that lifts limits only if needed. */
   excess: Excess | undefined
+  /** Set by a run: the lines to print about MAXTOTALBYTES. */
+  totalNote = ''
   readonly #client: Redis
   readonly #file: string
   readonly #heading: Heading
@@ -186,6 +189,7 @@ export class StreamLoad {
       throw new UsageError(`The server has the key ${quoted(target.latin1Slice())} already; --replace takes its place.`)
     }
     const prefixes = await prefixesOf(this.#client)
+    this.totalNote = await totalNotes(this.#client, target.latin1Slice(), prefixes)
     this.#key = latin1(temporaryName(target.latin1Slice(), prefixes))
     const { expireAtMs, length, groups, idempotence } = this.#heading
     const isRedis = await this.#client.call('XCFGGET', this.#key).then(() => false, isUnknownCommand)

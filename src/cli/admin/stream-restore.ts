@@ -74,7 +74,9 @@ export const restoreStreamTool = tool('restore-stream', {
   const limits = options.keepLimits === true ? undefined : new LiftedLimits()
   const report = await withOwner(target, name, async client => {
     const loading = new StreamLoad(client, file, { ...heading, expireAtMs: 0 }, Buffer.from(name, 'latin1'))
-    return loading.run(options.replace === true, options.policies, limits)
+    const words = await loading.run(options.replace === true, options.policies, limits)
+    if (loading.totalNote !== '') output.err(loading.totalNote)
+    return words
   })
   if (limits !== undefined) output.err(limits.note(name))
   output.out(`${quoted(name)}: ${report}\n`)

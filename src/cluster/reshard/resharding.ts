@@ -30,6 +30,7 @@ interface Import {
 
 export class Resharding implements SlotMoves, KeyScope {
   acquiredAtMs = 0
+  isResharding = false
   readonly #parts: ReshardParts
   readonly #closing = new AbortController()
   #task: { readonly name: string; readonly abort: AbortController } | undefined
@@ -142,6 +143,8 @@ export class Resharding implements SlotMoves, KeyScope {
   #follow(): void {
     const { node, clock } = this.#parts
     const plan = this.#currentPlan()
+    this.isResharding =
+      plan?.moves.some(({ source, target }) => source === node.shard?.id || target === node.shard?.id) === true
     if (plan !== undefined && plan.id !== this.#stopped?.id) this.#stopped = undefined
     if (this.#import && (plan === undefined || node.topology.revisionOf(PLAN_KEY) !== this.#import.revision)) {
       this.#import.abort.abort(new Error('the move was superseded'))

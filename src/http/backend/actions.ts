@@ -1,6 +1,6 @@
 // Which actions a user may take, and the routes that change data with one ordinary command.
 
-import { GROUP_OPTIONS, STREAM_OPTIONS, TENANT_OPTIONS } from 'millrace-client/shared/policy-options'
+import { GROUP_OPTIONS, PREFIX_OPTIONS, STREAM_OPTIONS, TENANT_OPTIONS } from 'millrace-client/shared/policy-options'
 import type { Action, Name, NewField, PrefixAction } from '../api.js'
 import { isMailboxStream } from '../health/mailbox-shards.js'
 import { HttpError } from '../http-error.js'
@@ -15,7 +15,7 @@ function permitted<A extends Action>({ server, client }: RequestContext, example
 }
 
 export function allowedActions(ctx: RequestContext, key: string, group = ''): Action[] {
-  return permitted<Exclude<Action, PrefixAction>>(ctx, {
+  return permitted<Exclude<Action, PrefixAction | 'prefix-policy'>>(ctx, {
     add: ['XADD', key, '*', '', ''],
     ack: ['XACK', key, group, 0],
     release: ['XNACK', key, group, 'SILENT', 'IDS', 1, 0],
@@ -32,6 +32,10 @@ export function allowedActions(ctx: RequestContext, key: string, group = ''): Ac
     remove: ['XJOBREMOVE', key, 0, 'STATE', 'dead'],
     cancel: ['XJOBCANCEL', key, 0],
   })
+}
+
+export function allowedOnPrefix(ctx: RequestContext, prefix: string): Action[] {
+  return permitted(ctx, { 'prefix-policy': ['XPREFIXSET', prefix] })
 }
 
 export function allowedUnderPrefix(ctx: RequestContext, prefix: string, group: string): Action[] {
@@ -95,6 +99,12 @@ export const actionHandlers = {
     const limits = [policy.maxLen, policy.maxBytes, policy.maxAgeMs, policy.idleTtlMs]
     if (limits.some(limit => typeof limit === 'number')) refuseMailboxStream(fromName(stream))
     await client.run(db, ['XCFGSET', fromName(stream), ...changeArguments(STREAM_OPTIONS, policy)])
+    return {}
+  },
+  async '/api/prefix-policy'({ client }, { db, prefix, policy }) {
+    // XPREFIXGET fails for an unknown prefix, which XPREFIXSET would create.
+    await client.run(db, ['XPREFIXGET', fromName(prefix)])
+    await client.run(db, ['XPREFIXSET', fromName(prefix), ...changeArguments(PREFIX_OPTIONS, policy)])
     return {}
   },
   async '/api/group-policy'({ client }, { db, stream, group, policy }) {

@@ -1,6 +1,6 @@
 // The routes and metrics that show a prefix group as one queue.
 
-import { GROUP_OPTIONS, STREAM_OPTIONS } from 'millrace-client/shared/policy-options'
+import { GROUP_OPTIONS, PREFIX_OPTIONS } from 'millrace-client/shared/policy-options'
 import { unlessCorrupt } from '../../base/errors.js'
 import { globMatch } from '../../base/glob.js'
 import { queuesOf } from '../../commands/queue/queues-of.js'
@@ -13,17 +13,22 @@ import { describeQueue, worstQueueFirst } from '../health/queue-diagnosis.js'
 import type { Task } from '../health/stream-reader.js'
 import type { Suspect } from '../health/survey.js'
 import { fromName, NAME_BYTES_MAX, toName } from '../names.js'
-import { allowedUnderPrefix } from './actions.js'
+import { allowedOnPrefix, allowedUnderPrefix } from './actions.js'
 import { notFound, PAGE_ITEMS, stuckMsOf } from './context.js'
 import type { Handlers, RequestContext } from './context.js'
 import type { Command } from './http-client.js'
 import { readOptions } from './policies.js'
-import { describeWorst, NAME_CHARACTERS_MAX } from './rankings.js'
+import { describeWorst, NAME_CHARACTERS_MAX, rankGroups } from './rankings.js'
 
 export const GET_PREFIX: Command = ['XPREFIXGET', '']
 /** Of each queue in a scrape. */
 const WORST_SERIES = 5
+const HOLDERS_MAX = 50
 const [UNKNOWN, WARNING, STUCK] = (['unknown', 'warning', 'stuck'] as const).map(name => SEVERITIES.indexOf(name))
+
+export interface PrefixSize extends PrefixRef {
+  readonly bytes: number
+}
 
 function healthOf(ctx: RequestContext, tracker: GroupTracker, db: number, queue: ReadyQueue): PrefixQueue {
   const nowMs = ctx.reader.nowMs()
@@ -100,7 +105,39 @@ function* worstStreams(ctx: RequestContext, tracker: GroupTracker, queue: ReadyQ
   return yield* describeWorst(ctx, found, worstFirst)
 }
 
-/** At most `count` queues and as many streams. @param patterns latin1 globs, of which a prefix must match one */
+async function holdersOf(
+  ctx: RequestContext,
+  tracker: GroupTracker,
+  db: number,
+  prefix: string,
+): Promise<GroupHealth[]> {
+  const { groups } = await rankGroups(ctx, tracker, HOLDERS_MAX, {
+    isWanted: group => group.db === db && group.retentionHeldBytes > 0 && group.key.startsWith(prefix),
+  })
+  return groups.sort((a, b) => b.retentionHeldBytes - a.retentionHeldBytes)
+}
+
+/** The first `count` prefixes with MAXTOTALBYTES that the user may see. */
+function* totalsOf(
+  { client }: RequestContext,
+  tracker: GroupTracker,
+  count: number,
+  isWanted: (prefix: string) => boolean,
+): Task<PrefixSize[]> {
+  const sizes: PrefixSize[] = []
+  let characters = 0
+  for (const [db, { totals }] of [...queuesOf(tracker.keyspace).prefixes.spaces]) {
+    for (const { prefix, bytes } of db === 0 || client.may(['SELECT', db]) ? totals.all : []) {
+      yield
+      if (!isWanted(prefix) || !client.may(['XPREFIXGET', prefix])) continue
+      if (sizes.length === count || (characters += prefix.length) > NAME_CHARACTERS_MAX) return sizes
+      sizes.push({ db, prefix: toName(prefix), bytes })
+    }
+  }
+  return sizes
+}
+
+/** At most `count` queues, and as many streams and totals. @param patterns latin1 globs, of which a prefix must match one */
 export function* prefixSeries(ctx: RequestContext, tracker: GroupTracker, count: number, patterns?: readonly string[]) {
   const isWanted = (prefix: string): boolean => patterns?.some(pattern => globMatch(pattern, prefix)) ?? true
   const { queues, omitted } = yield* list(ctx, tracker, count, isWanted)
@@ -118,7 +155,8 @@ export function* prefixSeries(ctx: RequestContext, tracker: GroupTracker, count:
     }
     yield
   }
-  return { queues: queues.map(({ health }) => health), worst, omitted }
+  const totals = yield* totalsOf(ctx, tracker, count, isWanted)
+  return { queues: queues.map(({ health }) => health), worst, omitted, totals }
 }
 
 export const prefixHandlers = {
@@ -139,7 +177,7 @@ export const prefixHandlers = {
   async '/api/prefix'(ctx, input) {
     const { client, monitor, reader } = ctx
     const [db, prefix] = [input.db, fromName(input.prefix)]
-    const { policy, counters } = await readOptions(client, STREAM_OPTIONS, db, ['XPREFIXGET', prefix])
+    const { policy, counters } = await readOptions(client, PREFIX_OPTIONS, db, ['XPREFIXGET', prefix])
     const tracker = await monitor.refresh()
     const space = queuesOf(tracker.keyspace.database(db)).prefixes ?? notFound('prefix')
     const groups = (space.definition(prefix) ?? notFound('prefix')).groups.map(({ name }) => name)
@@ -151,6 +189,9 @@ export const prefixHandlers = {
       adopting: space.adoption.isAdoptingUnder(prefix),
       scanning: !tracker.complete,
       policy,
+      totalBytes: counters['total-bytes'] as number | null,
+      holders: await holdersOf(ctx, tracker, db, prefix),
+      allowed: allowedOnPrefix(ctx, prefix),
     }
     const name = input.group === undefined ? groups.at(0) : fromName(input.group)
     if (name === undefined) return { ...detail, nowMs: reader.nowMs(), queue: null }

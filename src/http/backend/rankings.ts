@@ -33,19 +33,22 @@ interface Selection {
   readonly patterns?: readonly string[]
   /** Only the groups of job queues, or only the others. */
   readonly queues?: boolean
+  readonly isWanted?: (group: Observation) => boolean
   /** In place of the order by trouble. */
   readonly by?: Distance
 }
 
 export async function rankGroups(ctx: RequestContext, tracker: GroupTracker, count: number, selection: Selection) {
-  const { patterns, queues, by } = selection
+  const { patterns, queues, by, isWanted } = selection
   const { client, reader } = ctx
   const isVisible = ({ db, key, jobs }: Observation): boolean =>
     (queues === undefined || queues === (jobs !== undefined)) &&
     (patterns?.some(pattern => globMatch(pattern, key)) ?? true) &&
     (db === 0 || client.may(['SELECT', db])) &&
     client.may(['XINFO', 'GROUPS', key])
-  const { first, others } = await reader.run(tracker.list(count, isVisible, by))
+  const { first, others } = await reader.run(
+    tracker.list(count, group => isWanted?.(group) !== false && isVisible(group), by),
+  )
   const groups = await reader.run(describeWorst(ctx, first, by && furthestBehind(by)))
   const request = requestOf(LIST_GROUPS)
   const seesAll =

@@ -32,6 +32,7 @@ const UNITS = [
   ['hour', 3_600_000],
   ['minute', 60_000],
 ] as const
+const SIZE_UNITS = ['KiB', 'MiB', 'GiB', 'TiB']
 
 const isBehind: Rule['applies'] = (group, stuckMs) => (group.oldestUnreadMs ?? 0) >= stuckMs
 const needsReader: Rule['applies'] = (group, stuckMs) =>
@@ -46,12 +47,12 @@ const isFailing: Rule['applies'] = ({ failuresInRow, pending, unowned, sinceSucc
 /** The oldest delivery has lasted too long, and nothing has happened for as long. */
 const isOverdue = (group: Observation, stuckMs: number, quietMs: number | null): boolean =>
   Math.min(group.oldestPendingMs ?? 0, quietMs ?? Infinity) >= stuckMs + group.ackWaitMs
-/** Retries, claims or an order key hide the wait from the other ages. A job queue is judged by its failures. */
+/** A job queue is judged by its failures. */
+const isOld: Rule['applies'] = (group, stuckMs) =>
+  group.jobs === undefined && (group.oldestUnfinishedMs ?? 0) >= stuckMs + group.ackWaitMs
+/** Retries, claims or an order key hide the wait from the other ages. */
 const isHeldUp: Rule['applies'] = (group, stuckMs) =>
-  group.jobs === undefined &&
-  (group.oldestUnfinishedMs ?? 0) >= stuckMs + group.ackWaitMs &&
-  !isBehind(group, stuckMs) &&
-  !isOverdue(group, stuckMs, null)
+  isOld(group, stuckMs) && !isBehind(group, stuckMs) && !isOverdue(group, stuckMs, null)
 const LONG_JOB: Pick<Rule, 'reason' | 'queueReason'> = {
   reason: group => `an entry has been pending for ${duration(group.oldestPendingMs!)}`,
   queueReason: group => `a job has been running for ${duration(group.oldestPendingMs!)}`,
@@ -126,6 +127,12 @@ const RULES: readonly Rule[] = [
     severity: 'warning',
     applies: isHeldUp,
     reason: group => `the oldest unfinished entry has waited ${duration(group.oldestUnfinishedMs!)}`,
+  },
+  {
+    severity: 'warning',
+    applies: (group, stuckMs) => group.retentionHeldBytes > 0 && (isBehind(group, stuckMs) || isOld(group, stuckMs)),
+    reason: group => `the group keeps retention from removing ${size(group.retentionHeldBytes)}`,
+    queueReason: group => `open jobs keep retention from removing ${size(group.retentionHeldBytes)}`,
   },
   {
     severity: 'warning',
@@ -250,6 +257,7 @@ export function describeGroup(group: Observation, stuckMs: number): GroupHealth 
     redelivered: group.redelivered,
     deadLettered: group.deadLettered,
     deadLetters: group.deadLetters,
+    retentionHeldBytes: group.retentionHeldBytes,
     observedAtMs: group.atMs,
     queue: group.jobs && {
       counts: group.jobs,
@@ -263,6 +271,11 @@ export function describeGroup(group: Observation, stuckMs: number): GroupHealth 
 export function duration(ms: number): string {
   const [unit, unitMs] = UNITS.find(([, size]) => ms >= 2 * size) ?? ['second', 1000]
   return counted(Math.floor(ms / unitMs), unit)
+}
+
+function size(bytes: number): string {
+  const power = Math.min(Math.floor(Math.log2(bytes / 2) / 10), SIZE_UNITS.length)
+  return power < 1 ? counted(bytes, 'byte') : `${Math.round(bytes / 1024 ** power)} ${SIZE_UNITS[power - 1]}`
 }
 
 export function counted(count: number, one: string, many: string = `${one}s`): string {

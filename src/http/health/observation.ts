@@ -18,6 +18,7 @@ import { failuresSinceLastSuccess } from '../../types/queue/jobs/job-history.js'
 import { entryIdOf } from '../../types/queue/jobs/job-record.js'
 import type { JobRecords } from '../../types/queue/jobs/job-records.js'
 import { timeOf } from '../../types/queue/policy/aging.js'
+import { heldBytesOf } from '../../types/queue/policy/held-bytes.js'
 import { isPlain } from '../../types/queue/prefix/readiness.js'
 import { letterTargetOf } from '../../types/queue/prefix/resolve.js'
 import type { GroupFigures } from '../api.js'
@@ -142,6 +143,7 @@ export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup
       letters > 0
         ? Math.min(letters, lengthOf(reader, db, letterTargetOf(queuesOf(reader.keyspace.database(db)), key, policy)))
         : 0,
+    retentionHeldBytes: unlessCorrupt(() => heldBytesOf(stream, group, atMs), 0),
     retrying: scheduler?.retryCount ?? 0,
     refusedLetters: scheduler?.length(Queue.Dead) ?? 0,
     ...activityOf(stream, group, { atMs, lag, givenUp: givenUpBy(delivery) }, previous),

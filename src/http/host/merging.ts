@@ -124,6 +124,11 @@ export function mergePrefixDetails(answers: readonly Answer<PrefixDetail>[]): Pr
   return {
     ...first,
     streams: details.reduce((sum, { streams }) => sum + streams, 0),
+    totalBytes: first.totalBytes === null ? null : details.reduce((sum, one) => sum + (one.totalBytes ?? 0), 0),
+    holders: details
+      .flatMap(({ holders }) => holders)
+      .sort((a, b) => b.retentionHeldBytes - a.retentionHeldBytes)
+      .slice(0, WORST_STREAMS_MAX),
     adopting: details.some(({ adopting }) => adopting),
     scanning: details.some(({ scanning }) => scanning),
     queue: first.queue && { ...first.queue, ...mergeQueue(parts), worst: worst.slice(0, WORST_STREAMS_MAX) },

@@ -147,6 +147,7 @@ const HANDLERS: Handlers = {
     return { count }
   },
 
+  '/api/prefix-policy': (shards, caller, input) => preferred(serving(shards)).call('/api/prefix-policy', caller, input),
   '/api/prefix-pause': (shards, caller, input) => preferred(serving(shards)).call('/api/prefix-pause', caller, input),
 }
 

@@ -91,6 +91,7 @@ export const GROUP_METRICS: readonly Metric<GroupHealth>[] = [
   ['group_dead_letters_total', 'Dead letters written.', group => group.deadLettered],
   ['group_dead_letters_waiting', 'Dead letters not redriven yet.', group => group.deadLetters],
   ['group_stuck', '1 if the group makes no progress.', group => Number(group.severity === 'stuck')],
+  ['retention_held_bytes', 'Bytes beyond a limit that the group has not finished.', group => group.retentionHeldBytes],
   ['queue_successes_total', 'Jobs that succeeded.', ({ queue }) => queue?.counts.succeeded ?? null],
   ['queue_failures_total', 'Attempts that failed or timed out.', ({ queue }) => queue?.counts.failed ?? null],
   [

@@ -225,11 +225,13 @@ function addMailboxes(scrape: Scrape, { shards, truncated }: MailboxList): void 
   scrape.one('mailbox_shards_truncated', '1 if the series of some mailbox shards are left out.', truncated)
 }
 
-function addPrefixes(scrape: Scrape, { queues, worst, omitted }: Part<'prefixes'>): void {
+function addPrefixes(scrape: Scrape, { queues, worst, omitted, totals }: Part<'prefixes'>): void {
   const perQueue = scrape.per(queues, ({ db, prefix, group }) => ({ db, prefix, group }))
   for (const [name, help, valueOf] of PREFIX_METRICS) perQueue(name, help, valueOf)
   const perStream = scrape.per(worst, ({ db, prefix, group, stream }) => ({ db, prefix, group, stream }))
   perStream('prefix_worst_entries', 'Unread, pending and dead entries of a stream in trouble.', one => one.entries)
   perStream('prefix_worst_age_seconds', 'Age of its oldest unread entry or delivery.', one => one.waitedMs / 1000)
+  const perTotal = scrape.per(totals, ({ db, prefix }) => ({ db, prefix }))
+  perTotal('prefix_bytes', 'Bytes of the entries under a prefix that has MAXTOTALBYTES.', total => total.bytes)
   scrape.one('prefixes_omitted', 'Prefix groups whose series are left out.', omitted)
 }

@@ -2,7 +2,13 @@
 
 import type { FastifySchemaValidationError } from 'fastify'
 import { JOB_STATES } from 'millrace-client/shared/job-limits'
-import { GROUP_OPTIONS, optionsIn, STREAM_OPTIONS, TENANT_OPTIONS } from 'millrace-client/shared/policy-options'
+import {
+  GROUP_OPTIONS,
+  optionsIn,
+  PREFIX_OPTIONS,
+  STREAM_OPTIONS,
+  TENANT_OPTIONS,
+} from 'millrace-client/shared/policy-options'
 import type { OptionKind, OptionTable } from 'millrace-client/shared/policy-options'
 import type { GetRoutes, PostRoutes } from '../api.js'
 import { NAME_BYTES_MAX } from '../names.js'
@@ -130,6 +136,7 @@ export const POST_SCHEMAS: Record<keyof PostRoutes, Schema> = {
   '/api/rewind': rewind,
   '/api/trim': trim,
   '/api/stream-policy': object({ ...stream, policy: policy(STREAM_OPTIONS) }),
+  '/api/prefix-policy': object({ db: whole, prefix: name, policy: policy(PREFIX_OPTIONS) }),
   '/api/group-policy': object({ ...group, policy: policy(GROUP_OPTIONS) }),
   '/api/tenant-limits': object({ ...tenant, limits: policy(TENANT_OPTIONS) }),
   '/api/tenant-purge': purge,

@@ -50,6 +50,27 @@ t.test('the dead letters of a prefix group are an alert without a series of any 
   checkRules(t, tests)
 })
 
+t.test('a group that holds retention back is one alert for all its streams', needs('promtool'), t => {
+  const held = (stream: string, group: string, values: string) => ({
+    series: `millrace_retention_held_bytes{job="millrace",instance="a",db="0",stream="${stream}",group="${group}"}`,
+    values,
+  })
+  const alert = {
+    exp_labels: { job: 'millrace', instance: 'a', db: '0', group: 'old', severity: 'warning' },
+    exp_annotations: {
+      summary: 'Group old keeps retention from removing 3kiB. Its streams are in millrace_retention_held_bytes.',
+    },
+  }
+  const tests = [
+    {
+      interval: '1m',
+      input_series: [held('a', 'old', '1024x31'), held('b', 'old', '2048x31'), held('a', 'busy', '0x20 5x10')],
+      alert_rule_test: [{ eval_time: '31m', alertname: 'MillraceRetentionHeld', exp_alerts: [alert] }],
+    },
+  ]
+  checkRules(t, tests)
+})
+
 t.test('a large share of failures is an alert, and so is a job that hangs beside others', needs('promtool'), t => {
   const seriesOf = (name: string) => `millrace_${name}{stream="q"${name === 'queue_jobs' ? ',state="waiting"' : ''}}`
   const open = (ageSeconds: number, succeeded: string, waiting: number) => ({

@@ -50,9 +50,13 @@ export function cutSome(ctx: CommandContext, max: number): void {
   }
 }
 
-/** Undefined while a slot move has keys here that another shard serves, since the sums include those. */
+/**
+ * Undefined while the sums include keys that another shard serves, and between the moves of one plan, when a shard may
+ * have lost slots without the streams that will follow them.
+ */
 function fractionOfSlots({ keyspace: { scope }, db }: CommandContext): number | undefined {
   if (scope === undefined) return 1
+  if (scope.isResharding) return undefined
   let owned = 0
   for (let slot = 0; slot < SLOT_COUNT; slot++) {
     if (scope.ownsSlot(slot)) owned++
