@@ -79,7 +79,8 @@ export function AckTrimmedDialog({ group, consumer }: { group: GroupDetail; cons
 
 export function ReleaseDialog(props: Selection): ReactNode {
   const { group, rows } = props
-  const hasNoPolicy = group.policy !== null && Object.values(group.policy).every(value => value === null)
+  const hasNoPolicy =
+    group.policy !== null && Object.values({ ...group.policy, hold: null }).every(value => value === null)
   const send = () => post('/api/release', { ...groupRef(group), entries: rows.map(seen) })
   return (
     <SelectionDialog {...props} verb="Release" past="Released" send={send}>

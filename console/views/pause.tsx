@@ -65,14 +65,14 @@ export function PauseTenant(props: { group: GroupDetail; tenant: string; isPause
 export function PausePrefix({ queue }: { queue: PrefixQueueDetail }): ReactNode {
   const { db, prefix, group } = queue
   const send = async (pauseMs: number | null, { stream }: FormValues): Promise<unknown> => {
-    if (!stream) return post('/api/prefix-pause', { ...prefixGroupRef(queue), pauseMs })
+    if (!stream) return post('/api/prefix-group-policy', { ...prefixGroupRef(queue), policy: { pauseMs } })
     if (!stream.startsWith(prefix)) throw new Error(`The key must begin with ${prefix}`)
     return post('/api/group-policy', { db, stream, group, policy: { pauseMs } })
   }
   const isPaused = queue.policy.pauseMs !== null
   const hint = 'Its whole key, which need not exist. Leave it empty for all streams, on all shards.'
   return (
-    <PauseButton what="prefix group" action="pause-prefix" on={queue} isPaused={isPaused} send={send}>
+    <PauseButton what="prefix group" action="prefix-group-policy" on={queue} isPaused={isPaused} send={send}>
       {!isPaused && <Field label="Only the stream" hint={hint} name="stream" />}
     </PauseButton>
   )

@@ -15,6 +15,7 @@ import { PrefixLetters } from './dead-letters.js'
 import { RedriveDialog } from './letter-actions.js'
 import { PausePrefix } from './pause.js'
 import { OptionList } from './policy.js'
+import { AddPrefixGroup, DestroyPrefixGroup, EditPrefixGroup, MovePrefixGroup } from './prefix-actions.js'
 import { PrefixRetention } from './prefix-retention.js'
 import { ShardNotice } from './prefixes.js'
 
@@ -70,7 +71,7 @@ function Queue({ queue }: { queue: PrefixQueueDetail }): ReactNode {
           <Empty title="No streams to show">Streams with unfinished entries appear here, worst first.</Empty>
         )}
       </Card>
-      <Card title="Delivery policy">
+      <Card title="Delivery policy" tools={<EditPrefixGroup queue={queue} />}>
         <OptionList rows={policyRows(GROUP_OPTIONS, queue.policy)} />
       </Card>
     </>
@@ -115,6 +116,8 @@ function Actions({ queue }: { queue: PrefixQueueDetail }): ReactNode {
     <>
       <ReadOnlyBadge allowed={queue.allowed} />
       <PausePrefix queue={queue} />
+      <MovePrefixGroup queue={queue} />
+      <DestroyPrefixGroup queue={queue} />
       <ActionButton
         action="redrive-prefix"
         on={queue}
@@ -143,6 +146,7 @@ export function PrefixView(props: { target: PrefixRef & { group?: string }; clus
         badge={queue && <SeverityBadge severity={queue.severity} />}
       >
         {queue && <Actions queue={queue} />}
+        {query.data && <AddPrefixGroup detail={query.data} />}
       </Heading>
       {props.clustered && <ShardNotice />}
       <Loaded query={query}>{detail => <Details detail={detail} />}</Loaded>

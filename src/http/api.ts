@@ -256,7 +256,7 @@ export type Action =
 
 export type JobChange = 'retry' | 'promote' | 'remove'
 
-export type PrefixAction = 'redrive-prefix' | 'pause-prefix'
+export type PrefixAction = 'redrive-prefix' | 'prefix-group-policy' | 'move-prefix' | 'destroy-prefix'
 
 export type StreamPolicy = Readonly<StreamOptions>
 /** Its strings, and the keys of `weights`, are Names. */
@@ -721,8 +721,11 @@ export interface PostRoutes {
   '/api/cancel-job': Route<StreamRef & { job: Name }, { count: number }>
   /** One XREDRIVEPREFIX, on this node. */
   '/api/prefix-redrive': Route<PrefixGroupRef & { count?: number; tenant?: Name }, { count: number }>
-  /** A `pauseMs` of null ends the pause. In a cluster, the pause applies to all shards. */
-  '/api/prefix-pause': Route<PrefixGroupRef & { pauseMs: number | null }, Empty>
+  /** In a cluster, these four apply to all shards. `from` is the first entry ID to read, or '$' for only new ones. */
+  '/api/prefix-add-group': Route<PrefixGroupRef & { from: string }, Empty>
+  '/api/prefix-group-policy': Route<PrefixGroupRef & { policy: Partial<GroupPolicy> }, Empty>
+  '/api/prefix-move': Route<PrefixGroupRef & { from: string }, Empty>
+  '/api/prefix-destroy': Route<PrefixGroupRef, Empty>
   '/api/rewind': Route<RewindRequest, { lastDeliveredId: EntryId }>
   '/api/trim': Route<TrimRequest, { count: number }>
   /** Options that are left out stay as they are, and null clears one. */

@@ -66,6 +66,8 @@ export interface GroupStatus extends GroupOptions {
   redriven: number
   consumersExpired: number
   filtered: number
+  /** Entries that retention has removed before a group with `hold: 'no'` had finished them. */
+  missed: number
   weightedTenants: number
   tenants: number
   /** Undelivered entries in the scheduler's index, and those that it has yet to take in. */

@@ -4,7 +4,7 @@
 import type { Duration } from '../shared/durations.js'
 import { policyArguments, PREFIX_OPTIONS } from '../shared/policy-options.js'
 import type { FieldValue, GroupOptions, PrefixOptions } from '../shared/policy-options.js'
-import { checkArity, checkStrings } from '../common/call-checks.js'
+import { checkArity, checkDefined, checkNames, checkStrings } from '../common/call-checks.js'
 import { Connection } from '../common/connection.js'
 import type { RedisClient } from '../common/redis-client.js'
 import { pairsOf } from '../common/replies.js'
@@ -17,6 +17,11 @@ import { primariesOf } from './primaries.js'
 
 /** `null` means not set. */
 export interface PrefixPolicy extends PrefixOptions<Duration> {}
+
+export interface PrefixGroupPolicy extends GroupPolicy {
+  /** Where a new group starts in the streams that exist: after an entry ID, or with '$' at their end. */
+  start: string
+}
 
 export interface PrefixListing {
   prefix: string
@@ -67,16 +72,37 @@ export async function setPrefixGroup(
   redis: RedisClient,
   prefix: string,
   group: string,
-  policy: Partial<GroupPolicy> = {},
+  policy: Partial<PrefixGroupPolicy> = {},
 ): Promise<void> {
   checkArity(arguments, 4)
-  await sendPolicy(redis, 'XPREFIXSET', prefix, ['GROUP', group, ...groupArguments(policy, Connection.borrow(redis))])
+  checkDefined(policy, ['start'])
+  const { start, ...options } = policy
+  if (start !== undefined) checkStrings({ start })
+  const args = [...(start === undefined ? [] : ['START', start]), ...groupArguments(options, Connection.borrow(redis))]
+  await sendPolicy(redis, 'XPREFIXSET', prefix, ['GROUP', group, ...args])
 }
 
-/** Deletes the definition of one group, or all of the prefix's. False if there was none. */
-export async function deletePrefix(redis: RedisClient, prefix: string, group?: string): Promise<boolean> {
+/** Has the group read on after the entry ID, or with '$' from the end, in every stream under the prefix. */
+export async function movePrefixGroup(redis: RedisClient, prefix: string, group: string, id: string): Promise<void> {
+  checkArity(arguments, 4)
+  checkStrings({ prefix, group, id })
+  await sendPolicy(redis, 'XPREFIXSETID', prefix, [group, id])
+}
+
+/**
+ * Deletes the definition of one group, or all of the prefix's. False if there was none.
+ * With `destroy`, every stream loses the group too, with its position and its pending entries.
+ */
+export async function deletePrefix(
+  redis: RedisClient,
+  prefix: string,
+  group?: string,
+  options: { destroy?: boolean } = {},
+): Promise<boolean> {
   if (arguments.length > 2) checkStrings({ group })
-  return (await sendPolicy(redis, 'XPREFIXDEL', prefix, group === undefined ? [] : ['GROUP', group])) === 1
+  checkNames(options, ['destroy'])
+  const args = group === undefined ? [] : ['GROUP', group, ...(options.destroy === true ? ['DESTROY'] : [])]
+  return (await sendPolicy(redis, 'XPREFIXDEL', prefix, args)) === 1
 }
 
 /** Null if the prefix is not defined. */

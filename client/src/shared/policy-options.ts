@@ -16,6 +16,8 @@ export interface StreamOptions<Time = number> {
   idleTtlMs: Time | null
   /** Of the pages that are written from now on. The default is 'lz4'. */
   compression: 'lz4' | 'zstd' | null
+  /** Destroys a group that nobody has used for this long. */
+  groupTtlMs: Time | null
 }
 
 export interface PrefixOptions<Time = number> extends StreamOptions<Time> {
@@ -51,6 +53,8 @@ export interface GroupOptions<Time = number> {
   maxBacklogPer: number | null
   /** What becomes of an entry that the group gives up on. By default it is kept as a dead letter. */
   exhausted: 'keep' | 'discard' | null
+  /** With 'no', the group holds no retention back, and does not count towards `maxBacklog`. The default is 'yes'. */
+  hold: 'yes' | 'no' | null
 }
 
 /** What XTENANT SET gives one tenant. `null` means not set. */
@@ -104,6 +108,7 @@ export const STREAM_OPTIONS: OptionTable<StreamOptions> = {
     ...option('COMPRESSION', 'choice', 'Compression', 'of new pages on disk, LZ4 by default'),
     choices: { lz4: 'LZ4 (faster)', zstd: 'zstd (smaller)' },
   },
+  groupTtlMs: option('GROUPTTL', 'duration', 'Group expiry', 'destroys a group that nobody has used for this long'),
 }
 
 export const PREFIX_OPTIONS: OptionTable<PrefixOptions> = {
@@ -141,6 +146,10 @@ export const GROUP_OPTIONS: OptionTable<GroupOptions> = {
   exhausted: {
     ...option('EXHAUSTED', 'choice', 'Entries given up', 'are kept as dead letters, by default'),
     choices: { keep: 'Keep', discard: 'Discard' },
+  },
+  hold: {
+    ...option('HOLD', 'choice', 'Holds entries', 'against retention, and counts for MAXBACKLOG, by default'),
+    choices: { yes: 'Yes', no: 'No, it may miss entries' },
   },
 }
 

@@ -19,8 +19,11 @@ export const QUEUE_POLICY = {
   orderBy: 'orderKey',
 } as const satisfies Partial<GroupOptions>
 
-/** A pause is state, a queue with tenants needs no lookahead, and an idle expiry would delete an operator's policy. */
-export const NOT_FOR_QUEUES = ['pauseMs', 'lookAhead', 'idleTtlMs'] as const
+/**
+ * A pause is state, a queue with tenants needs no lookahead, and an idle expiry would delete an operator's policy. A
+ * queue's group always holds its jobs, and never expires.
+ */
+export const NOT_FOR_QUEUES = ['pauseMs', 'lookAhead', 'idleTtlMs', 'hold', 'groupTtlMs'] as const
 
 /**
  * What follows a stream's key in the name of its default dead-letter stream, so that one ACL pattern covers both. On a

@@ -19,6 +19,24 @@ t.test('the partition of a key is fixed', async t => {
   t.throws(() => delivery.partitionOf(undefined as never, 4), /expected a string/)
 })
 
+t.test('a group is started, moved and destroyed in all streams, and takes HOLD and GROUPTTL', async t => {
+  const client = await deployment.connect({ keyPrefix: 'app:' })
+  for (const key of ['o:a', 'o:b']) for (const id of [1, 2]) await client.xadd(key, id, 'n', id)
+  await delivery.setPrefixGroup(client, 'o:', 'g', { start: '$', hold: 'no' })
+  t.hasStrict(await delivery.getPrefixGroup(client, 'o:', 'g'), { streams: 2, lag: 0, hold: 'no' })
+  await delivery.movePrefixGroup(client, 'o:', 'g', '1')
+  t.hasStrict(await delivery.getPrefixGroup(client, 'o:', 'g'), { lag: 2 })
+  t.hasStrict(await delivery.getGroupPolicy(client, 'o:a', 'g'), { hold: 'no', missed: 0 })
+  await delivery.setPrefixPolicy(client, 'o:', { groupTtlMs: '7d' })
+  t.hasStrict(await delivery.getStreamPolicy(client, 'o:a'), { groupTtlMs: 604_800_000 })
+  await t.rejects(delivery.setPrefixGroup(client, 'o:', 'k', { start: undefined as never }), /start is undefined/)
+  await t.rejects(delivery.movePrefixGroup(client, 'o:', 'g', undefined as never), /id must be a string/)
+  await t.rejects(delivery.deletePrefix(client, 'o:', 'g', { destory: true } as never), /unknown option/)
+  t.equal(await delivery.deletePrefix(client, 'o:', 'g', { destroy: true }), true)
+  await t.rejects(delivery.getGroupPolicy(client, 'o:a', 'g'), /NOGROUP/)
+  await delivery.deletePrefix(client, 'o:')
+})
+
 t.test('with every kind of client', async t => {
   const variants = [{}, ...CLIENT_VARIANTS].map(async (variant, number) => {
     const client = await deployment.connect(variant)

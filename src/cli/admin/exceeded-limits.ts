@@ -25,12 +25,30 @@ export async function totalNotes(client: Redis, key: string, prefixes: readonly 
   return notes
 }
 
+/** The names of the prefix's groups that have HOLD NO. */
+export async function unheldGroupsOf(client: Redis, prefix: Buffer): Promise<string[]> {
+  const { groups } = fieldsOf((await client.callBuffer('XPREFIXGET', prefix)) as Reply)
+  const unheld: string[] = []
+  for (const name of groups as string[]) {
+    const { hold } = fieldsOf((await client.call('XPREFIXGET', prefix, 'GROUP', name)) as Reply)
+    if (hold === 'no') unheld.push(String(name))
+  }
+  return unheld
+}
+
 /**
  * @param key holds the entries and groups, without policies
  * @param options of the stream and of its prefixes, as pairs of a name and a value
  * @param bytes of the entries
+ * @param unheld the names of the groups with HOLD NO
  */
-export async function excessOf(client: Redis, key: Buffer, options: readonly Reply[], bytes: number): Promise<Excess> {
+export async function excessOf(
+  client: Redis,
+  key: Buffer,
+  options: readonly Reply[],
+  bytes: number,
+  unheld: ReadonlySet<string>,
+): Promise<Excess> {
   const valuesOf = (name: string): string[] =>
     options.flatMap((word, i) => (i % 2 === 1 && String(options[i - 1]).toUpperCase() === name ? String(word) : []))
   const { length: count, 'recorded-first-entry-id': firstId } = fieldsOf(
@@ -48,6 +66,7 @@ export async function excessOf(client: Redis, key: Buffer, options: readonly Rep
   if (limits.length === 0) return { limits, isTrimmed: false }
   const groups = ((await client.call('XINFO', 'GROUPS', key)) as Reply[]).map(fieldsOf)
   const isKept = groups.some(group => {
+    if (unheld.has(String(group.name))) return false
     const hasReadNothing = String(group['last-delivered-id']) === '0-0'
     return hasReadNothing || Number(group.lag) + Number(group.pending) >= length
   })

@@ -198,7 +198,7 @@ function* indexState(group: StreamGroup, { scheduler: { backlog, skips } }: Grou
 function* groupOptions(stream: StreamValue): Generator<Arguments> {
   for (const group of stream.groupsToCopy()) {
     const [{ name }, delivery] = [group, deliveryOf(group)]
-    if (delivery?.hasPolicy !== true) continue
+    if (delivery === undefined) continue
     const options = Object.entries(optionsOf(delivery.policy)).filter(([, value]) => value !== null)
     // A prefix group may have a policy without options.
     if (options.length === 0) continue

@@ -15,7 +15,7 @@ import { timeText } from '../../base/time-text.js'
 import { CONNECTION_OPTIONS, connectTool, serverTarget, splitUrl } from './tool-connection.js'
 import type { ByteReader } from '../../storage/pages/byte-reader.js'
 import { quoted } from '../../integrity/finding-text.js'
-import { excessOf, totalNotes } from './exceeded-limits.js'
+import { excessOf, totalNotes, unheldGroupsOf } from './exceeded-limits.js'
 import type { Excess } from './exceeded-limits.js'
 import { LiftedLimits } from './lifted-limits.js'
 import { deadLetterAt, readPolicySection } from './policy-sections.js'
@@ -220,16 +220,21 @@ export class StreamLoad {
 
   async #findExcess(hasOwnOptions: boolean, prefixes: readonly string[]): Promise<Excess> {
     let options: Reply[] = []
+    const unheld = new Set<string>()
     for (const { kind, body } of hasOwnOptions ? readStreamFile(this.#file) : []) {
+      for (const [, name, ...words] of kind === SECTION.groupOptions ? readPolicySection(body) : []) {
+        if (words.some((word, i) => `${word} ${words[i + 1]}` === 'HOLD no')) unheld.add(String(name))
+      }
       if (kind !== SECTION.streamOptions) continue
       for (const args of readPolicySection(body)) for (const arg of args) options.push(String(arg))
     }
     for (const prefix of prefixes.filter(one => this.#target.latin1Slice().startsWith(one))) {
       options = options.concat((await this.#client.call('XPREFIXGET', latin1(prefix))) as Reply[])
+      for (const name of await unheldGroupsOf(this.#client, latin1(prefix))) unheld.add(name)
     }
     return options.length === 0
       ? { limits: [], isTrimmed: false }
-      : excessOf(this.#client, this.#key, options, this.#entryBytes)
+      : excessOf(this.#client, this.#key, options, this.#entryBytes, unheld)
   }
 
   async #fill(payload: Buffer | undefined): Promise<void> {

@@ -25,6 +25,7 @@ import { jobsToChange } from './jobs/job-store.js'
 import { endRemoved, endRemovedAmong } from './jobs/removed-jobs.js'
 import { afterAcknowledgement } from './policy/acknowledged.js'
 import { governsAdditions, PolicyAddition } from './policy/addition.js'
+import { noteUse } from './policy/idle-groups.js'
 import { policyGroup } from './policy/policies.js'
 import { adoptStream } from './prefix/adoption.js'
 import { requireNoDestroyOrder } from './prefix/ordered-changes.js'
@@ -35,6 +36,7 @@ export const queueExtension: CommandExtension = {
   },
   // A write does not wait for the background to adopt its stream.
   update: adoptStream,
+  onUse: noteUse,
   beforeAdd(ctx, key, stream, fieldsAt) {
     requireOrdinaryStream(ctx, key, stream, fieldsAt)
     const arrival = arrivalOf(ctx, key, stream, fieldsAt)
@@ -70,6 +72,7 @@ export const queueExtension: CommandExtension = {
   },
   moveGroup(ctx, { key, stream, group }, id, setId) {
     if (!ctx.replaying && awaitsPurge(deliveryOf(group), id)) throw new ReplyError(PURGE_RUNS)
+    noteUse(ctx, { key, stream, group })
     const mayRewind = !ctx.replaying && compareIds(group.lastPendingId() ?? id, id) > 0
     if (mayRewind) reserveRewind(ctx, { key, stream, group })
     endRemoved(ctx, key, stream, group.name)
@@ -89,7 +92,10 @@ export const queueExtension: CommandExtension = {
     return delivery && new PolicyClaim(ctx, target, delivery, consumer, justId)
   },
   nackOptions: () => new FailureOptions(),
-  nack: runNack,
+  nack(ctx, target, nack) {
+    noteUse(ctx, target)
+    runNack(ctx, target, nack)
+  },
   choose,
   canProgress,
   nextPollMs,

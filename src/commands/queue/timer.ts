@@ -13,6 +13,7 @@ import { runJobTimer } from './jobs/job-timer.js'
 import { adoptStream } from './prefix/adoption.js'
 import { runPackedTimer } from './prefix/packed-timer.js'
 import { deleteIfIdle, noteIfIdle } from './policy/idle.js'
+import { expireGroups } from './policy/idle-groups.js'
 import { runRetention } from './policy/retention.js'
 import { queuesOf } from './queues-of.js'
 import { addDueEntries } from './schedule/due.js'
@@ -59,9 +60,10 @@ export function runTimer(ctx: CommandContext, key: string, timer: Timer): number
     // First, while the timer can still wait for the scattered pages of job IDs.
     const jobsMs = runJobTimer(ctx, key, stream)
     const scheduleMs = addDueEntries(ctx, key, stream, policy)
+    const expiryMs = expireGroups(ctx, key, stream)
     const retentionMs = runRetention(ctx, key, stream, policy)
     const groupsMs = wakeGroups(ctx, key, stream)
     const receiptsMs = forgetReceipts(ctx, key, policy)
-    return Math.min(jobsMs, scheduleMs, retentionMs, groupsMs, receiptsMs, noteIfIdle(ctx, key, stream))
+    return Math.min(jobsMs, scheduleMs, expiryMs, retentionMs, groupsMs, receiptsMs, noteIfIdle(ctx, key, stream))
   })
 }

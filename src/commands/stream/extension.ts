@@ -16,6 +16,8 @@ export interface CommandExtension {
   onLookup(ctx: CommandContext, key: string, stream: StreamValue): void
   /** Brings up to date a stream that DatabaseExtension.mayBeOutdated() names. It may be plain so far. */
   update(ctx: CommandContext, key: string): void
+  /** A command is about to read, claim or acknowledge in the group, and has taken no entry of the stream yet. */
+  onUse(ctx: CommandContext, target: KeyedGroup): void
   /** Before XADD's first change. @param fieldsAt the index of the request's first field */
   beforeAdd(ctx: CommandContext, key: string, stream: StreamValue, fieldsAt: number): Addition | undefined
   /** Before a command that deletes or trims makes its first change. @throws PageMiss */

@@ -91,6 +91,8 @@ export interface WorkerTime {
   graceEndMs(timeoutMs: number, nowMs: number): number | undefined
   /** Whoever began at the returned time or earlier has had `durationMs`, and what it sent in time has been read. */
   overdueUpTo(durationMs: number, nowMs: number): number
+  /** For how long this server has heard its workers since then. It errs on the low side. */
+  servedSince(sinceMs: number, nowMs: number): number
   /** When `durationMs` from `sinceMs` end, if the server does not stall again. */
   deadline(sinceMs: number, durationMs: number): number
 }

@@ -7,6 +7,7 @@ import type { WorkerTime } from '../../commands/table/server.js'
 const LATE_MS = 100
 /** What a stall counts for, so that timeouts still pass on a server that stalls all the time. */
 const STALL_CHARGE_MS = 50
+const SUSPEND_MS_MIN = 1000
 const GAPS_MAX = 256
 /** How long workers get to reconnect after a start or a promotion. */
 const GRACE_MS = 10_000
@@ -28,6 +29,8 @@ export class ServiceTime implements WorkerTime {
   #last: { nowMs: number; monotonicMs: number; service: Service } | undefined
   /** Requests that arrived before this have been read. */
   #heardMs = Infinity
+  /** When the machine last came out of a suspend, which only the wall clock counts. */
+  #wokenMs = 0
 
   /** Call when workers can first connect. @param hasGrace whether they may hold deliveries from before */
   begin(nowMs: number, hasGrace: boolean): void {
@@ -47,6 +50,7 @@ export class ServiceTime implements WorkerTime {
     while ((this.#gaps.at(-1)?.toMs ?? 0) > nowMs) this.#gaps.pop()
     if (last === undefined) return
     const passedMs = Math.ceil(monotonicMs - last.monotonicMs)
+    if (nowMs - last.nowMs > passedMs + SUSPEND_MS_MIN) this.#wokenMs = nowMs
     const isSuspended = service === 'suspended' || last.service === 'suspended'
     if (isSuspended || (service === 'congested' && last.service === 'congested')) this.#add(nowMs - passedMs, nowMs)
     else if (passedMs > sleptMs + LATE_MS) this.#add(nowMs - passedMs + STALL_CHARGE_MS, nowMs)
@@ -67,6 +71,7 @@ export class ServiceTime implements WorkerTime {
     }
     if (this.#last !== undefined) this.#last.nowMs += stepMs
     this.#heardMs += stepMs
+    this.#wokenMs += stepMs
     this.servingSinceMs += stepMs
   }
 
@@ -85,6 +90,13 @@ export class ServiceTime implements WorkerTime {
       sinceMs = Math.min(sinceMs, fromMs)
     }
     return sinceMs - leftMs
+  }
+
+  servedSince(sinceMs: number, nowMs: number): number {
+    const [fromMs, toMs] = [Math.max(sinceMs, this.servingSinceMs, this.#wokenMs), Math.min(this.#heardMs, nowMs)]
+    let servedMs = toMs - fromMs
+    for (const gap of this.#gaps) servedMs -= Math.max(Math.min(gap.toMs, toMs) - Math.max(gap.fromMs, fromMs), 0)
+    return Math.max(Math.floor(servedMs), 0)
   }
 
   deadline(sinceMs: number, durationMs: number): number {

@@ -1,12 +1,15 @@
 // Which actions a user may take, and the routes that change data with one ordinary command.
 
 import { GROUP_OPTIONS, PREFIX_OPTIONS, STREAM_OPTIONS, TENANT_OPTIONS } from 'millrace-client/shared/policy-options'
+import { formatId, ID_MIN, previousId } from '../../base/stream-id.js'
 import type { Action, Name, NewField, PrefixAction } from '../api.js'
 import { isMailboxStream } from '../health/mailbox-shards.js'
 import { HttpError } from '../http-error.js'
 import { fromName } from '../names.js'
 import type { Handlers, RequestContext } from './context.js'
+import { mapOf } from './http-client.js'
 import type { Command, HttpClient } from './http-client.js'
+import { idFrom } from './paging.js'
 import { changeArguments } from './policies.js'
 
 function permitted<A extends Action>({ server, client }: RequestContext, examples: Record<A, Command>): A[] {
@@ -41,7 +44,9 @@ export function allowedOnPrefix(ctx: RequestContext, prefix: string): Action[] {
 export function allowedUnderPrefix(ctx: RequestContext, prefix: string, group: string): Action[] {
   const own = permitted<PrefixAction>(ctx, {
     'redrive-prefix': ['XREDRIVEPREFIX', prefix, group],
-    'pause-prefix': ['XPREFIXSET', prefix, 'GROUP', group, 'PAUSE', 1],
+    'prefix-group-policy': ['XPREFIXSET', prefix, 'GROUP', group, 'PAUSE', 1],
+    'move-prefix': ['XPREFIXSETID', prefix, group, 0],
+    'destroy-prefix': ['XPREFIXDEL', prefix, 'GROUP', group, 'DESTROY'],
   })
   return [...allowedActions(ctx, prefix, group), ...own]
 }
@@ -63,6 +68,11 @@ function selectionOf(input: { count?: number; tenant?: Name; letters?: readonly 
 
 async function counting(client: HttpClient, db: number, command: Command): Promise<{ count: number }> {
   return { count: await client.count(db, command) }
+}
+
+/** The position of a group that is to read `from` next. @throws HttpError */
+function readUpTo(from: string): string {
+  return from === '$' ? from : formatId(previousId(idFrom(from)) ?? ID_MIN)
 }
 
 function valueOf({ value, encoding = 'utf8' }: NewField): Buffer {
@@ -88,15 +98,36 @@ export const actionHandlers = {
     counting(client, db, ['XDELLETTERS', fromName(stream), fromName(group), ...selectionOf({ letters })]),
   '/api/prefix-redrive': ({ client }, { db, prefix, group, ...selection }) =>
     counting(client, db, ['XREDRIVEPREFIX', fromName(prefix), fromName(group), ...selectionOf(selection)]),
-  async '/api/prefix-pause'({ client }, { db, prefix, group, pauseMs }) {
+  async '/api/prefix-add-group'({ client }, { db, prefix, group, from }) {
+    const command = ['XPREFIXSET', fromName(prefix), 'GROUP', fromName(group), 'START', readUpTo(from)] as const
+    client.require(db, command)
+    // The command would leave that group where it is.
+    const { groups } = mapOf<{ groups: Name[] }>(await client.run(db, ['XPREFIXGET', fromName(prefix)]))
+    if (groups.some(name => fromName(name) === fromName(group)))
+      throw new HttpError('refused', 'The prefix has this group already.')
+    await client.run(db, command)
+    return {}
+  },
+  async '/api/prefix-move'({ client }, { db, prefix, group, from }) {
+    await client.run(db, ['XPREFIXSETID', fromName(prefix), fromName(group), readUpTo(from)])
+    return {}
+  },
+  async '/api/prefix-destroy'({ client }, { db, prefix, group }) {
+    const names = [fromName(prefix), 'GROUP', fromName(group)]
+    // For an unknown group, XPREFIXDEL would destroy the streams' own groups of that name.
+    await client.run(db, ['XPREFIXGET', ...names])
+    await client.run(db, ['XPREFIXDEL', ...names, 'DESTROY'])
+    return {}
+  },
+  async '/api/prefix-group-policy'({ client }, { db, prefix, group, policy }) {
     const names = [fromName(prefix), 'GROUP', fromName(group)]
     // XPREFIXGET fails for an unknown group, which XPREFIXSET would create.
     await client.run(db, ['XPREFIXGET', ...names])
-    await client.run(db, ['XPREFIXSET', ...names, ...changeArguments(GROUP_OPTIONS, { pauseMs })])
+    await client.run(db, ['XPREFIXSET', ...names, ...changeArguments(GROUP_OPTIONS, policy)])
     return {}
   },
   async '/api/stream-policy'({ client }, { db, stream, policy }) {
-    const limits = [policy.maxLen, policy.maxBytes, policy.maxAgeMs, policy.idleTtlMs]
+    const limits = [policy.maxLen, policy.maxBytes, policy.maxAgeMs, policy.idleTtlMs, policy.groupTtlMs]
     if (limits.some(limit => typeof limit === 'number')) refuseMailboxStream(fromName(stream))
     await client.run(db, ['XCFGSET', fromName(stream), ...changeArguments(STREAM_OPTIONS, policy)])
     return {}

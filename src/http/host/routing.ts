@@ -146,15 +146,22 @@ const HANDLERS: Handlers = {
     }
     return { count }
   },
-
-  '/api/prefix-policy': (shards, caller, input) => preferred(serving(shards)).call('/api/prefix-policy', caller, input),
-  '/api/prefix-pause': (shards, caller, input) => preferred(serving(shards)).call('/api/prefix-pause', caller, input),
 }
 
-/** Every route without a handler here is about one stream. Rejects with HttpError. */
+/** Any shard changes the definitions of all. */
+const OF_DEFINITIONS: ReadonlySet<string> = new Set([
+  '/api/prefix-policy',
+  '/api/prefix-add-group',
+  '/api/prefix-group-policy',
+  '/api/prefix-move',
+  '/api/prefix-destroy',
+])
+
+/** Every other route without a handler is about one stream. Rejects with HttpError. */
 export async function routeToShards(shards: Shards, call: Call): Promise<unknown> {
   const { route, input } = call
   const handler = HANDLERS[route]
   if (handler !== undefined) return handler(shards, call, input as never)
+  if (OF_DEFINITIONS.has(route)) return preferred(serving(shards)).call(route, call, input as never)
   return ownerOf(shards, (input as { stream: Name }).stream).call(route, call, input as never)
 }

@@ -34,6 +34,7 @@ const flag = { type: 'boolean' }
 const whole = integer(0)
 const name = { ...text, maxLength: 4 * NAME_BYTES_MAX }
 const id = { ...text, pattern: '^\\d{1,20}(-\\d{1,20})?$' }
+const position = { anyOf: [id, { const: '$' }] }
 const newId = { ...text, pattern: '^[\\d*-]{1,41}$' }
 const stream = { db: whole, stream: name }
 const group = { ...stream, group: name }
@@ -132,7 +133,10 @@ export const POST_SCHEMAS: Record<keyof PostRoutes, Schema> = {
   '/api/change-jobs': object({ ...jobs, change, jobs: list(object({ job: name, atMs: whole }), 200) }),
   '/api/cancel-job': object({ ...stream, job: name }),
   '/api/prefix-redrive': object(prefixGroup, { count: integer(1), tenant: name }),
-  '/api/prefix-pause': object({ ...prefixGroup, pauseMs: { ...whole, nullable: true } }),
+  '/api/prefix-add-group': object({ ...prefixGroup, from: position }),
+  '/api/prefix-group-policy': object({ ...prefixGroup, policy: policy(GROUP_OPTIONS) }),
+  '/api/prefix-move': object({ ...prefixGroup, from: position }),
+  '/api/prefix-destroy': object(prefixGroup),
   '/api/rewind': rewind,
   '/api/trim': trim,
   '/api/stream-policy': object({ ...stream, policy: policy(STREAM_OPTIONS) }),

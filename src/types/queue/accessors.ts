@@ -66,7 +66,8 @@ export function hasPolicyInEffect(stream: StreamValue): boolean {
   if (Object.keys(policy.settings).length > 0 || policy.schedule.count > 0 || jobsOf(stream) !== undefined) return true
   return someExtendedGroup(stream, group => {
     const one = deliveryOf(group)
-    return one !== undefined && (one.hasPolicy || one.isIndexed || one.hasPayloads || one.scheduler.heldCount > 0)
+    if (one === undefined) return false
+    return Object.keys(one.policy).length > 0 || one.isIndexed || one.hasPayloads || one.scheduler.heldCount > 0
   })
 }
 

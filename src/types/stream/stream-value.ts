@@ -136,6 +136,8 @@ export interface StreamGroup {
   readonly extension: GroupExtension | undefined
   /** As that of its extension; cheaper than asking for that. */
   readonly isIndexed: boolean
+  /** Likewise. */
+  readonly holdsBack: boolean
   /** It or its stream is gone: only the figures that it had can be asked for. */
   readonly dropped: boolean
   readonly lastDeliveredId: StreamId

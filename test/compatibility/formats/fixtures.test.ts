@@ -34,6 +34,7 @@ import { PREFIX_DELAY_MS, PREFIX_READY_STREAMS, PREFIXES } from './prefix-worklo
 import { NAMED_DELAY_MS, NAMED_KEYS, namedSchedulesOf } from './named-workload.js'
 import { OWN_DELAY_MS, OWN_KEYS, ownPoliciesOf } from './own-workload.js'
 import { ATTEMPT_WAIT_MS } from './attempt-workload.js'
+import { GROUP_TTL_MS } from './group-workload.js'
 import { addsOfWindow, WINDOW_IDS } from './replay-workload.js'
 import { TENANT_PAUSE_MS } from './tenant-workload.js'
 import { run, stateOf, streamOf } from './workload.js'
@@ -320,6 +321,22 @@ for (let version = FIRST; version <= LAST; version++) {
       for (const key of [...NAMED_KEYS, 'loaded']) {
         t.same((await f.contents(key)).split(' ').sort(), ['cron', 'every', 'every', 'once'], key)
       }
+    })
+  }
+
+  if (version >= 19) {
+    t.test(`version ${version}: orders, HOLD NO and the marks of GROUPTTL open`, async t => {
+      const f = new TimerFixture(t, defaults, {})
+      f.dir = copyOf(t, 'groups')
+      f.clock.step(expected.nowMs - f.clock.nowMs())
+      await f.open()
+      for (const key of ['stored', 'journaled']) {
+        t.same(await f.run(`XREADPREFIX ${key}: g c`), [[`${key}:a`, [['2-0', ['n', '2']]]]])
+        await t.rejects(f.run(`XPENDING ${key}:a gone`), /NOGROUP/)
+        t.has(await f.config(`${key} GROUP g`), { hold: 'no', missed: 1 })
+      }
+      f.pass(GROUP_TTL_MS)
+      t.same([await f.run('XINFO GROUPS stored'), await f.run('XINFO GROUPS journaled')], [[], []])
     })
   }
 

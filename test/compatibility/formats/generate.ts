@@ -23,6 +23,7 @@ import { namedSchedulesOf, writeNamedSchedules } from './named-workload.js'
 import { ownPoliciesOf, writeOwnPolicies } from './own-workload.js'
 import { policiesOf, POLICY_KEYS, writePolicies } from './policy-workload.js'
 import { PREFIXES, writePrefix } from './prefix-workload.js'
+import { writeGroups } from './group-workload.js'
 import { writeReplays } from './replay-workload.js'
 import { writeTenants } from './tenant-workload.js'
 import { run, stateOf, streamOf, writeRound } from './workload.js'
@@ -185,6 +186,12 @@ await session('replays', async client => {
   await writeReplays(client, 'stored')
   await client.save()
   await writeReplays(client, 'journaled')
+})
+
+await session('groups', async client => {
+  await writeGroups(client, 'stored')
+  await client.save()
+  await writeGroups(client, 'journaled')
 })
 
 if (Date.now() >= deadlineMs) throw new Error('The idempotency IDs have expired. Repeat on a less busy machine.')

@@ -5,7 +5,14 @@ import type { Locator } from 'playwright-core'
 import t from 'tap'
 import type { Test } from 'tap'
 import type { ClusterView, Overview } from '../../../src/http/api.js'
-import { getGroupPolicy, getStreamPolicy, nack, schedule, setGroupPolicy } from '../../../client/src/delivery/index.js'
+import {
+  getGroupPolicy,
+  getPrefixGroup,
+  getStreamPolicy,
+  nack,
+  schedule,
+  setGroupPolicy,
+} from '../../../client/src/delivery/index.js'
 import { DAY_S, millraceMailbox, StreamDispatchLog, systemClock } from '../../../client/src/mailbox/index.js'
 import { serviceOf } from '../../../client/test/mailbox/contract/service.js'
 import '../../support/slow-setup.js'
@@ -328,6 +335,35 @@ t.test('the console', { skip: CHROMIUM === undefined && 'chromium is not on PATH
     await redis.del(`${prefix}down`, `${prefix}up`)
     await open('prefix', { prefix })
     await sees(t, alert('Not found'))
+  })
+
+  await t.test('a prefix group is added, edited, moved and destroyed', async t => {
+    const status = () => getPrefixGroup(redis, 'm:', 'mail')
+    await redis.call('XPREFIXSET', 'm:', 'MAXLEN', 9)
+    for (const n of [1, 2, 3]) await redis.xadd('m:a', n, 'n', n)
+    await open('prefix', { prefix: 'm:' })
+    await button('Add group').click()
+    await dialog.getByLabel('Name').fill('mail')
+    await confirm('Add')
+    t.has(await status(), { streams: 1, lag: 0 })
+    await button('Move').click()
+    await dialog.getByLabel('Time or ID', { exact: true }).fill('2')
+    await confirm('Move')
+    await button('Edit policy').click()
+    await dialog.getByLabel('Holds entries').selectOption('no')
+    await confirm('Save')
+    t.has(await status(), { lag: 2, hold: 'no' })
+    await button('Add group').click()
+    await dialog.getByLabel('Name').fill('mail')
+    await dialog.getByRole('button', { name: 'Add' }).click()
+    await sees(t, 'The prefix has this group already.')
+    await dialog.getByRole('button', { name: 'Cancel' }).click()
+    await button('Destroy').click()
+    await sees(t, 'with its 2 unread and 0 pending entries')
+    await confirm('Destroy')
+    t.same([await status(), await redis.xinfo('GROUPS', 'm:a')], [null, []])
+    await redis.call('XPREFIXDEL', 'm:')
+    await redis.del('m:a')
   })
 
   await t.test('the letters of a prefix show their errors as text, and are redriven or purged one by one', async t => {

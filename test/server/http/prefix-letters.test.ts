@@ -67,10 +67,13 @@ t.test('letters show and can be acted on after IDLETTL and a restart', SLOW, asy
     await run('ACL SETUSER bob on nopass ~h:* +@all', 'ACL SETUSER viewer on nopass ~* +@read')
     await t.rejects(http.basic('bob', '').get('/api/prefix-letters', QUEUE), /403/)
     await t.rejects(http.basic('bob', '').post('/api/prefix-redrive', QUEUE), /403/)
-    await t.rejects(http.basic('viewer', '').post('/api/prefix-pause', { ...QUEUE, pauseMs: 1 }), /403/)
+    await t.rejects(
+      http.basic('viewer', '').post('/api/prefix-group-policy', { ...QUEUE, policy: { pauseMs: 1 } }),
+      /403/,
+    )
     t.same((await http.basic('viewer', '').get('/api/prefix', QUEUE)).queue!.allowed, [])
     await t.rejects(http.get('/api/prefix-letters', { ...QUEUE, cursor: 'x dead' }), /400/)
-    await t.rejects(http.post('/api/prefix-pause', { ...QUEUE, group: 'none', pauseMs: 1 }), /404/)
+    await t.rejects(http.post('/api/prefix-group-policy', { ...QUEUE, group: 'none', policy: { pauseMs: 1 } }), /404/)
   })
 
   const group = { db: 0, stream: 'h:1', group: 'g' }

@@ -232,7 +232,7 @@ t.test('every route needs a login, its command and its key', async t => {
     '/api/hand-over': { to: 'ann', entries },
     '/api/tenant-purge-preview': { tenant: 'a' },
     '/api/delete-letters': { letters: ['1-0'] },
-    '/api/prefix-pause': { pauseMs: 1 },
+    '/api/prefix-group-policy': { policy: { pauseMs: 1 } },
     '/api/prefix-policy': { policy: { maxTotalBytes: 1 } },
     '/api/tenant': { tenant: 'a' },
     '/api/tenant-limits': { tenant: 'a', limits: { pauseMs: 1 } },

@@ -17,6 +17,7 @@ import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { Flag } from '../../table/spec.js'
 import { defineQueueCommand, UPDATES_KEY } from '../define.js'
+import { noteUse } from '../policy/idle-groups.js'
 import { IDS_ERRORS } from './cancel.js'
 import { takeDeliveryNumber } from './failures.js'
 import { PolicyOutcome } from './policy-outcome.js'
@@ -68,6 +69,7 @@ function runExtend(ctx: CommandContext, extend: Extend): void {
   requireUnrevoked(ctx, key, extend.token)
   const roomy = withRoom(ctx, key, streamToWrite(ctx, key), extend.consumer.length)
   const { stream, group } = groupOf(roomy, key, extend.group)
+  noteUse(ctx, { key, stream, group })
   const consumer = group.consumer(extend.consumer)
   if (consumer !== undefined) preloadPending(group, ids, consumer)
   preloadMarks(group, ids)

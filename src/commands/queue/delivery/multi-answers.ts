@@ -24,6 +24,7 @@ import type { FailedDelivery } from './failures.js'
 import { errorText } from './letter-header.js'
 import { takePolicyNumber } from '../policy/group-options.js'
 import { acknowledgeJobs } from '../policy/acknowledged.js'
+import { noteUse } from '../policy/idle-groups.js'
 import { takeId, takeInRange } from '../../stream/arguments.js'
 import { openGroup } from '../../stream/groups/preload.js'
 import { failDeliveries } from './nack.js'
@@ -135,7 +136,10 @@ export const xmnack = defineQueueCommand<Failures>({
     answerEach(ctx, failures, (key, items) => {
       const stream = streamToWrite(ctx, key)
       const group = stream?.group(failures.group)
-      return group === undefined ? 0 : failDeliveries(ctx, { key, stream: stream!, group }, failures.consumer, items)
+      if (group === undefined) return 0
+      const target = { key, stream: stream!, group }
+      noteUse(ctx, target)
+      return failDeliveries(ctx, target, failures.consumer, items)
     })
   },
 })

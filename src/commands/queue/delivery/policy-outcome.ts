@@ -49,6 +49,7 @@ export const COUNTERS = [
   'redriven',
   'consumers-expired',
   'filtered',
+  'missed',
 ] as const
 export type Counter = (typeof COUNTERS)[number]
 

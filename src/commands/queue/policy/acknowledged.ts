@@ -17,6 +17,7 @@ import { applyJobEvent } from '../jobs/job-events.js'
 import type { JobReport } from '../jobs/job-events.js'
 import { awaitsCheck } from '../prefix/unchecked.js'
 import { queuesOf } from '../queues-of.js'
+import { noteUse } from './idle-groups.js'
 import { EFFECT_FRAMING_BYTES, ID_ARGUMENT_BYTES } from './policies.js'
 import { trimFinished } from './retention.js'
 
@@ -36,6 +37,7 @@ export function acknowledgeJobs(
   const stream = streamToWrite(ctx, key)
   const group = stream?.group(name)
   if (stream === undefined || group === undefined) return 0
+  noteUse(ctx, { key, stream, group })
   const list = StreamIdList.of(ids)
   if (mayBeCold(stream)) preloadAcks(group, list)
   ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length + name.length + ids.length * ID_ARGUMENT_BYTES)
@@ -62,7 +64,7 @@ export function afterAcknowledgement(
 ): void {
   const limits = limitsOf(stream)
   if (limits === undefined || ctx.replaying) return
-  const isCheap = stream.length - count <= OTHER_ENTRIES_MAX && stream.groupCount <= GROUPS_MAX
+  const isCheap = stream.length - count <= OTHER_ENTRIES_MAX && stream.groupCount <= GROUPS_MAX && group.holdsBack
   if (isCheap && hasRetention(limits) && stream.length > 0 && mayTrim(ctx, key)) trimFinished(ctx, key, stream, limits)
   // The timer of a packed stream is derived when the command ends.
   if (stream.record !== undefined) return

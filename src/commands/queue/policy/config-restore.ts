@@ -10,6 +10,7 @@ import { Queue } from '../../../types/queue/scheduler/hold.js'
 import { encodeWords } from '../../../types/queue/delivery/entry-fields.js'
 import { reachOf } from '../../../types/stream/groups/unread.js'
 import { AGE_MARKS_MAX, setAgeMarks } from '../../../types/queue/policy/aging.js'
+import { setGroupClock } from '../../../types/queue/policy/group-clock.js'
 import { markIdle } from '../../../types/queue/policy/idle.js'
 import { findNamed, isTokenInUse, moveScheduled, putScheduled } from '../../../types/queue/policy/named-schedules.js'
 import { decodeScheduled, encodeScheduled, scheduleKey, sequenceOf } from '../../../types/queue/policy/schedule.js'
@@ -80,6 +81,7 @@ function parseStreamState(a: Args): Restore {
       markIdle(stream!, sinceMs)
     }
   }
+  if (a.take('GROUPCLOCK')) return parseGroupClock(a)
   if (a.take('RECEIPT')) {
     const receipt = { digest: takeDigest(a), token: takeToken(a), expiryMs: takeMs(a, 'the expiry') }
     return (ctx, key) => receiptsOf(ctx, key).set(receipt)
@@ -105,6 +107,15 @@ function takeMs(a: Args, what: string): number {
 /** The wait is an optional last argument, because the journals of earlier releases lack it. */
 function takeOptionalWaitMs(a: Args): number | undefined {
   return a.remaining > 0 ? takeMs(a, 'the wait') : undefined
+}
+
+function parseGroupClock(a: Args): Restore {
+  const clock = { readingMs: takeMs(a, 'a reading'), validFromMs: takeMs(a, 'a reading'), atMs: takeMs(a, 'the time') }
+  return (ctx, key) => {
+    const stream = streamToWrite(ctx, key)
+    if (policyOf(stream) === undefined) throw new ReplyError('ERR the key is no stream with a policy')
+    setGroupClock(stream!, clock)
+  }
 }
 
 function parseAgeMarks(a: Args): Restore {
@@ -306,6 +317,7 @@ export const xcfgrestore = defineQueueCommand({
     '[tenant-paused-ms:integer] | ' +
     'PURGED tenant-key last-purged-id [purged-field] | ' +
     'RECEIPT digest token expiry-ms:integer | FORGET receipts:integer | IDLE since-ms:integer | ' +
+    'GROUPCLOCK reading-ms:integer valid-from-ms:integer read-at-ms:integer | ' +
     'HELD id <RETRY | NEW | DEAD> unix-time-milliseconds consumer reason [delay-ms:integer] [error] | ' +
     'STARTED started-id started-ms:integer | JOBSETTINGS job-group job-field keep-ms:integer | ' +
     'JOBS location record [location record ...] | FORGETJOBS records:integer [KEEPIDS] | SWEEPIDS ids:integer | ' +

@@ -92,6 +92,7 @@ function replyStreamConfig(ctx: CommandContext, stream: StreamValue): void {
     ...STREAM_COUNTERS.map(name => [name, policy?.counter(name) ?? 0] as const),
     ['idlettl', limits.idlettl],
     ['compression', limits.compression],
+    ['groupttl', limits.groupttl],
   ]
   writeFields(ctx.reply, fields)
 }
@@ -110,14 +111,14 @@ export const xcfgset = defineQueueCommand({
     'key [QUEUE] [KEEP keep-ms:integer] [KEEPDEAD <keep-dead-ms:integer | NONE>] ' +
     '[IDMP-DURATION seconds] [IDMP-MAXSIZE count] [MAXAGE ms] [MAXLEN entries:integer] [MAXBYTES size] ' +
     '[DROP <ACKED | ANY>] [MAXBACKLOG backlog:integer] [FSYNC <ALWAYS | NONE>] [IDLETTL idle-ms:integer] ' +
-    '[COMPRESSION <LZ4 | ZSTD>] ' +
+    '[COMPRESSION <LZ4 | ZSTD>] [GROUPTTL unused-ms:integer] ' +
     '[[ONCE token] GROUP group [ACKWAIT wait-ms:integer] [MAXDELIVER deliveries:integer] ' +
     '[BACKOFF min-ms:integer max-ms:integer] [DEADLETTER target:key] [MAXPENDING pending:integer] ' +
     '[CONSUMERTTL ttl-ms:integer] [ORDERBY field] [LOOKAHEAD waiting:integer] [FAIRBY tenant-field] ' +
     '[WEIGHT value turns:integer] [PRIORITYBY priority-field] [MAXPENDINGPER in-flight:integer] ' +
     '[RATE rate:integer period-ms:integer] [RATEPER tenant-rate:integer tenant-period-ms:integer] ' +
     '[FILTER filter-field numvalues:integer accepted [accepted ...]] [PAUSE pause-ms:integer] ' +
-    '[MAXBACKLOGPER unfinished:integer] [EXHAUSTED <KEEP | DISCARD>]]',
+    '[MAXBACKLOGPER unfinished:integer] [EXHAUSTED <KEEP | DISCARD>] [HOLD <YES | NO>]]',
   parse(a) {
     const key = a.key()
     if (a.take('QUEUE')) return { key, config: parseQueueConfig(a) }

@@ -1,6 +1,6 @@
 // What DROP ANY does to the groups: it acknowledges the entries that it removes, wherever they are pending.
 // Few groups acknowledge in the step that removes the entries. Many do so in the steps before, so that a pass which is
-// cut off leaves no pending entry behind that a later pass would miss.
+// cut off leaves no pending entry behind that a later pass would miss. Groups with HOLD NO are left to missed.ts.
 
 import { equalIds, formatId, ID_MAX, ID_MIN } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
@@ -53,10 +53,12 @@ export class Dropping implements GroupVisitor, Disposable {
   }
 
   readonly matters = (figures: GroupFigures): boolean =>
-    figures.mayHavePending(this.ids[0], this.ids.at(-1)!) ||
-    (figures.isScheduling && figures.isBefore(this.ids.at(-1)!))
+    figures.holdsBack &&
+    (figures.mayHavePending(this.ids[0], this.ids.at(-1)!) ||
+      (figures.isScheduling && figures.isBefore(this.ids.at(-1)!)))
 
   visit(group: ConsumerGroup): number {
+    if (!group.holdsBack) return 0
     // Its jobs must find the entries gone.
     if (group.name === jobsOf(this.stream)?.group) return 0
     // Between two steps, a scheduling group may deliver what an acknowledgement has released, only to lose it.
@@ -76,7 +78,7 @@ export class Dropping implements GroupVisitor, Disposable {
   planLastStep(): { count: number; unfinished: number; acknowledgements: Acknowledgement[] } {
     const { stream } = this
     const postponed = [...this.#postponed].flatMap(number => (stream as Stream).groupTable.withId(number) ?? [])
-    const groups = new Set(this.#round === undefined ? stream.groups() : postponed)
+    const groups = new Set((this.#round === undefined ? stream.groups() : postponed).filter(group => group.holdsBack))
     const jobs = jobsOf(stream)
     const jobGroup = jobs && stream.group(jobs.group)
     if (jobGroup !== undefined) groups.add(jobGroup)
@@ -118,7 +120,7 @@ export class Dropping implements GroupVisitor, Disposable {
 }
 
 /** A redriven entry has its own copy, and one in flight holds its ORDERBY value until its delivery ends. */
-function staysPending(group: StreamGroup, id: StreamId): boolean {
+export function staysPending(group: StreamGroup, id: StreamId): boolean {
   const delivery = deliveryOf(group)
   if (delivery === undefined) return false
   const { scheduler } = delivery

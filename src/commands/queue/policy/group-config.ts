@@ -4,7 +4,7 @@ import { writeFields } from '../../shared/reply-fields.js'
 import { fieldsOfOption, GROUP_OPTIONS, optionsIn } from 'millrace-client/shared/policy-options'
 import type { FieldValue, GroupOptions } from 'millrace-client/shared/policy-options'
 import { ReplyError } from '../../../base/errors.js'
-import { deliveryOf } from '../../../types/queue/accessors.js'
+import { deliveryOf, jobsOfGroup } from '../../../types/queue/accessors.js'
 import { PAUSED_UNTIL } from '../../../types/queue/delivery/group-delivery.js'
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
 import {
@@ -42,6 +42,7 @@ const WEIGHT_BYTES_LISTED_MAX = 256 << 10
 const LEADING_OPTIONS = 8
 const MIDDLE_OPTIONS = 16
 const LATER_OPTIONS = 17
+const LEADING_COUNTERS = 10
 
 /** Turning the default dead-letter stream on takes the rights that naming it would. @throws ReplyError */
 export function requireDefaultTargetAccess(
@@ -68,6 +69,8 @@ export function setGroupConfig(ctx: CommandContext, key: string, config: GroupCo
   }
   const target = { key, ...policyGroup(ctx, key, config.group) }
   if (deadLetter === key) throw new ReplyError(OWN_TARGET)
+  if (config.changes.hold === 'no' && !ctx.replaying && jobsOfGroup(target.stream, target.group) !== undefined)
+    throw new ReplyError('ERR the group of a job queue always holds its jobs')
   const defaults = profileOf(ctx, target.stream)?.groups.get(config.group)
   const delivery = deliveryOf(target.group)
   const policy: GroupPolicy = inherit(ownAfter(ownSettings(delivery?.policy), defaults, config), defaults)
@@ -106,6 +109,7 @@ export function replyGroupConfig(ctx: CommandContext, key: string, name: string)
     deadLetter: letterTargetOf(queuesOf(ctx.db), key, policy) ?? null,
   }
   const options = optionsIn(GROUP_OPTIONS).map(([option, spec]) => fieldsOfOption(spec, shown[option]))
+  const counters = COUNTERS.map(counter => [counter, record?.counter(counter) ?? 0] as const)
   const refused = scheduler?.length(Queue.Dead) ?? 0
   // Plain entries need no index, and count as indexed.
   const { unread = 0, retries = 0 } = delivery?.unindexedPlain() ?? {}
@@ -121,7 +125,7 @@ export function replyGroupConfig(ctx: CommandContext, key: string, name: string)
     ['reindexing', Number(delivery?.reindexFrom !== undefined || isIndexing)],
     ['dead-letters-waiting', refused],
     [LAST_REFUSAL, refused === 0 ? undefined : record?.value(LAST_REFUSAL)],
-    ...COUNTERS.map(counter => [counter, record?.counter(counter) ?? 0] as const),
+    ...counters.slice(0, LEADING_COUNTERS),
     ...options.slice(LEADING_OPTIONS, MIDDLE_OPTIONS).flat(),
     ['weighted-tenants', scheduler?.weights.count(policy) ?? 0],
     ['tenants', shown.fairBy === null ? 0 : scheduler!.tenants.count + Number(isUnnamedMissing)],
@@ -134,6 +138,7 @@ export function replyGroupConfig(ctx: CommandContext, key: string, name: string)
     ['tenants-with-limits', scheduler?.limits.count ?? 0],
     ['tenants-paused', scheduler?.tenants.limitedCount(Limit.Pause) ?? 0],
     ...options.slice(LATER_OPTIONS).flat(),
+    ...counters.slice(LEADING_COUNTERS),
   ]
   writeFields(ctx.reply, fields)
 }

@@ -9,6 +9,7 @@ import { PAUSED_UNTIL } from '../../../types/queue/delivery/group-delivery.js'
 import type { GroupDelivery } from '../../../types/queue/delivery/group-delivery.js'
 import { optionsOf, usesDefaultTarget, weightsOf } from '../../../types/queue/delivery/group-policy.js'
 import { isConsistent } from '../../../types/queue/policy/consistency.js'
+import { voidMarks } from '../../../types/queue/policy/group-clock.js'
 import type { Scalars } from '../../../types/queue/policy/policy-codec.js'
 import type { PolicyRecord } from '../../../types/queue/policy/policy-record.js'
 import { INHERITED, letterTargetOf, ownSettings } from '../../../types/queue/prefix/resolve.js'
@@ -31,6 +32,8 @@ export function admitPolicies(ctx: CommandContext, key: string, stream: StreamVa
   const policy = policyOf(stream)
   if (policy === undefined) return
   if (!ctx.replaying && !isWellFormed(stream)) throw new ReplyError('ERR Bad data format')
+  // The dump does not know who has used its groups since.
+  voidMarks(stream)
   const queues = queuesOf(ctx.db)
   const profile = queues.prefixes?.profiles.of(key, letterOriginsOf(stream))
   keepInherited(policy, profile?.settings)

@@ -27,6 +27,7 @@ import { advanceAging } from '../clock/stream-aging.js'
 import { HeldEntries } from '../delivery/deleted-entries.js'
 import { reviewCut } from '../prefix/total-limit.js'
 import { Dropping } from './dropping.js'
+import { countMissed, Missed } from './missed.js'
 import { addToCounter, EFFECT_FRAMING_BYTES, ID_ARGUMENT_BYTES } from './policies.js'
 import { pausedUntilMs, postponedUntilMs } from './postponement.js'
 
@@ -53,7 +54,9 @@ interface Planned extends RetentionStep {
 
 /** Runs one step. Returns when to run again, in Unix ms. */
 export function runRetention(ctx: CommandContext, key: string, stream: StreamValue, policy: StreamPolicy): number {
-  return Math.min(advancePass({ ctx, key, stream, policy }), advanceAging(ctx, key, stream))
+  if (countMissed(ctx, key, stream)) return ctx.nowMs
+  const dueMs = Math.min(advancePass({ ctx, key, stream, policy }), advanceAging(ctx, key, stream))
+  return Missed.isLeft(ctx, key, stream) ? ctx.nowMs : dueMs
 }
 
 function advancePass(pass: Pass): number {
@@ -157,7 +160,7 @@ function delaysSweep(stream: StreamValue, policy: StreamPolicy, nowMs: number): 
 /** The unread entries of a group whose policy now delivers out of order. */
 function scatteredBacklog(group: StreamGroup): number {
   const scheduler = deliveryOf(group)?.scheduler
-  if (scheduler === undefined) return 0
+  if (scheduler === undefined || !group.holdsBack) return 0
   return scheduler.backlog.count > 0 || scheduler.heldCount === 0 ? scheduler.backlog.count : group.lag()
 }
 
@@ -199,6 +202,7 @@ function trimFront(ctx: CommandContext, key: string, stream: StreamValue, count:
 }
 
 function removeFinished(ctx: CommandContext, key: string, stream: StreamValue, { prefix, holes }: RetentionStep): void {
+  const missed = Missed.of(ctx, key, stream, { prefix, holes })
   ctx.reserveEffects(4 * (EFFECT_FRAMING_BYTES + key.length) + holes.length * ID_ARGUMENT_BYTES)
   if (holes.length > 0) preloadDeletion(stream, holes, 'keep')
   if (prefix > 0) cutFront(ctx, key, stream, prefix)
@@ -207,12 +211,14 @@ function removeFinished(ctx: CommandContext, key: string, stream: StreamValue, {
     ctx.effect('XDEL', key, holes.map(formatId))
   }
   noteTrimmed(ctx, key, stream, prefix + holes.length, 0)
+  missed?.count()
 }
 
 /** The last step of DROP ANY for some entries. */
 function drop(ctx: CommandContext, key: string, stream: StreamValue, dropping: Dropping): void {
   const { count, unfinished, acknowledgements } = dropping.planLastStep()
   if (count === 0) return
+  const missed = Missed.of(ctx, key, stream, { prefix: count, holes: [] })
   const ackBytes = acknowledgements.reduce((bytes, one) => bytes + dropping.bytesOf(one), 0)
   ctx.reserveEffects(4 * (EFFECT_FRAMING_BYTES + key.length) + ackBytes)
   const held = unfinished > 0 ? HeldEntries.of(ctx, key, stream) : undefined
@@ -220,6 +226,7 @@ function drop(ctx: CommandContext, key: string, stream: StreamValue, dropping: D
   for (const acknowledgement of acknowledgements) dropping.acknowledge(acknowledgement)
   noteTrimmed(ctx, key, stream, count, unfinished)
   held?.releaseSkipped()
+  missed?.count()
 }
 
 /** As trimFront(), which reads the page that it cuts first. */

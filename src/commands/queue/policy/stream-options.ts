@@ -6,6 +6,7 @@ import { quoting, ReplyError, replyErrors } from '../../../base/errors.js'
 import { parseSize } from '../../../base/sizes.js'
 import { streamErrors } from '../../../base/stream-errors.js'
 import { policyOf } from '../../../types/queue/accessors.js'
+import { voidMarks } from '../../../types/queue/policy/group-clock.js'
 import type { Scalars } from '../../../types/queue/policy/policy-codec.js'
 import { inherit, ownSettings } from '../../../types/queue/prefix/resolve.js'
 import type { IdempotenceLimits, StreamValue } from '../../../types/stream/stream-api.js'
@@ -100,6 +101,7 @@ export function setPolicy(
   const own = withChanges(ownSettings(policy?.settings), changes)
   if (policy === undefined && Object.keys(own).length === 0) return
   ensureStreamPolicy(ctx, key, stream).configure(inherit(own, profileOf(ctx, stream)?.settings))
+  if (policyOf(stream)!.limits.groupttl === undefined) voidMarks(stream)
   ctx.effect(
     'XCFGSET',
     key,

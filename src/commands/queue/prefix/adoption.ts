@@ -8,6 +8,7 @@ import {
   deliveryOf,
   hasOwnPolicy,
   letterOriginsOf,
+  limitsOf,
   membershipOf,
   policiesOf,
   policyOf,
@@ -16,6 +17,7 @@ import {
 import { needsIndex } from '../../../types/queue/delivery/group-policy.js'
 import { SECTION } from '../../../types/queue/packed/section.js'
 import { createGroupPolicy, openPolicies } from '../../../types/queue/policy/creation.js'
+import { prefixGroupsOf, voidMarks } from '../../../types/queue/policy/group-clock.js'
 import { differ } from '../../../types/queue/prefix/catalog.js'
 import { GROUP } from '../../../types/stream/packed/layout.js'
 import { PACKED_LIMITS } from '../../../types/stream/packed/packed-stream.js'
@@ -165,6 +167,8 @@ export function applyProfile(ctx: CommandContext, db: Database, entry: KeyEntry,
   let stream = entry.value as StreamValue
   const profile = queues.prefixes?.profiles.of(key, letterOriginsOf(stream))
   if (stream instanceof PackedStream && !fits(stream, profile, groups)) stream = db.promote(entry) as Stream
+  const spared = [...(prefixGroupsOf(stream)?.keys() ?? [])]
+  const hadGroupTtl = limitsOf(stream)?.groupttl !== undefined
   leave(queues, key, stream)
   for (const name of groups) {
     if (stream.group(name) !== undefined) continue
@@ -173,6 +177,9 @@ export function applyProfile(ctx: CommandContext, db: Database, entry: KeyEntry,
   }
   if (stream instanceof PackedStream) bindPacked(stream, profile, ctx.nowMs)
   else bindPaged(db, key, stream as Stream, profile, ctx.nowMs)
+  // No use of a group is noted without GROUPTTL, or while a prefix defines the group.
+  const losesTrack = limitsOf(stream)?.groupttl === undefined || spared.some(name => !profile?.groups.has(name))
+  if (hadGroupTtl && losesTrack && stream.isExtended) voidMarks(stream)
   if (profile === undefined && stream instanceof PackedStream && policiesOf(stream)?.hasOwn === false) {
     // What is left of the prefix's policies needs a timer.
     policiesOf(stream)!.makeOwn()

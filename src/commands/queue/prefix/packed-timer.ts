@@ -13,6 +13,7 @@ import type { CommandContext } from '../../table/context.js'
 import { nextAdvanceMs } from '../delivery/indexing.js'
 import { runGroupTimer } from '../delivery/group-timer.js'
 import { deleteIfIdle, noteIfIdle } from '../policy/idle.js'
+import { expireGroups } from '../policy/idle-groups.js'
 import { backlogRoom } from '../policy/policies.js'
 import { runRetention } from '../policy/retention.js'
 import { queuesOf } from '../queues-of.js'
@@ -40,6 +41,7 @@ export function runPackedTimer(ctx: CommandContext, entry: KeyEntry, timer: Time
     const policy = policyOf(stream)!
     const hasSchedule = !isQuiet(stream) && policy.schedule.count > 0
     if (hasSchedule) timerMs = addDueEntries(ctx, key, stream, policy)
+    timerMs = Math.min(timerMs, expireGroups(ctx, key, stream))
     timerMs = Math.min(timerMs, runGroupsAndRetention(ctx, key, stream), noteIfIdle(ctx, key, stream))
     // This run may have made the room that the schedule waits for.
     if (hasSchedule && policy.scheduleBlocked && backlogRoom(stream, 1) > 0) timerMs = ctx.nowMs

@@ -191,7 +191,7 @@ export const xprefixset = defineQueueCommand({
   syntax:
     'prefix [MAXAGE ms] [MAXLEN entries:integer] [MAXBYTES size] [MAXTOTALBYTES total-size] [DROP <ACKED | ANY>] ' +
     '[MAXBACKLOG backlog:integer] [FSYNC <ALWAYS | NONE>] [IDLETTL idle-ms:integer] ' +
-    '[COMPRESSION <LZ4 | ZSTD>] ' +
+    '[COMPRESSION <LZ4 | ZSTD>] [GROUPTTL unused-ms:integer] ' +
     '[GROUP group [START <id | $>] [option value [option value ...]]]',
   parse: parseSet,
   run(ctx, { prefix, config, start }) {

@@ -22,6 +22,7 @@ export function acknowledge(
   andThen?: () => number,
 ): number {
   const extension = extensionOf(target.stream)
+  extension?.onUse(ctx, target)
   // What a deletion reads must be read before the first change.
   if (andThen !== undefined) void extension?.beforeRemoval(ctx, target.key, target.stream)
   const finish = extension?.beforeAcknowledgement(ctx, target, ids)

@@ -205,6 +205,7 @@ function writeClaimed(
 function runAutoClaim(ctx: CommandContext, options: AutoClaimOptions): boolean {
   const { key } = options
   const found = groupOf(withRoom(ctx, key, streamAt(ctx, key), options.consumer.length), key, options.group)
+  extensionOf(found.stream)?.onUse(ctx, { key, ...found })
   const matches = matchesOf(ctx, found, options)
   if (matches.isPaused === true && matches.claims.length + matches.deletedIds.length === 0) {
     options.start = matches.next!

@@ -181,6 +181,7 @@ function planClaim(
 function runClaim(ctx: CommandContext, options: ClaimOptions): boolean {
   const { key } = options
   const { stream, group } = groupOf(withRoom(ctx, key, streamAt(ctx, key), options.consumer.length), key, options.group)
+  extensionOf(stream)?.onUse(ctx, { key, stream, group })
   const target = { key, stream, group }
   const claim = unwrap(options.claim)
   const rows = findPending(group, claim.ids, group.consumer(options.consumer))

@@ -3,6 +3,7 @@
 import { ReplyError } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
 import type { CommandContext } from '../../table/context.js'
+import { extensionOf } from '../extension.js'
 import { withRoom } from '../forms.js'
 import { streamAt } from '../lookup.js'
 import { ID_DOLLAR, ID_LAST, ID_MALFORMED } from '../read/options.js'
@@ -31,5 +32,7 @@ export function targetOf(ctx: CommandContext, options: ReadOptions, i: number): 
   if (id === ID_LAST) throw new ReplyError(streamErrors.meaninglessInGroup('+'))
   if (id === ID_MALFORMED) throw new ReplyError(streamErrors.invalidId)
   requireConsumerRoom(ctx, group, options.consumer)
-  return { key, stream, group, id }
+  const target = { key, stream, group, id }
+  extensionOf(stream)?.onUse(ctx, target)
+  return target
 }

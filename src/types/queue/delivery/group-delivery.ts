@@ -99,9 +99,15 @@ export class GroupDelivery implements GroupExtension {
     this.consumerScan = undefined
   }
 
-  /** False when only counters and entries that are still held remain. */
+  /** False when only counters and entries that are still held remain. HOLD has no say in deliveries. */
   get hasPolicy(): boolean {
-    return Object.keys(this.policy).length > 0
+    const { policy } = this
+    return Object.keys(policy).length > Number(policy.hold !== undefined)
+  }
+
+  /** The group of a job queue always does. */
+  get holdsBack(): boolean {
+    return this.policy.hold !== 'no' || this.jobs !== undefined
   }
 
   /** Whether it delivers from its scheduler's sub-queues. It does so until they are empty, whatever the policy. */
@@ -166,6 +172,8 @@ export class GroupDelivery implements GroupExtension {
     const differsIn = (names: readonly (keyof GroupPolicy)[]): boolean => names.some(at => policy[at] !== before[at])
     this.record.configure(policy)
     this.scheduler.weights.reconfigured(before)
+    if (differsIn(['hold']) && !this.record.isPacked)
+      ((this.#group as StreamGroup).stream.extension as StreamPolicy).onReferencesAdded()
     const { purges } = this.scheduler
     // A journal from before format version 17 does not name the field, and relies on this.
     if (purges.field === undefined && before.fairBy !== undefined && differsIn(['fairBy'])) purges.clear()
@@ -189,6 +197,7 @@ export class GroupDelivery implements GroupExtension {
   /** Whether configure() would change more than the settings, if only their values differ from the present ones. */
   dependsOnChangeTo(policy: GroupPolicy): boolean {
     const { policy: before, scheduler, record } = this
+    if (policy.hold !== before.hold) return true
     if (policy.weights !== before.weights && scheduler.weights.mayHaveCopies) return true
     if (ROUTING_SETTINGS.every(name => policy[name] === before[name])) return false
     const hasIndex = (record.value(INDEXED_TO) ?? record.value(PLAIN_TO) ?? scheduler.purges.from) !== undefined

@@ -12,6 +12,8 @@ export type GroupPolicy = {
   readonly deadLetter?: string
   /** 'keep' is the default, and is stored only to override a prefix. */
   readonly exhausted?: 'keep' | 'discard'
+  /** 'yes' is the default, and is stored only to override a prefix. */
+  readonly hold?: 'yes' | 'no'
   readonly maxPending?: number
   readonly consumerTtl?: number
   readonly orderBy?: string
@@ -72,6 +74,7 @@ export function optionsOf(policy: GroupPolicy): SettingOptions {
     backoff: backoffMin === undefined ? null : { minMs: backoffMin, maxMs: backoffMax! },
     deadLetter: policy.deadLetter ?? null,
     exhausted: policy.exhausted ?? null,
+    hold: policy.hold ?? null,
     maxPending: policy.maxPending ?? null,
     consumerTtlMs: policy.consumerTtl ?? null,
     orderBy: policy.orderBy ?? null,

@@ -221,6 +221,10 @@ export class PackedPolicies implements PackedExtension<StreamGroup> {
     return (settings !== undefined && needsIndex(settings)) || this.observer(group)?.isIndexed === true
   }
 
+  holdsBack(name: string): boolean {
+    return this.profile?.groups.get(name)?.hold !== 'no'
+  }
+
   onGroupDestroyed(name: string): void {
     this.markDirty()
     this.#groups?.delete(name)

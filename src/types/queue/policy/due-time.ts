@@ -14,6 +14,7 @@ import { Queue } from '../scheduler/hold.js'
 import type { StreamGroup, StreamValue } from '../../stream/stream-value.js'
 import { markedSpanMs, needsMark } from './arrival.js'
 import { isAheadOfClock } from './clock-steps.js'
+import { groupRoundDueMs } from './group-clock.js'
 import { idleDueMs } from './idle.js'
 import { exceedsLimitsAtMs, hasRetention, hasWorkUnder } from './retention.js'
 import { dueMsOf } from './schedule.js'
@@ -36,16 +37,17 @@ export function packedDueMs(stream: StreamValue, profile: Profile, nowMs: number
 }
 
 /**
- * The stream's own work: retention, IDLETTL and scheduled entries.
+ * The stream's own work: retention, IDLETTL, GROUPTTL and scheduled entries.
  * @param mayRead false after a write to a paged stream, which must not wait for a page. The result then leaves out the
  * times that scheduled entries and receipts set when they are stored.
  */
 export function streamDueMs(stream: StreamValue, limits: StreamSettings, nowMs: number, mayRead: boolean): number {
   const retentionMs = Math.max(retentionDueMs(stream, limits, nowMs, mayRead), nowMs + RETENTION_DELAY_MS)
-  if (!mayRead) return Math.min(retentionMs, estimatedDueMs(stream, limits, nowMs))
+  const roundMs = groupRoundDueMs(stream, limits, nowMs)
+  if (!mayRead) return Math.min(retentionMs, roundMs, estimatedDueMs(stream, limits, nowMs))
   const scheduled = isQuiet(stream) ? undefined : policyOf(stream)!.schedule.first()
   const idleMs = limits.idlettl === undefined ? Infinity : idleDueMs(stream, nowMs)
-  return Math.min(retentionMs, idleMs, scheduled === undefined ? Infinity : dueMsOf(scheduled.key))
+  return Math.min(retentionMs, roundMs, idleMs, scheduled === undefined ? Infinity : dueMsOf(scheduled.key))
 }
 
 /** An early estimate for work that a write may have created, where the exact time would need a read. */
@@ -68,7 +70,7 @@ function retentionDueMs(stream: StreamValue, limits: StreamSettings, nowMs: numb
   if (!hasWorkUnder(stream, limits)) return Infinity
   // Only a packed stream is short enough to look at each entry.
   const maySpareAll = stream.record !== undefined && limits.drop !== 'any'
-  const sparesAll = maySpareAll && stream.groups().some(group => needsAll(stream, group))
+  const sparesAll = maySpareAll && stream.groups().some(group => group.holdsBack && needsAll(stream, group))
   return sparesAll ? Infinity : exceedsLimitsAtMs(stream, limits)
 }
 

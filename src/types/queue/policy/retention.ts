@@ -3,7 +3,8 @@
 import { TIMESTAMP_MIN_MS } from 'millrace-client/shared/clock'
 import { compareIds, equalIds, ID_MAX, ID_MIN, idOf } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { finishedAtLeast, hasManyGroups, lowestReach } from '../../stream/groups/many-groups.js'
+import { finishedAtLeast, hasManyGroups, isAmong, lowestReach, someGroup } from '../../stream/groups/many-groups.js'
+import type { Among } from '../../stream/groups/many-groups.js'
 import { findNeeded } from '../../stream/groups/reference-search.js'
 import type { ReferenceSearch } from '../../stream/groups/reference-search.js'
 import { jobsOf } from '../accessors.js'
@@ -73,12 +74,18 @@ export interface RetentionQuery {
   readonly search: ReferenceSearch | undefined
 }
 
+/** A work queue waits for its group, also if it has others that hold nothing back. */
+function inForce(stream: StreamValue, limits: StreamSettings): StreamSettings {
+  const awaitsGroup = limits.maxlen === 0 && limits.drop !== 'any' && !someGroup(stream, holdsBack => holdsBack)
+  return awaitsGroup ? { ...limits, maxlen: Infinity } : limits
+}
+
 /** @throws PageMiss */
 export function planRetention(stream: StreamValue, limits: StreamSettings, query: RetentionQuery): RetentionStep {
   const { nowMs, steps, cursor, isFrontOnly } = query
   const keptMs = steps.before(limits.maxage ?? Infinity, nowMs)
-  const excess = Math.max(excessEntries(stream, limits, keptMs), countCut(stream))
-  const [read, finished] = [readCount(stream), finishedCount(stream)]
+  const excess = Math.max(excessEntries(stream, inForce(stream, limits), keptMs), countCut(stream))
+  const [read, finished] = [readCount(stream), finishedCount(stream, 'holding')]
   const eligible = limits.drop === 'any' ? stream.length : isFrontOnly ? finished : read
   const end = Math.min(excess, eligible)
   const step: RetentionStep = {
@@ -91,9 +98,11 @@ export function planRetention(stream: StreamValue, limits: StreamSettings, query
     nextExpiryMs: Infinity,
   }
   const from = cursor === undefined || isFrontOnly ? 0 : stream.rank(cursor)
-  const start = limits.drop === 'any' || finished > 0 || from >= end ? from : skipUnread(stream, from)
+  const start = limits.drop === 'any' || finished > 0 || from >= end ? from : skipUnread(stream, from, 'holding')
   if (end > 0 && finished > 0) {
-    step.prefix = stream.countFitting(ID_MIN, Math.min(end, finished, PREFIX_ENTRIES_MAX), PREFIX_BYTES_MAX)
+    const losesPending = stream.isExtended && someGroup(stream, (holdsBack, hasPending) => !holdsBack && hasPending)
+    const max = losesPending ? SCAN_ENTRIES_MAX : PREFIX_ENTRIES_MAX
+    step.prefix = stream.countFitting(ID_MIN, Math.min(end, finished, max), PREFIX_BYTES_MAX)
     step.more = step.prefix < end
   } else if (start < end) {
     const firstId = stream.idAtRank(start)
@@ -114,14 +123,18 @@ export function planRetention(stream: StreamValue, limits: StreamSettings, query
 }
 
 /**
- * How many entries at the front are beyond a limit, and needed by no group: what the first step of a pass removes.
+ * How many entries at the front are beyond a limit, and finished by every group, also those with HOLD NO.
  * @param keptMs the earliest time that MAXAGE keeps
  * @throws PageMiss
  */
 export function finishedExcess(stream: StreamValue, limits: StreamSettings, keptMs: number): number {
   const excess = excessEntries(stream, limits, keptMs)
   if (excess === 0) return 0
-  return stream.countFitting(ID_MIN, Math.min(excess, finishedCount(stream), PREFIX_ENTRIES_MAX), PREFIX_BYTES_MAX)
+  return stream.countFitting(
+    ID_MIN,
+    Math.min(excess, finishedCount(stream, 'all'), PREFIX_ENTRIES_MAX),
+    PREFIX_BYTES_MAX,
+  )
 }
 
 /** How many entries at the front are beyond a limit. @param keptMs the earliest time that MAXAGE keeps */
@@ -152,20 +165,21 @@ function awaitsJobGroup(stream: StreamValue): boolean {
   return jobs !== undefined && jobs.openCount > 0 && stream.group(jobs.group) === undefined
 }
 
-/** How many entries at the front all groups have looked at. */
+/** How many entries at the front all groups that hold retention back have looked at. */
 export function readCount(stream: StreamValue): number {
   if (awaitsJobGroup(stream)) return 0
-  return stream.length - stream.countAfter(lowestReach(stream))
+  return stream.length - stream.countAfter(lowestReach(stream, 'holding'))
 }
 
 /** How many entries at the front precede the first entry that any group needs. Among many, maybe fewer. */
-function finishedCount(stream: StreamValue): number {
+function finishedCount(stream: StreamValue, among: Among): number {
   if (awaitsJobGroup(stream)) return 0
   if (stream.groupCount === 0) return stream.length
-  if (hasManyGroups(stream)) return finishedAtLeast(stream)
+  if (hasManyGroups(stream)) return finishedAtLeast(stream, among)
   let lowWaterMark = ID_MAX
   let firstPending = ID_MAX
   for (const group of stream.groups()) {
+    if (!isAmong(among, group)) continue
     const { lastDeliveredId } = group
     if (compareIds(lastDeliveredId, lowWaterMark) < 0) lowWaterMark = lastDeliveredId
     const id = group.firstPendingId()
@@ -184,7 +198,7 @@ function dropFinished(
 ): number {
   const earlier = search?.idsIn(stream)
   const searched = earlier?.some(id => equalIds(id, ids[0])) === true ? earlier : ids
-  const isNeeded = findNeeded(stream, searched, search)
+  const isNeeded = findNeeded(stream, searched, search, undefined, 'holding')
   if (isNeeded === undefined) return 0
   let decided = 0
   for (let at = 0; at < searched.length && decided < ids.length; at++) {

@@ -1,4 +1,4 @@
-// Finds the group with the most unread and pending entries, which MAXBACKLOG limits.
+// Finds the group with the most unread and pending entries, which MAXBACKLOG limits. HOLD NO exempts a group.
 
 import { compareIds } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
@@ -20,7 +20,7 @@ export interface SlowestGroup {
 const NOBODY: SlowestGroup = { name: undefined, backlog: 0 }
 
 function backlogOf(group: StreamGroup): number {
-  return group.lag() + group.pendingCount
+  return group.holdsBack ? group.lag() + group.pendingCount : 0
 }
 
 /** Among many groups that change meanwhile, it is the slowest of them as each was in its turn. @throws PageMiss */
@@ -63,7 +63,7 @@ function beginSearch(stream: Stream): SlowestSearch {
   const candidates: Candidate[] = []
   stream.groupTable.eachFigures(figures => {
     const { number, isScheduling, pendingAtMost } = figures
-    if (isScheduling && stream.length + pendingAtMost > backlog)
+    if (isScheduling && figures.holdsBack && stream.length + pendingAtMost > backlog)
       candidates.push({ number, pendingAtMost, lastDeliveredId: figures.lastDeliveredId })
   })
   return { name, backlog, candidates, lengthUntrimmed: stream.length }
@@ -94,7 +94,7 @@ function slowestByFigures(stream: Stream): SlowestGroup {
   const lastByPending = new Map<number, { readonly id: StreamId; readonly number: number }>()
   groupTable.eachFigures(figures => {
     const last = lastByPending.get(figures.pendingAtMost)
-    if (!figures.isScheduling && (last === undefined || figures.isBefore(last.id)))
+    if (!figures.isScheduling && figures.holdsBack && (last === undefined || figures.isBefore(last.id)))
       lastByPending.set(figures.pendingAtMost, { id: figures.lastDeliveredId, number: figures.number })
   })
   let [slowest, backlog] = [0, 0]

@@ -64,10 +64,11 @@ export function differ(a: Scalars, b: Scalars): boolean {
 }
 
 /**
- * A new value of these can outdate what a stream stores: its index, its copies of the weights in format version 7, or
- * its role as a dead-letter stream. So a pass checks the streams before their profile takes the value.
+ * A new value of these can outdate what a stream stores: its index, its copies of the weights in format version 7, its
+ * role as a dead-letter stream, or the figures of an unloaded group.
+ * So a pass checks the streams before their profile takes the value.
  */
-const CHECKED_SETTINGS: ReadonlySet<string> = new Set([...ROUTING_SETTINGS, 'deadLetter', 'weights'])
+const CHECKED_SETTINGS: ReadonlySet<string> = new Set([...ROUTING_SETTINGS, 'deadLetter', 'weights', 'hold'])
 
 /** Whether two catalogs differ only in pauses, and in values that every stream can take unchecked. */
 export function haveSameShape(a: Catalog, b: Catalog): boolean {

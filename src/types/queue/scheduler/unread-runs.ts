@@ -2,7 +2,8 @@
 
 import { compareIds } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { someSchedulingGroups } from '../../stream/groups/many-groups.js'
+import { isAmong, someSchedulingGroups } from '../../stream/groups/many-groups.js'
+import type { Among } from '../../stream/groups/many-groups.js'
 import type { StreamGroup, StreamValue } from '../../stream/stream-value.js'
 import { deliveryOf, policyOf } from '../accessors.js'
 import type { Backlog } from './backlog.js'
@@ -13,11 +14,11 @@ export function isAheadOf(group: StreamGroup, id: StreamId): boolean {
 }
 
 /** The first rank from `rank` on that is not in a run of entries which one backlog holds. O(log² n) per backlog. */
-export function skipUnread(stream: StreamValue, rank: number): number {
+export function skipUnread(stream: StreamValue, rank: number, among: Among = 'all'): number {
   if (policyOf(stream)?.hasIndexedGroups !== true) return rank
   for (const group of someSchedulingGroups(stream)) {
     const backlog = deliveryOf(group)?.scheduler.backlog
-    if (backlog !== undefined && backlog.count > 0) rank += runLength(stream, backlog, rank)
+    if (backlog !== undefined && backlog.count > 0 && isAmong(among, group)) rank += runLength(stream, backlog, rank)
   }
   return rank
 }

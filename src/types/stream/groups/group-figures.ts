@@ -32,6 +32,7 @@ export interface GroupFigures {
   readonly limitsTenants: boolean
   readonly hasPayloads: boolean
   readonly followsDefaults: boolean
+  readonly holdsBack: boolean
   /** Modulo 2^32. */
   readonly redriven: number
   /** The last ID that it has looked at. */
@@ -63,7 +64,8 @@ const FLAG = {
   LIMITS_TENANTS: 8,
   FOLLOWS_DEFAULTS: 16,
   HAS_PAYLOADS: 32,
-  BITS: 6,
+  HOLDS_NOTHING: 64,
+  BITS: 7,
 } as const
 const U32_MAX = 2 ** 32 - 1
 
@@ -81,6 +83,7 @@ export function encodeFigures(group: GroupFigures, pendingTo: StreamId, position
     (group.limitsTenants ? FLAG.LIMITS_TENANTS : 0) |
     (group.followsDefaults ? FLAG.FOLLOWS_DEFAULTS : 0) |
     (group.hasPayloads ? FLAG.HAS_PAYLOADS : 0) |
+    (group.holdsBack ? 0 : FLAG.HOLDS_NOTHING) |
     (Math.floor(bytes / 2 ** 32) << FLAG.BITS)
   // A count that does not fit is never taken as exact.
   const epoch = group.pendingAtMost < U32_MAX ? Math.min(group.countedEpoch, U32_MAX) : 0
@@ -160,6 +163,10 @@ export class StoredFigures implements GroupFigures {
 
   get followsDefaults(): boolean {
     return (this.#get(AT.FLAGS) & FLAG.FOLLOWS_DEFAULTS) !== 0
+  }
+
+  get holdsBack(): boolean {
+    return (this.#get(AT.FLAGS) & FLAG.HOLDS_NOTHING) === 0
   }
 
   get redriven(): number {

@@ -204,6 +204,10 @@ export abstract class GroupMetadata extends Row {
     return this.ownExtension?.record.followsDefaults === true
   }
 
+  get holdsBack(): boolean {
+    return this.ownExtension?.holdsBack !== false
+  }
+
   get redriven(): number {
     return (this.ownExtension?.record.redriven ?? 0) % 2 ** 32
   }

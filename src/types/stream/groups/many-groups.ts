@@ -77,12 +77,33 @@ export function hasPendingEntries(stream: StreamValue): boolean {
   return stream.groupTable.numbersWhere(figures => figures.pendingAtMost > 0).length > 0
 }
 
+/** The groups that a question is about: all, or those that hold retention back. */
+export type Among = 'all' | 'holding'
+
+export function isAmong(among: Among, group: Pick<StreamGroup, 'holdsBack'>): boolean {
+  return among === 'all' || group.holdsBack
+}
+
+/** Whether `test` holds for a group. Among many, it reads none. */
+export function someGroup(
+  stream: StreamValue,
+  test: (holdsBack: boolean, mayHavePending: boolean) => boolean,
+): boolean {
+  if (!hasManyGroups(stream)) return stream.groups().some(group => test(group.holdsBack, group.pendingCount > 0))
+  let isFound = false
+  stream.groupTable.eachFigures(figures => (isFound ||= test(figures.holdsBack, figures.pendingAtMost > 0)))
+  return isFound
+}
+
 /** The last ID that all groups have looked at; ID_MAX without groups. */
-export function lowestReach(stream: StreamValue): StreamId {
+export function lowestReach(stream: StreamValue, among: Among = 'all'): StreamId {
   let lowest = ID_MAX
   const lower = (id: StreamId): void => void (compareIds(id, lowest) < 0 && (lowest = id))
-  if (!hasManyGroups(stream)) for (const group of stream.groups()) lower(reachOf(group))
-  else stream.groupTable.eachFigures(figures => figures.isBefore(lowest) && lower(figures.reach))
+  if (hasManyGroups(stream))
+    stream.groupTable.eachFigures(
+      figures => figures.isBefore(lowest) && isAmong(among, figures) && lower(figures.reach),
+    )
+  else for (const group of stream.groups()) if (isAmong(among, group)) lower(reachOf(group))
   return lowest
 }
 
@@ -96,10 +117,11 @@ export function lowestDelivered(stream: StreamValue): StreamId {
 }
 
 /** At least so many entries at the front are needed by no group. Reads no group. */
-export function finishedAtLeast(stream: Stream): number {
+export function finishedAtLeast(stream: Stream, among: Among = 'all'): number {
   const { firstId } = stream
   let [delivered, pending] = [ID_MAX, ID_MAX]
   stream.groupTable.eachFigures(figures => {
+    if (!isAmong(among, figures)) return
     if (figures.isBefore(delivered)) delivered = figures.lastDeliveredId
     if (pending === ID_MIN || !figures.mayHavePending(firstId, pending)) return
     const { pendingFrom } = figures

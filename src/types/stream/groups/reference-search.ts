@@ -13,7 +13,8 @@ import type { GroupFigures } from './group-figures.js'
 import { GroupRound } from './group-round.js'
 import type { GroupVisitor } from './group-round.js'
 import type { ConsumerGroup } from './group.js'
-import { hasManyGroups } from './many-groups.js'
+import { hasManyGroups, isAmong } from './many-groups.js'
+import type { Among } from './many-groups.js'
 import { isUnread, needsAllAfter } from './unread.js'
 
 /** Looking up so many IDs takes about a microsecond. An indexed group takes that long for each. */
@@ -37,8 +38,8 @@ export class ReferenceSearch implements Disposable {
   }
 
   /** See findNeeded(). */
-  goOn(stream: Stream, ids: readonly StreamId[], except: string | undefined): boolean[] | undefined {
-    const inquiry = this.idsIn(stream) === ids ? this.#inquiry! : new Inquiry(stream, ids, except)
+  goOn(stream: Stream, ids: readonly StreamId[], except: string | undefined, among: Among): boolean[] | undefined {
+    const inquiry = this.idsIn(stream) === ids ? this.#inquiry! : new Inquiry(stream, ids, except, among)
     if (inquiry !== this.#inquiry) this[Symbol.dispose]()
     const isOver = inquiry.run()
     if (!isOver) {
@@ -80,11 +81,15 @@ export function findNeeded(
   ids: readonly StreamId[],
   search: ReferenceSearch | undefined,
   except?: string,
+  among: Among = 'all',
 ): boolean[] | undefined {
   if (ids.length === 0) return []
-  if (!hasManyGroups(stream)) return neededByFew(stream.groups(), ids, except)
-  if (search !== undefined) return search.goOn(stream, ids, except)
-  const inquiry = new Inquiry(stream, ids, except)
+  if (!hasManyGroups(stream)) {
+    const groups = stream.groups()
+    return neededByFew(among === 'all' ? groups : groups.filter(group => group.holdsBack), ids, except)
+  }
+  if (search !== undefined) return search.goOn(stream, ids, except, among)
+  const inquiry = new Inquiry(stream, ids, except, among)
   return inquiry.run() ? inquiry.result() : undefined
 }
 
@@ -146,6 +151,7 @@ class Inquiry implements GroupVisitor {
     stream: Stream,
     readonly ids: readonly StreamId[],
     private readonly except: string | undefined,
+    private readonly among: Among,
   ) {
     this.round = new GroupRound(stream, this)
     this.#witnesses = ids.map(() => NONE)
@@ -176,7 +182,7 @@ class Inquiry implements GroupVisitor {
   #begin(): void {
     let [slowest, readByAll] = [NONE, ID_MAX]
     this.round.stream.groupTable.eachFigures(figures => {
-      if (!figures.isScheduling && figures.isBefore(readByAll))
+      if (!figures.isScheduling && figures.isBefore(readByAll) && isAmong(this.among, figures))
         [slowest, readByAll] = [figures.number, figures.lastDeliveredId]
     })
     this.#findOpen()
@@ -191,7 +197,8 @@ class Inquiry implements GroupVisitor {
 
   readonly matters = (figures: GroupFigures): boolean => {
     const last = this.#open.at(-1)
-    return last !== undefined && (figures.isBefore(last) || figures.mayHavePending(this.#open[0], last))
+    if (last === undefined || !isAmong(this.among, figures)) return false
+    return figures.isBefore(last) || figures.mayHavePending(this.#open[0], last)
   }
 
   onChanged(number: number): void {
@@ -206,7 +213,7 @@ class Inquiry implements GroupVisitor {
   }
 
   visit(group: ConsumerGroup): number {
-    const { length } = this.#open
+    const length = isAmong(this.among, group) ? this.#open.length : 0
     if (group.isScheduling && group.followsDefaults) this.#scheduling.add(group.number)
     const isNeeded = length === 0 ? undefined : neededBy(group, this.#open, this.except)
     if (isNeeded !== undefined) this.#take(group.number, at => isNeeded[at])

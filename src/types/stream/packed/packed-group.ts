@@ -209,6 +209,10 @@ export class PackedGroup extends PackedPel implements StreamGroup {
     return this.stream.extension?.isIndexed(this) === true
   }
 
+  get holdsBack(): boolean {
+    return this.stream.extension?.holdsBack(this.name) !== false
+  }
+
   /** As that of its extension, usually without opening that. */
   get #hasOwnLag(): boolean {
     return this.isIndexed || this.observer?.hasOwnLag === true
