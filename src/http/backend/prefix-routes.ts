@@ -126,7 +126,7 @@ function* totalsOf(
 ): Task<PrefixSize[]> {
   const sizes: PrefixSize[] = []
   let characters = 0
-  for (const [db, { totals }] of [...queuesOf(tracker.keyspace).prefixes.spaces]) {
+  for (const [db, { totals }] of queuesOf(tracker.keyspace).prefixes.spaces) {
     for (const { prefix, bytes } of db === 0 || client.may(['SELECT', db]) ? totals.all : []) {
       yield
       if (!isWanted(prefix) || !client.may(['XPREFIXGET', prefix])) continue

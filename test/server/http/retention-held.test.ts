@@ -41,18 +41,23 @@ t.test('a group that holds a prefix over its total is named', async t => {
   await t.rejects(http.post('/api/prefix-policy', { db: 0, prefix: 'none:', policy: { maxLen: 1 } }), /no such prefix/)
 })
 
-t.test('so is one that holds back MAXAGE in an idle stream, but not a work queue or DROP ANY', SLOW, async t => {
-  const clock = new FakeClock(START_MS)
-  const { http, run } = await startLinked(t, {}, tempDir(t), { clock })
-  const limits = { aged: 'MAXAGE 25h', queue: 'MAXLEN 0', any: 'MAXAGE 99d DROP ANY' }
-  for (const [key, limit] of Object.entries(limits))
-    await run(addAt(key, 0), addAt(key, 7200), `XGROUP CREATE ${key} g 0`, `XCFGSET ${key} ${limit}`)
-  for (const bytes of [0, 100, 200]) {
-    const text = await http.text('/metrics')
-    t.same(
-      Object.keys(limits).map(key => metric(text, heldBy(key, 'g'))),
-      [bytes, 0, 0],
-    )
-    clock.advance(7_200_000)
-  }
-})
+t.test(
+  'so is one that holds back MAXAGE in an idle stream, but not a work queue, DROP ANY or HOLD NO',
+  SLOW,
+  async t => {
+    const clock = new FakeClock(START_MS)
+    const { http, run } = await startLinked(t, {}, tempDir(t), { clock })
+    const limits = { aged: 'MAXAGE 25h', queue: 'MAXLEN 0', any: 'MAXAGE 99d DROP ANY', replay: 'MAXAGE 25h' }
+    for (const [key, limit] of Object.entries(limits))
+      await run(addAt(key, 0), addAt(key, 7200), `XGROUP CREATE ${key} g 0`, `XCFGSET ${key} ${limit}`)
+    await run('XCFGSET replay GROUP g HOLD NO')
+    for (const bytes of [0, 100, 200]) {
+      const text = await http.text('/metrics')
+      t.same(
+        Object.keys(limits).map(key => metric(text, heldBy(key, 'g'))),
+        [bytes, 0, 0, 0],
+      )
+      clock.advance(7_200_000)
+    }
+  },
+)

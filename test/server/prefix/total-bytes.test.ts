@@ -62,6 +62,18 @@ t.test('a group keeps what it has not finished, and costs the other streams noth
   t.same([await f.numbers('t:b', 't:c'), await f.run('XPENDING t:held g - + 9')], [range(15, 30), []])
 })
 
+t.test('a group with HOLD NO misses the entries beyond the total', async t => {
+  const f = await TotalFixture.start(t)
+  await f.deal(KEYS, 0, 30)
+  await f.run('XGROUP CREATE t:a replay 0; XPREFIXSET t: MAXTOTALBYTES 1500')
+  f.settle()
+  t.equal(await f.totalBytes(), 2000)
+  await f.run('XCFGSET t:a GROUP replay HOLD NO')
+  f.settle()
+  t.same(await f.numbers(...KEYS), range(15, 30))
+  t.has(await f.config('t:a GROUP replay'), { missed: 5 })
+})
+
 for (const [change, left] of Object.entries({
   'XPREFIXSET t: MAXTOTALBYTES 1300': range(7, 10),
   'XPREFIXSET t: MAXTOTALBYTES NONE': range(0, 10),

@@ -54,6 +54,8 @@ export class PrefixSpace {
     this.#index(decodeCatalog(catalog), queues.values(), totals)
     this.profiles.load(profiles)
     this.adoption.load(adoption)
+    // During an upgrade of a cluster, an earlier release may have stored the limit without counting.
+    if (this.totals.all.length > (totals?.length ?? 0)) this.adoption.loseTrack()
   }
 
   get queues(): Iterable<ReadyQueue> {
