@@ -2,7 +2,7 @@
 ARG BASE=node:26-bookworm-slim
 
 FROM ${BASE} AS build
-RUN apt-get update && apt-get install -y --no-install-recommends g++ make python3 libluajit-5.1-dev
+RUN apt-get update && apt-get install -y --no-install-recommends g++ make python3 libluajit-5.1-dev libzstd-dev
 WORKDIR /src
 COPY . .
 RUN npm pack && npm install --global --ignore-scripts --prefix /opt/millrace ./millrace-*.tgz

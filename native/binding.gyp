@@ -56,6 +56,7 @@
         "src/storage/lz4.cc",
         "src/storage/page_items.cc",
         "src/storage/read_pool.cc",
+        "src/storage/row_codec.cc",
         "src/storage/row_file.cc",
         "src/storage/row_file_binding.cc",
         "src/storage/stall_alarm.cc",
@@ -63,7 +64,8 @@
         "src/storage/wire_entries.cc"
       ],
       "include_dirs": ["src", "/usr/include/luajit-2.1", "/usr/local/include/luajit-2.1"],
-      "libraries": ["-lluajit-5.1", "-lrt"],
+      # Node exports its own zstd, whose functions would replace those of a shared libzstd. So the addon has a hidden copy.
+      "libraries": ["-lluajit-5.1", "-l:libzstd.a", "-Wl,--exclude-libs,libzstd.a", "-lrt"],
       "cflags": [
         "-Wall", "-Wextra", "-Werror", "-O3", "-fno-plt", "-flto", "-fvisibility=hidden",
         # arm64 gives the results of x86-64: a signed char, and a product that is rounded before it is added.

@@ -178,6 +178,7 @@ export const CASES: Readonly<Record<string, Case>> = {
   },
   'log-200': log('events of 200 bytes', { entryBytes: 200, streams: 8, bytes: GB / 2 }),
   'log-1k': log('events of 1 KB', { entryBytes: 1000, streams: 8, bytes: GB }),
+  'log-zstd': log('events of 1 KB under zstd', { entryBytes: 1000, streams: 8, bytes: GB, isZstd: true }),
   'log-16k': log('events of 16 KB', { entryBytes: 16_000, streams: 8, bytes: 2 * GB }),
   'log-1m': log('events of 1 MB', { entryBytes: 1_000_000, streams: 8, bytes: 2 * GB }),
   'log-noise': log('random entries of 4 KB', { entryBytes: 4000, streams: 8, bytes: GB, isRandom: true }),

@@ -15,6 +15,8 @@ export interface LogShape {
   readonly bytes: number
   /** Its entries do not compress. */
   readonly isRandom?: boolean
+  /** Millrace stores it with COMPRESSION ZSTD. The peers keep their settings. */
+  readonly isZstd?: boolean
 }
 
 interface Exchange {
@@ -209,6 +211,11 @@ export async function measureLog(context: Context, shape: LogShape): Promise<Fig
   const { peer, scale } = context
   const log = new Log(context, shape)
   const emptyRamBytes = peer.rssAnonBytes()
+  if (shape.isZstd === true && peer.name === 'millrace') {
+    const client = await Client.connect(peer.port)
+    await client.call('XPREFIXSET', 'log:', 'COMPRESSION', 'ZSTD')
+    client.close()
+  }
   const addMibPerS = await log.add()
   const diskBytes = await restartCold(peer)
   const [replay, replayRamBytes] = await peer.withPeakMemory(() => log.replay())

@@ -1,5 +1,5 @@
-// The native build targets: the addon with LuaJIT, and an optimized lmdb. Neither uses V8's API, so one build loads on
-// every supported Node.
+// The native build targets: the addon with LuaJIT and zstd, and an optimized lmdb. Neither uses V8's API, so one build
+// loads on every supported Node.
 
 import { spawnSync } from 'node:child_process'
 import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -54,6 +54,15 @@ function licenseComment(header) {
   return license
 }
 
+/** zstd's header only names its license, so the text comes from the distribution's package. */
+function zstdLicense() {
+  const packaged = ['doc/libzstd-dev/copyright', 'licenses/libzstd/LICENSE', 'licenses/zstd/LICENSE']
+    .map(path => join('/usr/share', path))
+    .find(existsSync)
+  if (packaged !== undefined) return readFileSync(packaged, 'utf8')
+  return 'zstd has the BSD license at https://github.com/facebook/zstd/blob/dev/LICENSE\n'
+}
+
 export const addonTarget = {
   tools: ['node-gyp'],
   stamp: () => new Stamp(ADDON, ADDON_INPUTS, manifest.dependencies.lmdb),
@@ -65,6 +74,7 @@ export const addonTarget = {
     if (library === undefined) throw new InstallError(`ldd does not find ${LUAJIT}; run ldconfig and try again`)
     copyFileSync(library, copy)
     writeLicense('LuaJIT', ['luajit.h', 'lua.h'].map(licenseComment))
+    writeLicense('zstd', [zstdLicense()])
     // The server would prefer a release's cross-compiled build for this processor.
     rmSync(join(root, 'native/build', process.arch), { recursive: true, force: true })
   },

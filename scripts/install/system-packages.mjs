@@ -12,12 +12,22 @@ export function luaJitHeaders() {
   return ['/usr/include/luajit-2.1', '/usr/local/include/luajit-2.1'].find(path => existsSync(join(path, 'lua.h')))
 }
 
+/** The compiler prints a bare name for a file that it does not find. */
+function linkerFinds(name) {
+  const { stdout } = spawnSync(`${process.env.CXX ?? 'g++'} -print-file-name=${name}`, {
+    shell: true,
+    encoding: 'utf8',
+  })
+  return stdout.startsWith('/')
+}
+
 /** Debian package names, each with a check for its presence. */
 export const TOOLCHAIN = {
   'g++': () => runs(process.env.CXX ?? 'g++'),
   make: () => runs('make'),
   python3: () => runs('python3'),
   'libluajit-5.1-dev': () => luaJitHeaders() !== undefined,
+  'libzstd-dev': () => linkerFinds('libzstd.a'),
 }
 export const ARM64_TOOLCHAIN = {
   'g++-aarch64-linux-gnu': () => runs('aarch64-linux-gnu-g++'),

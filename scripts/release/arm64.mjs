@@ -1,5 +1,5 @@
-// Cross-compiles LuaJIT, the addon and LMDB on x86-64 with Debian's toolchain, into native/build/arm64. Only a release
-// and the arm64 tests need this.
+// Cross-compiles LuaJIT, zstd, the addon and LMDB on x86-64 with Debian's toolchain, into native/build/arm64. Only a
+// release and the arm64 tests need this.
 
 import { execFileSync } from 'node:child_process'
 import { copyFileSync, cpSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
@@ -22,6 +22,7 @@ import { ARM64_TOOLCHAIN, requirePackages, TOOLCHAIN } from '../install/system-p
 
 const BUILD = 'native/build/arm64'
 const LIBRARY = `${BUILD}/Release/${LUAJIT}`
+const ZSTD = `${BUILD}/libzstd.a`
 const ADDON = `${BUILD}/Release/millrace.node`
 const LMDB = `${BUILD}/lmdb/build/Release/lmdb.node`
 /** What the server needs of the build. */
@@ -30,9 +31,11 @@ export const ARM64_FILES = [LIBRARY, ADDON, LMDB, `${BUILD}/lmdb/version`]
 const PREFIX = 'aarch64-linux-gnu-'
 const CROSS = { npm_config_arch: 'arm64', CC: `${PREFIX}gcc`, CXX: `${PREFIX}g++`, AR: `${PREFIX}ar` }
 const THIS_FILE = 'scripts/release/arm64.mjs'
-const FETCH = 'scripts/release/luajit-source.sh'
+const FETCH = 'scripts/release/package-source.sh'
 
-const luaJitVersion = () => execFileSync('dpkg-query', ['--show', 'libluajit-5.1-dev'], { encoding: 'utf8' })
+const [LUAJIT_PACKAGE, ZSTD_PACKAGE] = ['libluajit-5.1-dev', 'libzstd-dev']
+
+const versionOf = (...packages) => execFileSync('dpkg-query', ['--show', ...packages], { encoding: 'utf8' })
 
 /** Calls `compile` with an empty directory, and keeps the file whose path it returns as `output`. */
 async function compileApart(output, compile) {
@@ -46,10 +49,10 @@ async function compileApart(output, compile) {
 }
 
 const luaJitTarget = {
-  stamp: () => new Stamp(LIBRARY, [THIS_FILE, FETCH], luaJitVersion()),
+  stamp: () => new Stamp(LIBRARY, [THIS_FILE, FETCH], versionOf(LUAJIT_PACKAGE)),
   build: () =>
     compileApart(LIBRARY, async directory => {
-      await runStep("fetching LuaJIT's source package", 'bash', [FETCH, directory])
+      await runStep("fetching LuaJIT's source package", 'bash', [FETCH, LUAJIT_PACKAGE, directory])
       const cwd = join(directory, 'source/src')
       // One translation unit, as in Debian's own build.
       const args = ['libluajit.so', 'LJCORE_O=ljamalg.o', 'BUILDMODE=dynamic', 'CCDEBUG=', `CROSS=${PREFIX}`]
@@ -58,14 +61,33 @@ const luaJitTarget = {
     }),
 }
 
+const zstdTarget = {
+  stamp: () => new Stamp(ZSTD, [THIS_FILE, FETCH], versionOf(ZSTD_PACKAGE)),
+  build: () =>
+    compileApart(ZSTD, async directory => {
+      await runStep("fetching zstd's source package", 'bash', [FETCH, ZSTD_PACKAGE, directory])
+      const cwd = join(directory, 'source/lib')
+      const parts = ['ZSTD_LEGACY_SUPPORT=0', 'ZSTD_LIB_DICTBUILDER=0', 'ZSTD_NO_ASM=1']
+      const args = ['libzstd.a-release', `CC=${CROSS.CC}`, `AR=${CROSS.AR}`, 'MOREFLAGS=-fPIC', ...parts]
+      await runStep('compiling zstd for arm64', 'make', [...args, `--jobs=${availableParallelism()}`], { cwd })
+      return join(cwd, 'libzstd.a')
+    }),
+}
+
 const addonTarget = {
-  stamp: () => new Stamp(ADDON, [THIS_FILE, ...ADDON_INPUTS], `${luaJitVersion()} ${manifest.dependencies.lmdb}`),
+  stamp: () =>
+    new Stamp(
+      ADDON,
+      [THIS_FILE, ...ADDON_INPUTS],
+      `${versionOf(LUAJIT_PACKAGE, ZSTD_PACKAGE)} ${manifest.dependencies.lmdb}`,
+    ),
   build: () =>
     compileApart(ADDON, async directory => {
       for (const name of ['binding.gyp', 'src']) {
         cpSync(join(root, 'native', name), join(directory, name), { recursive: true })
       }
       copyFileSync(join(root, LIBRARY), join(directory, 'libluajit-5.1.so'))
+      copyFileSync(join(root, ZSTD), join(directory, 'libzstd.a'))
       await nodeGyp('compiling the native addon for arm64', directory, {
         ...CROSS,
         ...WARNINGS,
@@ -87,7 +109,7 @@ export async function buildArm64() {
     throw new InstallError('cross-compiling for arm64 needs Debian or Ubuntu on x86-64')
   }
   await requirePackages({ ...TOOLCHAIN, ...ARM64_TOOLCHAIN }, 'to compile for arm64')
-  const targets = [luaJitTarget, addonTarget, lmdbTarget].filter(target => !target.stamp().isCurrent)
+  const targets = [luaJitTarget, zstdTarget, addonTarget, lmdbTarget].filter(target => !target.stamp().isCurrent)
   await withBuildTools(targets.length > 0 ? ['node-gyp', ...LMDB_TOOLS] : [], async () => {
     for (const target of targets) await buildTarget(target)
   })

@@ -3,10 +3,9 @@
 
 import { unlessCorrupt } from '../base/errors.js'
 import { ID_MAX } from '../base/stream-id.js'
-import { CODE_BYTES, ENCODING_SLACK_BYTES, huffmanEncode } from '../native/huffman.js'
-import { WIRE_BODY_BYTES_MAX } from '../storage/pages/wire-page.js'
-import { LMDB_PAGE_BYTES } from '../storage/row.js'
-import { PackedStream } from '../types/stream/stream-api.js'
+import { compressedBytesOf, FILLED_BYTES_MAX, filledBytes, WIRE_BODY_BYTES_MAX } from '../storage/pages/page-fill.js'
+import { occupiedBytes } from '../storage/row.js'
+import { Stream } from '../types/stream/stream-api.js'
 import type { StreamValue } from '../types/stream/stream-api.js'
 
 /** A stream gets one sample for each so many bytes, up to SAMPLES_MAX. */
@@ -16,26 +15,27 @@ const SAMPLES_MAX = 4
 const PREFIXES_KEPT = 5000
 const PREFIX = /[^:/.]{0,256}[:/.]/y
 
-const sample = Buffer.alloc(WIRE_BODY_BYTES_MAX)
-/** Begins with the code that stands for LZ4. */
-const encoded = Buffer.alloc(CODE_BYTES + WIRE_BODY_BYTES_MAX + ENCODING_SLACK_BYTES)
+const sample = Buffer.alloc(FILLED_BYTES_MAX)
+
+/** Up to `bytes` of the entries from `rank` on, valid until the next call. */
+function sampleAt(stream: StreamValue, rank: number, bytes: number): Buffer {
+  const start = stream.idAtRank(rank)
+  let length = 0
+  for (const run of stream.range(start, ID_MAX, stream.countFitting(start, stream.length, bytes))) {
+    length += run.bytes.copy(sample, length, run.from, run.to)
+  }
+  return sample.subarray(0, length)
+}
 
 /** The share of its bytes that a page of entries keeps on the disk. */
 function keptShare(stream: StreamValue, rank: number): number {
-  const start = stream.idAtRank(rank)
-  let length = 0
-  for (const { bytes, from, to } of stream.range(
-    start,
-    ID_MAX,
-    stream.countFitting(start, stream.length, sample.length),
-  )) {
-    length += bytes.copy(sample, length, from, to)
-  }
-  const result = huffmanEncode(sample, 0, length, encoded, CODE_BYTES)
-  const stored = result > 0 ? result : length
-  // LMDB gives whole pages to a value that is larger than half of one. Chunks share their blocks.
-  const isRounded = stored > LMDB_PAGE_BYTES / 2 && !(stream instanceof PackedStream)
-  return (isRounded ? Math.ceil(stored / LMDB_PAGE_BYTES) * LMDB_PAGE_BYTES : stored) / length
+  const compression = stream instanceof Stream ? stream.compression : 'lz4'
+  const first = sampleAt(stream, rank, WIRE_BODY_BYTES_MAX)
+  const ratio = compressedBytesOf(first, compression) / first.length
+  // Chunks share their blocks, so they are not rounded.
+  if (!(stream instanceof Stream)) return ratio
+  const page = sampleAt(stream, rank, filledBytes(ratio, compression))
+  return occupiedBytes(compressedBytesOf(page, compression)) / page.length
 }
 
 /** Compresses a few samples of the entries as a checkpoint would. Groups and policies count uncompressed. */

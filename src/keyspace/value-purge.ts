@@ -7,6 +7,7 @@
 import { step } from '../base/steps.js'
 import type { Steps } from '../base/steps.js'
 import type { StoreObject } from '../storage/row.js'
+import type { KeyValue } from '../types/key-value.js'
 import type { StreamValue } from '../types/stream/stream-api.js'
 import { typeByCode } from '../types/types.js'
 import type { Generation } from './generation.js'
@@ -56,13 +57,16 @@ class Arrivals {
 
 export class ValuePurge {
   readonly #keyspace: Keyspace
+  readonly #stepsOf: (value: KeyValue) => Steps | undefined
   /** The last one that was looked up. */
   #db: Database | undefined
   #keys = 1
   #visited = 0
 
-  constructor(keyspace: Keyspace) {
+  /** @param stepsOf what is done to each value */
+  constructor(keyspace: Keyspace, stepsOf = (value: KeyValue): Steps | undefined => value.purge?.()) {
     this.#keyspace = keyspace
+    this.#stepsOf = stepsOf
   }
 
   /** An estimate, from 0 to 1. */
@@ -132,7 +136,7 @@ export class ValuePurge {
     const { steps, object } = yield* step(() => {
       const { generation, name } = locate()
       const value = this.#find(generation, name)?.value
-      return { steps: value?.purge?.(), object: value?.object }
+      return { steps: value && this.#stepsOf(value), object: value?.object }
     })
     if (steps === undefined || object === undefined) return
     object.pin()

@@ -16,6 +16,7 @@ import type { MappedFileAddon } from './mapped-file.js'
 import type { PageItemsAddon } from './page-items.js'
 import type { RdbAddon } from './rdb.js'
 import type { ReactorAddon } from './reactor.js'
+import type { RowCodecAddon } from './row-codec.js'
 import type { RowFileAddon } from './row-file.js'
 import type { StallAlarmAddon } from './stall-alarm.js'
 import type { LoopCpuMeterAddon } from './loop-cpu-meter.js'
@@ -33,6 +34,7 @@ export interface Addon
     PageItemsAddon,
     RdbAddon,
     ReactorAddon,
+    RowCodecAddon,
     RowFileAddon,
     StallAlarmAddon,
     LoopCpuMeterAddon {

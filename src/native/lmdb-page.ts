@@ -7,6 +7,4 @@ export interface LmdbPageAddon {
   isLmdbFreeRecord(record: Buffer, ownPages: Buffer, pageBytes: number, pageCount: number): number
   /** The seal that a meta page should have. */
   lmdbMetaSeal(meta: Buffer): number
-  /** The length of the decoded row, or a negative number if corrupt. `target` holds the row only if the row fits. */
-  decompressRow(stored: Buffer, dictionary: Buffer, target: Buffer): number
 }

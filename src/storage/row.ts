@@ -7,6 +7,7 @@
 // them.
 
 import { assert } from '../base/assert.js'
+import type { Compression } from '../native/row-codec.js'
 
 export const enum Table {
   /** Format version, checkpoint position, counters, database map. */
@@ -37,6 +38,14 @@ export const TABLE_COUNT = 11
 export const LMDB_PAGE_BYTES = 4096
 /** Precedes a value that takes whole pages. It is 16 in upstream LMDB; lmdb's fork adds a transaction id. */
 export const LMDB_OVERFLOW_HEADER_BYTES = 24
+/** A value of the table of pages up to this length lies in its leaf, which two such rows fill. */
+export const INLINE_VALUE_BYTES_MAX = 2000
+
+/** What a value takes in the file: one that does not fit a leaf gets whole pages. */
+export function occupiedBytes(bytes: number, pageBytes = LMDB_PAGE_BYTES): number {
+  if (bytes <= (INLINE_VALUE_BYTES_MAX * pageBytes) / LMDB_PAGE_BYTES) return bytes
+  return Math.ceil((bytes + LMDB_OVERFLOW_HEADER_BYTES) / pageBytes) * pageBytes
+}
 
 /** In place of an epoch: the row was made in this process and has not been encoded yet. */
 export const NEVER_STORED = -1
@@ -169,6 +178,10 @@ export abstract class Row {
   abstract readonly owner: StoreObject | undefined
   /** For a page, the id of its tree. A checkpoint writes the pages of a tree together. */
   get pageOfTree(): number | undefined {
+    return undefined
+  }
+  /** For a page, the codec that its owner asks for. */
+  get compression(): Compression | undefined {
     return undefined
   }
   /** The id of the tree or object in which a view finds this row by `partNumber`; 0 if none does. */

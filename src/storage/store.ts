@@ -25,6 +25,7 @@ import { DiskSpace } from './disk/disk-space.js'
 import type { SpaceClaims } from './disk/space-claims.js'
 import type { SpaceReturn } from './disk/space-return.js'
 import { Environment } from './lmdb/environment.js'
+import type { StoredForm } from './lmdb/stored-page.js'
 import { firstFreeId } from './lmdb/first-free-id.js'
 import { CheckpointThread } from './checkpoint/checkpoint-thread.js'
 import { Journal } from './wal/journal.js'
@@ -447,6 +448,11 @@ export class Store implements Rows {
 
   scanBorrowed(table: Table, prefix: Buffer): Iterable<BorrowedRow> {
     return this.#environment.scanBorrowed(table, prefix)
+  }
+
+  /** As Environment.formOf(). */
+  formOf(key: Buffer): StoredForm | undefined {
+    return this.#environment.formOf(key)
   }
 
   drop(object: StoreObject, treeIds: readonly number[]): void {

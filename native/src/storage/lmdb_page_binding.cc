@@ -2,7 +2,6 @@
 
 #include "binding.h"
 #include "storage/lmdb_page.h"
-#include "storage/row_file.h"
 
 namespace millrace {
 namespace {
@@ -26,7 +25,7 @@ int64_t MetaSeal(Bytes meta) {
 }
 
 const Exports kExports = {{"isLmdbTreePage", Bind<IsTreePage>}, {"isLmdbFreeRecord", Bind<IsFreeRecord>},
-                          {"lmdbMetaSeal", Bind<MetaSeal>}, {"decompressRow", Bind<DecompressRow>}};
+                          {"lmdbMetaSeal", Bind<MetaSeal>}};
 
 }  // namespace
 }  // namespace millrace

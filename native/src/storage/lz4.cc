@@ -1,5 +1,4 @@
-// Compiles the LZ4 source that the lmdb package ships and compresses values with. scripts/install/native.mjs puts it on
-// the include path.
+// Compiles the LZ4 source that the lmdb package ships. scripts/install/native.mjs puts it on the include path.
 
 // The addon exports none of LZ4's functions, so the linker drops the unused ones.
 #define LZ4LIB_VISIBILITY

@@ -1,7 +1,6 @@
 #include "storage/row_file.h"
 
 #include <fcntl.h>
-#include <lz4.h>
 #include <linux/magic.h>
 #include <sys/mman.h>
 #include <sys/syscall.h>
@@ -34,10 +33,6 @@ constexpr size_t kCopiedBytesMax = 128 * 1024;
 constexpr unsigned kDepthMax = 32;
 constexpr uint64_t kPagesMax = uint64_t{1} << 40;
 constexpr size_t kChecksumBytes = 4;
-
-// A value that begins with this byte or a higher one is compressed: 254 and a length of 3 bytes, or 255 and one of 7.
-constexpr uint8_t kCompressedMark = 250;
-constexpr uint64_t kCompressionRatioMax = 255;
 
 struct Node {
   std::string_view key;
@@ -297,34 +292,19 @@ int64_t RowFile::Read(RowQuery& query, Mode mode, Scratch& scratch) {
       stored = into;
     }
   }
-  if (stored != query.target) return Decode(query, {stored, bytes});
+  if (stored != query.target) return Decode(query, {stored, bytes}, scratch);
   if (!may_be_compressed || stored[0] < kCompressedMark) return Verified(query, static_cast<int64_t>(bytes));
   uint8_t* const copy = scratch.Room(bytes);
   if (copy == nullptr) return kRowNoMemory;
-  return Decode(query, {static_cast<uint8_t*>(std::memcpy(copy, stored, bytes)), bytes});
+  return Decode(query, {static_cast<uint8_t*>(std::memcpy(copy, stored, bytes)), bytes}, scratch);
 }
 
-int64_t RowFile::Decode(const RowQuery& query, ByteSpan stored) const {
+int64_t RowFile::Decode(const RowQuery& query, ByteSpan stored, Scratch& scratch) const {
   if ((query.flags & kRowCompressed) != 0 && stored.size() > 0 && stored[0] >= kCompressedMark) {
-    return Verified(query, DecompressRow(stored, dictionary_, {query.target, query.capacity}));
+    return Verified(query, DecompressRow(stored, dictionary_, {query.target, query.capacity}, scratch.zstd));
   }
   if (stored.size() > 0 && stored.size() <= query.capacity) std::memcpy(query.target, stored.data(), stored.size());
   return Verified(query, static_cast<int64_t>(stored.size()));
-}
-
-int64_t DecompressRow(ByteSpan stored, std::string_view dictionary, std::span<uint8_t> target) {
-  const size_t header = stored.size() > 0 && stored[0] == 254 ? 4 : 8;
-  if (stored.size() < header || stored[0] < 254) return kRowBadChecksum;
-  uint64_t length = 0;
-  for (size_t i = header == 4 ? 1 : 4; i < header; i++) length = length << 8 | stored[i];
-  if (length > stored.size() * kCompressionRatioMax) return kRowBadChecksum;
-  if (length > target.size()) return static_cast<int64_t>(length);
-  if (length > LZ4_MAX_INPUT_SIZE || stored.size() > INT32_MAX) return kRowBadChecksum;
-  const int decoded = LZ4_decompress_safe_usingDict(
-      reinterpret_cast<const char*>(stored.data() + header), reinterpret_cast<char*>(target.data()),
-      static_cast<int>(stored.size() - header), static_cast<int>(length), dictionary.data(),
-      static_cast<int>(dictionary.size()));
-  return decoded == static_cast<int>(length) ? int64_t{decoded} : kRowBadChecksum;
 }
 
 void RowFile::Advise(uint64_t offset, uint64_t bytes) const {

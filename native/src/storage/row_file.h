@@ -12,6 +12,7 @@
 #include <string_view>
 
 #include "storage/block_offsets.h"
+#include "storage/row_codec.h"
 
 namespace millrace {
 
@@ -44,9 +45,6 @@ constexpr unsigned kRowTableShift = 8;
 // src/native/row-file.ts repeats the order.
 enum class DirectReads { kOff, kByCachestat, kByMincore };
 
-// Decodes a value that lmdb has compressed. Returns kRowBadChecksum or the length, which may exceed the target's.
-int64_t DecompressRow(ByteSpan stored, std::string_view dictionary, std::span<uint8_t> target);
-
 struct RowQuery {
   uint64_t transaction;
   // A reference; see LmdbReference().
@@ -74,6 +72,8 @@ class Scratch {
   const uint8_t* data() const { return data_; }
   // Frees the buffer if a large value has made it grow.
   void Shrink();
+
+  ZstdDecoder zstd;
 
  private:
   void Release();
@@ -107,7 +107,7 @@ class RowFile {
   // Reads past the kernel's cache, up to the next multiple of the alignment. After a failure, ReadAt() tells why.
   bool ReadDirect(uint64_t offset, size_t bytes, uint8_t* target) const;
   // Ends a read whose stored bytes are in memory, outside the target. Returns as Read().
-  int64_t Decode(const RowQuery& query, ByteSpan stored) const;
+  int64_t Decode(const RowQuery& query, ByteSpan stored, Scratch& scratch) const;
   // Whether the header before a value with pages of its own belongs to an earlier value.
   bool IsStale(const Extent& extent, const uint8_t* header) const;
   // Asks the kernel to prefetch these bytes of the file.

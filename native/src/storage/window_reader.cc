@@ -225,7 +225,7 @@ int64_t WindowReader::DecodePage(const WindowQuery& query, const WindowPage& pag
     row.capacity = capacity;
     if (target == nullptr) return kRowNoMemory;
     const int64_t length =
-        stored == nullptr ? file_.Read(row, mode, scratch_) : file_.Decode(row, {stored, page.extent.bytes});
+        stored == nullptr ? file_.Read(row, mode, scratch_) : file_.Decode(row, {stored, page.extent.bytes}, scratch_);
     if (length < 0 || static_cast<size_t>(length) > capacity) return length;
     return HoldsPage(target, static_cast<size_t>(length) - kChecksumBytes, page) ? 0 : int64_t{kRowBadChecksum};
   };

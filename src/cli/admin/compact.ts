@@ -1,6 +1,6 @@
 // `millrace compact`: rewrites the store of a stopped server without free pages and removed data, in the current
-// format. The copy is synced and compared with the original before one rename puts it in place, so a crash leaves the
-// old file or the new.
+// format and with each stream's codec. The copy is synced and compared with the original before one rename puts it in
+// place, so a crash leaves the old file or the new.
 
 import { existsSync, fsyncSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -15,24 +15,29 @@ import { fileBytes, volumeOf } from '../../storage/disk/volume.js'
 import { Environment } from '../../storage/lmdb/environment.js'
 import { DATA_FILE, READERS_FILE } from '../../storage/lmdb/store-files.js'
 import { filterDraft, purgeRows, STATUS_UNPURGED, unpurgedText } from './copy-purge.js'
+import { recompressStreams } from './recompress.js'
 import { rewriteStore } from './store-rewrite.js'
 import { tool } from './tool-arguments.js'
 
 export const compactTool = tool('compact', {
-  summary: 'Returns the free space inside the store to the file system.',
+  summary: "Returns the free space inside the store to the file system, and recompresses the streams' pages.",
   '<folder>': 'the data folder of a stopped server',
   '--json': 'the report as JSON',
 }).action(async ([path], { json }, output) => {
   if (placesIn(path).inUse) throw new UsageError(`The data folder ${path} is in use: stop the server to compact it.`)
   const file = join(path, 'store', DATA_FILE)
   const bytesBefore = fileBytes(file)
-  const purgeFailure = existsSync(file) ? await purgeRows(path) : undefined
+  let recompressFailure: string | undefined
+  const purgeFailure = existsSync(file)
+    ? await purgeRows(path, async purged => void (recompressFailure = await recompressStreams(purged)))
+    : undefined
   using cleanup = new DisposableStack()
   const folder = cleanup.adopt(new DataDirectory(path), locked => locked.release())
   if (existsSync(file)) await compact(folder, output)
   const bytesAfter = folder.fileBytes
   if (json === true) output.out(`${JSON.stringify({ folder: path, bytesBefore, bytesAfter, purgeFailure })}\n`)
   else output.out(`${path}: the store had ${bytesBefore} bytes and now has ${bytesAfter}\n`)
+  if (recompressFailure !== undefined) output.err(`Some pages were not recompressed: ${recompressFailure}\n`)
   if (purgeFailure === undefined) return 0
   output.err(unpurgedText(path, purgeFailure))
   return STATUS_UNPURGED

@@ -23,6 +23,14 @@ import { Store } from '../../storage/store.js'
 const CACHE_BYTES = 32 << 20
 const CHUNK_BYTES = 1 << 20
 
+export interface PurgedStore {
+  readonly purge: Purge
+  readonly store: Store
+  readonly keyspace: Keyspace
+}
+
+type FurtherWork = (purged: PurgedStore) => Promise<void>
+
 /** The exit status of a tool whose copy is usable, but may hold removed data. */
 export const STATUS_UNPURGED = 3
 
@@ -51,9 +59,10 @@ export async function purgeBackup(draft: string): Promise<string | undefined> {
 /**
  * Runs a Purge on the last checkpoint, and raises the directory's format. The checkpoint's position stays, so the
  * journal still follows it. Any copy is better than none, so the cause of a failure is returned.
+ * @param then runs after the purge, while the store is open
  */
-export function purgeRows(dir: string): Promise<string | undefined> {
-  return purgeStore(dir).then(
+export function purgeRows(dir: string, then?: FurtherWork): Promise<string | undefined> {
+  return purgeStore(dir, then).then(
     () => undefined,
     (error: Error) => {
       stopIfInvariantBroken(error)
@@ -62,7 +71,7 @@ export function purgeRows(dir: string): Promise<string | undefined> {
   )
 }
 
-async function purgeStore(dir: string): Promise<void> {
+async function purgeStore(dir: string, then: FurtherWork | undefined): Promise<void> {
   const clock = systemClock
   const store = Store.open({ dir, log: silentLog(), clock, fsync: 'no', cacheBytesMax: CACHE_BYTES })
   // The timers of checkpoints keep no process alive.
@@ -80,7 +89,9 @@ async function purgeStore(dir: string): Promise<void> {
     const checkpoint = async (): Promise<void> => {
       if (!(await store.checkpointInPlace())) throw new Error(store.checkpoints.failure)
     }
-    await new Purge({ clock, store, keyspace, background, checkpoint }).run()
+    const purge = new Purge({ clock, store, keyspace, background, checkpoint })
+    await purge.run()
+    await then?.({ purge, store, keyspace })
   } finally {
     await store.close()
   }

@@ -4,11 +4,13 @@
 
 import { assert } from '../../base/assert.js'
 import { unlessCorrupt } from '../../base/errors.js'
+import type { Compression } from '../../native/row-codec.js'
 import type { Environment } from '../../storage/lmdb/environment.js'
 import { CommandBuffers } from '../../storage/cache/command-buffers.js'
 import { PageArena } from '../../storage/cache/page-arena.js'
 import { ClockCache } from '../../storage/cache/page-cache.js'
 import { RunIndex } from '../../storage/deltas/run-index.js'
+import { PageWriter } from '../../storage/lmdb/page-writer.js'
 import { DeletionKind } from '../../storage/lmdb/pending-deletions.js'
 import { idKey, isDropped, Table } from '../../storage/row.js'
 import type { Row, StoreObject } from '../../storage/row.js'
@@ -124,14 +126,16 @@ export class RepairRows implements Rows {
     this.#epoch++
     const tables = this.#environment.tables
     const runs = new RunIndex(this.#environment)
-    const put = (table: Table, key: Buffer, value: Buffer | undefined): void => {
+    const pages = new PageWriter(this.#environment)
+    const put = (table: Table, key: Buffer, value: Buffer | undefined, compression?: Compression): void => {
       if (table === Table.Deltas) runs.write(key, value)
       else if (value === undefined) tables[table].removeSync(key)
+      else if (table === Table.Pages) pages.put(key, sealed(table, key, value), compression)
       else tables[table].putSync(key, sealed(table, key, value))
     }
     this.#environment.root.transactionSync(() => {
       for (const row of rows) {
-        if (!isDropped(row)) put(row.table, row.rowKey(), row.removed ? undefined : row.encodeRow())
+        if (!isDropped(row)) put(row.table, row.rowKey(), row.removed ? undefined : row.encodeRow(), row.compression)
       }
       for (const { table, key, value } of raw) put(table, key, value)
       runs.finish()

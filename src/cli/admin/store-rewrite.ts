@@ -60,11 +60,13 @@ export async function rewriteStore(from: string, to: string, output: ToolOutput)
 
 function writeRows(environment: Environment, rows: Iterator<SalvagedRow>, progress: Progress): void {
   const pages = new PageWriter(environment)
-  const write = ({ table, key, value, proof, isStray }: SalvagedRow): void => {
+  const write = ({ table, key, value, stored, proof, isStray }: SalvagedRow): void => {
     if (isStray && environment.tables[table].doesExist(key)) return
     if (proof === Proof.Value) sealValue(table, key, value)
-    if (table === Table.Pages) pages.put(key, value)
-    else environment.tables[table].putSync(key, value)
+    // A compressed row keeps its codec.
+    const isFinal = table !== Table.Pages || (stored !== value && proof === Proof.ValueAndPlace)
+    if (isFinal) environment.tables[table].putSync(key, stored)
+    else pages.put(key, value)
   }
   let next = rows.next()
   while (next.done !== true) {

@@ -39,6 +39,8 @@ export interface StreamBase {
 }
 
 type Heading = ReturnType<typeof readHeading> & {
+  /** The value of the stream's option COMPRESSION. */
+  readonly compression?: Buffer | undefined
   /** The number of IDs that were known, and a payload for RESTORE with nothing but them and their limits. */
   readonly idempotence?: { readonly ids: number; readonly payload: Buffer }
 }
@@ -94,6 +96,8 @@ export function verified(path: string): Heading {
     else if (kind === SECTION.entries) counted.entries += body.varint()
     else if (kind === SECTION.group) counted.groups++
     else if (kind === SECTION.pending) counted.pending += body.varint()
+    else if (kind === SECTION.streamOptions)
+      heading = { ...heading!, compression: heading!.compression ?? codecIn(body) }
     else if (kind === SECTION.end) {
       const told = [body.sizedText(), body.sizedText(), body.sizedText()].map(Number)
       const right = [counted.entries, counted.groups, counted.pending].every((count, i) => count === told[i])
@@ -102,6 +106,11 @@ export function verified(path: string): Heading {
   }
   if (heading === undefined) throw disordered(path)
   return heading
+}
+
+function codecIn(options: ByteReader): Buffer | undefined {
+  const words = readPolicySection(options).flat()
+  return words.find((_, i) => String(words[i - 1]) === 'compression')
 }
 
 function disordered(path: string): CorruptionError {
@@ -191,12 +200,16 @@ export class StreamLoad {
     const prefixes = await prefixesOf(this.#client)
     this.totalNote = await totalNotes(this.#client, target.latin1Slice(), prefixes)
     this.#key = latin1(temporaryName(target.latin1Slice(), prefixes))
-    const { expireAtMs, length, groups, idempotence } = this.#heading
+    const { expireAtMs, length, groups, idempotence, compression } = this.#heading
     const isRedis = await this.#client.call('XCFGGET', this.#key).then(() => false, isUnknownCommand)
     this.#limits = isRedis ? undefined : limits
     try {
       if (isRedis && policies && (idempotence?.ids ?? 0) > 0) throw cannotHold('idempotent IDs')
-      await this.#fill(this.#base?.payload ?? (isRedis ? undefined : idempotence?.payload))
+      this.#create(this.#base?.payload ?? (isRedis ? undefined : idempotence?.payload))
+      // The other options follow the entries, but this one decides how they are stored.
+      if (policies && !isRedis && compression !== undefined)
+        this.#send('XCFGSET', this.#key, 'COMPRESSION', compression)
+      await this.#fill()
       if (isRedis && policies && this.#hasPolicies) throw cannotHold('policies or scheduled entries')
       if (this.#limits !== undefined && lifts === 'if needed') {
         this.excess = await this.#findExcess(policies && this.#hasPolicies, prefixes)
@@ -237,8 +250,7 @@ export class StreamLoad {
       : excessOf(this.#client, this.#key, options, this.#entryBytes, unheld)
   }
 
-  async #fill(payload: Buffer | undefined): Promise<void> {
-    this.#create(payload)
+  async #fill(): Promise<void> {
     let afterEntries = false
     for (const { kind, body } of readStreamFile(this.#file)) {
       if (this.#base?.hasGroups === true && GROUP_CONTENTS.has(kind)) continue

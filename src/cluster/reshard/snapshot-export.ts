@@ -20,7 +20,7 @@ import { HashValue } from '../../types/hash/hash-value.js'
 import type { Content } from '../../types/hashed/fields.js'
 import type { KeyValue } from '../../types/key-value.js'
 import { ListValue } from '../../types/list/list-value.js'
-import { hasOwnPolicy, isMember } from '../../types/queue/accessors.js'
+import { hasOwnPolicy, isMember, limitsOf } from '../../types/queue/accessors.js'
 import { SetValue } from '../../types/set/set-value.js'
 import { PrefixRegistry } from '../../types/queue/prefix/prefix-registry.js'
 import { PackedStream } from '../../types/stream/stream-api.js'
@@ -78,7 +78,7 @@ function* exportAnyStream(rows: Rows, key: string, stream: StreamValue): Generat
   if (isPlainRecord && isAdopted && isMember(stream)) {
     return yield [IMPORT_COMMAND, key, 'RECORD', stream.record.slice(0, stream.record.length)]
   }
-  yield [IMPORT_COMMAND, key, 'CREATE']
+  yield [IMPORT_COMMAND, key, 'CREATE', ...(limitsOf(stream)?.compression === 'zstd' ? ['ZSTD'] : [])]
   for (const part of partsOf(stream)) for (const args of encodePart(part)) yield [IMPORT_COMMAND, key, ...args]
   if (!isPlainRecord && isAdopted && space.covers(key)) yield [APPLY_COMMAND, key]
 }

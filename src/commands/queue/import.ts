@@ -47,8 +47,10 @@ function decodeEntries(bytes: Buffer, lastId: StreamId): EncodedEntries {
 }
 
 const PARTS: Readonly<Record<string, Part>> = {
-  CREATE(ctx, key) {
-    ctx.db.put(key, Stream.create(ctx.keyspace.rows))
+  CREATE(ctx, key, a) {
+    const stream = Stream.create(ctx.keyspace.rows)
+    if (a.take('ZSTD')) stream.sourceCompression = 'zstd'
+    ctx.db.put(key, stream)
     ctx.db.packLater(key)
   },
 

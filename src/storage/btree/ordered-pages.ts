@@ -5,7 +5,7 @@
 //
 // Invariants: (1) a page, its descriptor and the sums above it change together, so all three are marked dirty first;
 // (2) every read, which may fail, comes before that; (3) no page is empty between commands; (4) a page above
-// codec.bodyBytesMax holds one item, but see isOverfull().
+// the codec's maximum holds one item, but see isOverfull().
 //
 // A node is valid until its page is removed, which changed() does to an empty or merged page. Every change invalidates
 // the indexes of items.
@@ -111,7 +111,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
       return
     }
     const shrank = bytes < node.bodyBytes
-    const mustSplit = isOverfull(bytes, node.bodyBytes, this.codec.bodyBytesMax)
+    const mustSplit = isOverfull(bytes, node.bodyBytes, this.codec.filledBytesMax ?? this.codec.bodyBytesMax)
     this.#account(node, page)
     if (mustSplit) this.#split(node, page, appended)
     else if (shrank && bytes < this.codec.bodyBytesMax * MERGE_BELOW) this.#mergePages(node)
@@ -278,6 +278,22 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     this.#remove(node)
   }
 
+  /** Puts `pages` in the place of consecutive nodes whose pages have the same items. */
+  replacePages(nodes: readonly PageNode<K, P>[], pages: readonly P[]): void {
+    const [{ count, bodyBytes }, [first, ...others]] = [this, nodes]
+    for (const node of nodes) this.willChange(node)
+    for (const node of others) this.removeNode(node)
+    // New numbers ascend, so a copy of the store has these pages side by side.
+    this.#spares = NO_SPARES
+    let last = first
+    for (const page of pages) {
+      this.#markDirty(this.blockBodyOf(last))
+      last = this.#insert(last, this.codec.separator(undefined, page.keyAt(0)), page)
+    }
+    this.removeNode(first)
+    assert(this.count === count && this.bodyBytes === bodyBytes, 'new pages hold what the old ones did')
+  }
+
   /**
    * Removes everything, O(pages resident); rows are deleted by the store in the background. The tree goes on under a
    * new id, so that those deletions cannot meet new pages.
@@ -292,7 +308,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     // The tree's dirty rows move to an object of their own, which can be dropped.
     tree.owner = new StoreObject(tree.id, this.#owner)
     this.rows.drop(tree.owner, [tree.id])
-    this.identity = { id: this.rows.newId(), codec: this.codec, owner: this.#owner }
+    this.identity = { id: this.rows.newId(), codec: this.codec, owner: this.#owner, settings: tree.settings }
     this.list.clear()
     this.#spares = NO_SPARES
     this.count = 0

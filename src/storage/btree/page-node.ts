@@ -4,6 +4,7 @@
 // block is loaded; (3) count, bodyBytes and the sums above them agree, except between willChange() and changed().
 
 import { assert } from '../../base/assert.js'
+import type { Compression } from '../../native/row-codec.js'
 import { NO_CHUNK } from '../deltas/stored-chunk.js'
 import { numberedKey, Row, Table, type StoreObject } from '../row.js'
 import type { Evictable } from '../rows.js'
@@ -24,6 +25,8 @@ export interface TreeIdentity<K, P extends Page<K>> {
   owner: StoreObject
   /** By page number: the chunk whose last bytes are that page's body, or NO_CHUNK for a page with a row of its own. */
   chunks?: number[] | undefined
+  /** Asked for the codec whenever a page is written. */
+  settings?: { readonly compression: Compression } | undefined
 }
 
 export function chunkOfPage({ chunks }: { readonly chunks?: readonly number[] | undefined }, pageNo: number): number {
@@ -74,6 +77,10 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
 
   override get pageOfTree(): number {
     return this.tree.id
+  }
+
+  override get compression(): Compression | undefined {
+    return this.tree.settings?.compression
   }
 
   override get partOf(): number {

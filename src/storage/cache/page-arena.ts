@@ -13,7 +13,7 @@ import type { Evictable } from '../rows.js'
 import type { ClockCache } from './page-cache.js'
 
 const BLOCK_BYTES_MIN = 256
-/** Up to here the sizes are powers of two, for pages that grow. Larger pages have one entry, and get closer sizes. */
+/** Up to here the sizes are powers of two, for pages that grow. Larger pages get closer sizes. */
 export const GROWING_BYTES_MAX = 16 * 1024
 const SIZES_PER_DOUBLING = 4
 export const BLOCK_BYTES_MAX = 4 << 20
@@ -79,7 +79,7 @@ export class PageArena {
 
   /** Whether a clean page of `bytes` may lie here without keeping more memory than the cache has. */
   canSpare(bytes: number): boolean {
-    if (bytes > GROWING_BYTES_MAX) return false
+    if (bytes > SHARED_BYTES_MAX) return false
     return this.bytes < this.#cache.roomBytes || listIn(this.#withRoom, blockBytesFor(bytes)).length > 0
   }
 

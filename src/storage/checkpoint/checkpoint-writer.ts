@@ -256,13 +256,13 @@ class Writer {
     this.#bytesWritten += batch.used
     if (this.#bytesWritten > this.#bytesMax) throw new Error(MAP_FULL)
     const { tables } = this.#environment
-    readBatch(unshared(batch, this.#own), (table, key, value) => {
+    readBatch(unshared(batch, this.#own), (table, key, value, compression) => {
       this.#rowsWritten++
       if (value === undefined) return this.#remove(table, key, runs)
       if (table === Table.Deltas) return runs.write(key, value)
       if (table === Table.Directory && value.length === VALUE_CRC_BYTES) return renewSeparator(this.#environment, key)
       sealValue(table, key, value)
-      if (table === Table.Pages) this.#pages.put(key, value)
+      if (table === Table.Pages) this.#pages.put(key, value, compression)
       else tables[table].putSync(key, value)
     })
     if (batch.bytes.byteLength === BATCH_BYTES) this.#data.batches.postMessage(batch.bytes)

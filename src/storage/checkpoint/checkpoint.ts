@@ -9,6 +9,7 @@ import { assert } from '../../base/assert.js'
 import type { Log } from '../../base/log.js'
 import { Task } from '../../base/task.js'
 import type { IsOver, SliceLimits } from '../../base/task.js'
+import type { Compression } from '../../native/row-codec.js'
 import type { CheckpointThread } from './checkpoint-thread.js'
 import type { WriterReply } from './checkpoint-writer.js'
 import type { CheckpointSnapshot, DirtyRows } from './dirty-rows.js'
@@ -285,7 +286,7 @@ export class Checkpoints {
     const put = (row: Row, value: RowImage | undefined): void => {
       bytesLeft -= value?.length ?? 0
       if (value instanceof RunImage) this.#host.packed!.deltas.add(row.rowKey(), value, this.#putShared)
-      else this.#put(row.table, row.rowKey(), value)
+      else this.#put(row.table, row.rowKey(), value, row.compression)
     }
     for (let rows = 1; bytesLeft > 0; rows++) {
       const extra = this.#extras.pop()
@@ -309,9 +310,9 @@ export class Checkpoints {
     this.#put(table, key, value)
   }
 
-  #put(table: Table, key: Buffer, value: RowImage | undefined): void {
+  #put(table: Table, key: Buffer, value: RowImage | undefined, compression?: Compression): void {
     if (this.#batch.isFullFor(key.length, value?.length ?? 0)) this.#thread.send(this.#batch.take(), 'more')
-    this.#batch.add(table, key, value)
+    this.#batch.add(table, key, value, compression)
     this.sentBytes += key.length + (value?.length ?? 0)
     this.sentRows++
   }

@@ -6,18 +6,20 @@
 //
 // offset  size  field
 //      0     1  table
-//      1     1  1 to delete the row, 0 to put it
+//      1     1  0 to put the row, 1 to delete it, 2 to put a page with zstd
 //      2     2  key bytes
 //      4     4  value bytes, room for the checksum included
 //      8     .  key, then value
 //
 // An empty value in Table.Directory is no row: it asks the thread to renew the separator that its key names.
 
+import type { Compression } from '../../native/row-codec.js'
 import { VALUE_CRC_BYTES } from '../lmdb/row-checksum.js'
 import { BorrowedImage } from '../row.js'
 import type { RowImage, Table } from '../row.js'
 
-const BATCH = { TABLE: 0, DELETE: 1, KEY_BYTES: 2, VALUE_BYTES: 4, BODY: 8 } as const
+const BATCH = { TABLE: 0, ACTION: 1, KEY_BYTES: 2, VALUE_BYTES: 4, BODY: 8 } as const
+const ACTION = { PUT: 0, DELETE: 1, PUT_ZSTD: 2 } as const
 export const BATCH_BYTES = 1 << 20
 const FILLED_BYTES_MIN = 128
 const NO_MEMORY = new SharedArrayBuffer(0)
@@ -46,13 +48,14 @@ export class BatchBuilder {
   }
 
   /** Adds a row; `value` undefined deletes it. The first row of a batch may be of any size. */
-  add(table: Table, key: Buffer, value: RowImage | undefined): void {
+  add(table: Table, key: Buffer, value: RowImage | undefined, compression?: Compression): void {
     const valueBytes = value === undefined ? 0 : value.length + VALUE_CRC_BYTES
     this.#bytes ??= this.#memory(BATCH.BODY + key.length + valueBytes)
     const bytes = this.#bytes
     const at = this.used
     bytes[at + BATCH.TABLE] = table
-    bytes[at + BATCH.DELETE] = value === undefined ? 1 : 0
+    bytes[at + BATCH.ACTION] =
+      value === undefined ? ACTION.DELETE : compression === 'zstd' ? ACTION.PUT_ZSTD : ACTION.PUT
     bytes.writeUInt16LE(key.length, at + BATCH.KEY_BYTES)
     bytes.writeUInt32LE(valueBytes, at + BATCH.VALUE_BYTES)
     const valueAt = put(key, bytes, at + BATCH.BODY)
@@ -98,15 +101,19 @@ function put(source: Buffer | undefined, target: Buffer, at: number): number {
 /**
  * Calls `row` for each row of a batch. The value has room for the checksum in its last bytes; undefined is a deletion.
  */
-export function readBatch(batch: Batch, row: (table: Table, key: Buffer, value: Buffer | undefined) => void): void {
+export function readBatch(
+  batch: Batch,
+  row: (table: Table, key: Buffer, value: Buffer | undefined, compression: Compression) => void,
+): void {
   const bytes = Buffer.from(batch.bytes, 0, batch.used)
   let at = 0
   while (at < batch.used) {
     const keyAt = at + BATCH.BODY
     const valueAt = keyAt + bytes.readUInt16LE(at + BATCH.KEY_BYTES)
     const end = valueAt + bytes.readUInt32LE(at + BATCH.VALUE_BYTES)
-    const value = bytes[at + BATCH.DELETE] === 1 ? undefined : bytes.subarray(valueAt, end)
-    row(bytes[at + BATCH.TABLE], bytes.subarray(keyAt, valueAt), value)
+    const action = bytes[at + BATCH.ACTION]
+    const value = action === ACTION.DELETE ? undefined : bytes.subarray(valueAt, end)
+    row(bytes[at + BATCH.TABLE], bytes.subarray(keyAt, valueAt), value, action === ACTION.PUT_ZSTD ? 'zstd' : 'lz4')
     at = end
   }
 }

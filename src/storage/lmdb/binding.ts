@@ -25,7 +25,7 @@ export function lmdb(): typeof Lmdb {
   }
 }
 
-/** The dictionary with which the package compresses by default, as much of it as it uses. */
+/** The part of the package's dictionary that LZ4 rows from before directory version 19 may refer to. */
 export function compressionDictionary(): Buffer {
   const bytes = readFileSync(join(load.resolve('lmdb'), '../../dict/dict.txt'))
   return bytes.subarray(0, bytes.length & ~7)

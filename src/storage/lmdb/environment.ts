@@ -8,6 +8,7 @@ import { assert } from '../../base/assert.js'
 import { FILE_MODE } from '../../base/durable-file.js'
 import { CorruptionError, StoreError, UsageError } from '../../base/errors.js'
 import { guardMapped, restorePages, unguardMapped } from '../../native/bus-error.js'
+import { compressionOf } from '../../native/row-codec.js'
 import { lmdb } from './binding.js'
 import { BorrowedRows } from './borrowed-rows.js'
 import { LMDB_PAGE_BYTES, Table } from '../row.js'
@@ -18,6 +19,8 @@ import { corruptStore } from './meta-pages.js'
 import { META_PAGES } from './page-file.js'
 import { Proof, proofOf, VALUE_CRC_BYTES } from './row-checksum.js'
 import { commitStoreFiles, DATA_FILE, prepareStoreFiles, READERS_FILE, READERS_MAX } from './store-files.js'
+import { decompressed } from './stored-page.js'
+import type { StoredForm } from './stored-page.js'
 import { rowName, TABLE_NAMES } from './table-name.js'
 
 /** What the store's file holds, in whole pages of LMDB. */
@@ -99,8 +102,8 @@ export class Environment {
 
   /**
    * @param directory must exist
-   * @param use 'read' makes nothing: then there must be a store already, made by us; 'write' cannot read pages and
-   * joins the environment that this process has open
+   * @param use 'read' makes nothing: then there must be a store already, made by us; 'write' joins the
+   * environment that this process has open
    * @param mapBytes of address space at first
    * @throws UsageError, CorruptionError, or the system's error
    */
@@ -129,7 +132,7 @@ export class Environment {
     })
     try {
       if (use === 'read' && this.root.readerList().includes(NO_READER_TABLE)) this.#unprotectedCommit = this.lastCommit
-      this.tables = this.#openTables(use)
+      this.tables = this.#openTables()
       if (use === 'both') commitStoreFiles(dir)
     } catch (error) {
       void this.root.close()
@@ -142,11 +145,9 @@ export class Environment {
     this.refresh()
   }
 
-  #openTables(use: 'read' | 'write' | 'both'): Tables {
+  #openTables(): Tables {
     return TABLE_NAMES.map((name, table) => {
-      // lmdb's dictionary would be hashed anew for each page, which costs more than packing a short one.
-      const compression = table === Table.Pages && (use !== 'write' || { dictionary: NOTHING })
-      const options = { encoding: 'binary', keyEncoding: 'binary', compression } as const
+      const options = { encoding: 'binary', keyEncoding: 'binary' } as const
       const corrupt = (reason: string): CorruptionError =>
         corruptStore(this.path, `table ${name} cannot be opened (${reason})`)
       let opened: TableOf | undefined
@@ -216,6 +217,16 @@ export class Environment {
       throw this.#unreadable(table, key, error)
     }
     return value && checkedValue(table, key, value)
+  }
+
+  /** Of a row of the table of pages, which is not verified. @throws CorruptionError, StoreError */
+  formOf(key: Buffer): StoredForm | undefined {
+    try {
+      const stored = this.tables[Table.Pages].getBinaryFast(key)
+      return stored && { compression: compressionOf(stored), bytes: stored.length }
+    } catch (error) {
+      throw this.#unreadable(Table.Pages, key, error)
+    }
   }
 
   #unreadable(table: Table, key: Buffer | undefined, error: unknown): unknown {
@@ -429,7 +440,8 @@ function pagesOf(stats: TreeStats): number {
   return stats.treeBranchPageCount + stats.treeLeafPageCount + stats.overflowPages
 }
 
-function checkedValue(table: Table, key: Buffer, value: Buffer): Buffer {
+function checkedValue(table: Table, key: Buffer, stored: Buffer): Buffer {
+  const value = table === Table.Pages ? decompressed(stored) : stored
   const length = value.length - VALUE_CRC_BYTES
   // The records of a shared block are verified one by one, so that a bad byte costs one key.
   if (length < 0 || (table !== Table.Records && proofOf(table, key, value) === Proof.Nothing)) throw unsound(table, key)

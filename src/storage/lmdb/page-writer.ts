@@ -1,49 +1,59 @@
-// Writes the table of pages, and stops compressing while that saves no space, as with encrypted or compressed payloads.
-// Readers need not know: lmdb tells the two forms apart by the first byte.
+// Writes the table of pages, and stops trying LZ4 while that saves no space, as with encrypted or compressed payloads.
+// Readers need not know: the first byte of a row tells the forms apart.
 
 import type { Database } from 'lmdb'
-import { LMDB_OVERFLOW_HEADER_BYTES, Table } from '../row.js'
+import { discardMemory } from '../../native/memory-room.js'
+import { compressedBytesMax, compressionOf, compressRow } from '../../native/row-codec.js'
+import type { Compression } from '../../native/row-codec.js'
+import { occupiedBytes, Table } from '../row.js'
 import type { Environment } from './environment.js'
-import { TABLE_NAMES } from './table-name.js'
 
-/** A value that begins with this byte or a higher one is taken for a compressed one. */
-export const COMPRESSED_MARK = 250
-/** Values of one LMDB page up to this many save space only by whole pages. Others are always compressed. */
+/** A shorter row gains too little. */
+const COMPRESSED_BYTES_MIN = 1000
+/** Values of one LMDB page up to this many save space only by whole pages. Longer ones are always tried. */
 const PAGES_MAX = 4
 /** Failures in a row before pages are skipped, and how many are skipped between two further attempts. */
 const FAILURES_MIN = 8
 const SKIPPED_PAGES = 12
+/** A longer row is compressed into memory of its own. */
+const KEPT_BYTES = 2 << 20
 
 export class PageWriter {
-  readonly #compressed: Database<Buffer, Buffer>
-  readonly #plain: Database<Buffer, Buffer>
+  readonly #table: Database<Buffer, Buffer>
   readonly #pageBytes: number
+  #kept: Buffer | undefined
   #failures = 0
   #skipsLeft = 0
 
-  constructor({ root, tables, pageBytes }: Environment) {
+  constructor({ tables, pageBytes }: Environment) {
     this.#pageBytes = pageBytes
-    this.#compressed = tables[Table.Pages]
-    this.#plain = root.openDB(TABLE_NAMES[Table.Pages], { encoding: 'binary', keyEncoding: 'binary' })
+    this.#table = tables[Table.Pages]
   }
 
-  /** Call inside a write transaction. */
-  put(key: Buffer, value: Buffer): void {
+  /** Call inside a write transaction. @param value includes its checksum */
+  put(key: Buffer, value: Buffer, compression: Compression = 'lz4'): void {
+    const mayStayPlain = compressionOf(value) === undefined
     const pages = value.length / this.#pageBytes
-    const maySkip = pages >= 1 && pages < PAGES_MAX && value[0] < COMPRESSED_MARK
-    if (maySkip && this.#skipsLeft > 0) {
-      this.#skipsLeft--
-      this.#plain.putSync(key, value)
-      return
+    const maySkip = mayStayPlain && compression === 'lz4' && pages >= 1 && pages < PAGES_MAX
+    if ((mayStayPlain && value.length < COMPRESSED_BYTES_MIN) || (maySkip && this.#takeSkip())) {
+      return void this.#table.putSync(key, value)
     }
-    this.#compressed.putSync(key, value)
+    const roomBytes = compressedBytesMax(value.length)
+    const target =
+      roomBytes > KEPT_BYTES ? Buffer.allocUnsafeSlow(roomBytes) : (this.#kept ??= Buffer.allocUnsafeSlow(KEPT_BYTES))
+    const storedBytes = compressRow(value, compression, target)
+    if (storedBytes === 0) throw new Error('there is no memory to compress a page')
+    const saves = occupiedBytes(storedBytes, this.#pageBytes) < occupiedBytes(value.length, this.#pageBytes)
+    this.#table.putSync(key, saves || !mayStayPlain ? target.subarray(0, storedBytes) : value)
+    if (target !== this.#kept) discardMemory(target)
     if (!maySkip) return
-    const storedBytes = this.#plain.getBinaryFast(key)?.length ?? 0
-    this.#failures = this.#pagesFor(storedBytes) < this.#pagesFor(value.length) ? 0 : this.#failures + 1
+    this.#failures = saves ? 0 : this.#failures + 1
     if (this.#failures >= FAILURES_MIN) this.#skipsLeft = SKIPPED_PAGES
   }
 
-  #pagesFor(bytes: number): number {
-    return Math.ceil((bytes + LMDB_OVERFLOW_HEADER_BYTES) / this.#pageBytes)
+  #takeSkip(): boolean {
+    if (this.#skipsLeft === 0) return false
+    this.#skipsLeft--
+    return true
   }
 }

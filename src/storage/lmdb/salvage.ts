@@ -5,16 +5,14 @@
 // Invariant: no row comes from a free or stale page, where it could be an older version or a deleted row.
 
 import { unlessCorrupt } from '../../base/errors.js'
-import { addon } from '../../native/addon.js'
 import { Table } from '../row.js'
-import { compressionDictionary } from './binding.js'
 import { readFreeList } from './free-list.js'
 import { intactMetas } from './meta-pages.js'
 import { childrenOf, hasFlag, integerAt, likelyNodesOf, META_PAGES, NO_PAGE, nodesOf } from './page-file.js'
 import { PAGE, PAGE_FLAG, PageFile, pageNumberOf, PageSet, treeRecordAt } from './page-file.js'
 import type { LeafNode, TreeRecord } from './page-file.js'
-import { COMPRESSED_MARK } from './page-writer.js'
 import { Proof, proofOf } from './row-checksum.js'
+import { decompressed } from './stored-page.js'
 import { TABLE_NAMES } from './table-name.js'
 
 export interface SalvagedRow {
@@ -22,6 +20,8 @@ export interface SalvagedRow {
   readonly key: Buffer
   /** The decompressed value, with its checksum. Empty if the value cannot be read. */
   readonly value: Buffer
+  /** As it lies in the file. It is `value` itself unless the row is compressed. */
+  readonly stored: Buffer
   readonly proof: Proof
   /** The row was found outside its tree, so an earlier row with its key takes precedence. */
   readonly isStray: boolean
@@ -48,7 +48,6 @@ export class Salvage {
   /** The number of leaves in use whose table could not be identified. Final once rows() has ended. */
   unknownLeaves = 0
   readonly #file: PageFile
-  readonly #dictionary = compressionDictionary()
   /** Undefined for a table that an earlier format lacks. */
   readonly #trees: readonly (TreeRecord | undefined)[] | undefined
   /** Undefined if the free list is lost. */
@@ -159,15 +158,8 @@ export class Salvage {
     // The checksum of each packed record names the version of its block.
     const isStale = table !== Table.Records && this.#file.isStale(node)
     const stored = isStale ? NO_VALUE : (this.#file.valueOf(node) ?? NO_VALUE)
-    const value = table === Table.Pages && stored[0] >= COMPRESSED_MARK ? this.#decompressed(stored) : stored
-    return { table, key: node.key, value, proof: proofOf(table, node.key, value), isStray }
-  }
-
-  #decompressed(stored: Buffer): Buffer {
-    const length = addon.decompressRow(stored, this.#dictionary, NO_VALUE)
-    if (length <= 0) return NO_VALUE
-    const value = Buffer.allocUnsafe(length)
-    return addon.decompressRow(stored, this.#dictionary, value) === length ? value : NO_VALUE
+    const value = table === Table.Pages ? decompressed(stored) : stored
+    return { table, key: node.key, value, stored, proof: proofOf(table, node.key, value), isStray }
   }
 }
 

@@ -66,6 +66,8 @@ export interface PageCodec<K, P extends Page<K>> {
   readonly kind: number
   /** A page whose body is larger is split (if it has more than one item). */
   readonly bodyBytesMax: number
+  /** Present if the tree's owner may fill a page beyond that: only a page above this size is split. */
+  readonly filledBytesMax?: number | undefined
   /**
    * Items have no keys: an item is where its rank among the pages says it is, all keys are alike, and nothing is looked
    * for by key. False when undefined.

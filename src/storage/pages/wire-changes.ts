@@ -29,7 +29,8 @@ export function applyWireChanges(page: WirePage, changes: Buffer): void {
     areNew ||= page.lowerBound(id) === page.count
     if (!areNew) continue
     page.reserve(undefined, page.bodyBytes + at - from)
-    if (at > changes.length || at - from > page.encodedRoom) throw new CorruptionError('an appended entry does not fit')
+    if (at > changes.length || at - from > page.encodedRoom())
+      throw new CorruptionError('an appended entry does not fit')
     page.appendEncoded(changes, from, at, 1)
   }
 }

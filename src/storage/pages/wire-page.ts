@@ -14,16 +14,30 @@ import { BLOCK_BYTES_MAX } from '../cache/page-arena.js'
 import type { PageArena, Slab } from '../cache/page-arena.js'
 import { slabBytes } from './slab-allocator.js'
 import { PAGE_KIND, type Page, type PageCodec } from './page.js'
-import { bodyBytesFilling, PageImage } from './page-row.js'
+import { FILLED_BYTES_MAX, WIRE_BODY_BYTES_MAX } from './page-fill.js'
+import { PageImage } from './page-row.js'
 import { streamIdKey } from './stream-id-key.js'
 import { applyWireChanges } from './wire-changes.js'
 import { ENTRY_HEADER_BYTES_MAX, EntryCursor, putEntryHeader, putEntryHeaderWords } from './wire-entry.js'
 import { WireIndex } from './wire-index.js'
 
-/** Four pages of LMDB: large enough for LZ4 to find the repetition, small enough to copy when an entry is deleted. */
-export const WIRE_BODY_BYTES_MAX = bodyBytesFilling(4)
+export { WIRE_BODY_BYTES_MAX } from './page-fill.js'
+
 /** Few sizes: among free pieces of all sizes the allocator searches for tens of milliseconds. */
-const CAPACITIES = [256, 512, 1024, 2048, 4096, 8192, WIRE_BODY_BYTES_MAX]
+const CAPACITIES = [
+  256,
+  512,
+  1024,
+  2048,
+  4096,
+  8192,
+  WIRE_BODY_BYTES_MAX,
+  20_480,
+  24_576,
+  32_768,
+  40_960,
+  FILLED_BYTES_MAX,
+]
 const OBJECT_BYTES = 200
 const RELEASED = -1
 const NO_BYTES = Buffer.alloc(0)
@@ -77,14 +91,14 @@ export class WirePage implements Page<StreamId> {
     return capacity + (Math.min(capacity, WIRE_BODY_BYTES_MAX) >>> 2) + OBJECT_BYTES
   }
 
-  /** Whether an entry whose fields take `fieldBytes` fits without the page growing over its maximum. */
-  fits(fieldBytes: number): boolean {
-    return this.used - this.start + ENTRY_HEADER_BYTES_MAX + fieldBytes <= WIRE_BODY_BYTES_MAX
+  /** Whether an entry whose fields take `fieldBytes` fits without the page growing over `bodyBytesMax`. */
+  fits(fieldBytes: number, bodyBytesMax = WIRE_BODY_BYTES_MAX): boolean {
+    return this.used - this.start + ENTRY_HEADER_BYTES_MAX + fieldBytes <= bodyBytesMax
   }
 
-  /** Whether it also fits without the page taking more memory. */
+  /** Whether it fits without the page taking more memory. */
   hasRoom(fieldBytes: number): boolean {
-    return this.used + ENTRY_HEADER_BYTES_MAX + fieldBytes <= this.#limit && this.fits(fieldBytes)
+    return this.used + ENTRY_HEADER_BYTES_MAX + fieldBytes <= this.#limit
   }
 
   /** Makes room for a body of `bytes` at once, so that it is not copied from buffer to buffer while it grows. */
@@ -112,13 +126,13 @@ export class WirePage implements Page<StreamId> {
   }
 
   /** Bytes that appendEncoded() can take. */
-  get encodedRoom(): number {
-    return Math.min(this.#limit, this.start + WIRE_BODY_BYTES_MAX) - this.used
+  encodedRoom(bodyBytesMax = WIRE_BODY_BYTES_MAX): number {
+    return Math.min(this.#limit, this.start + bodyBytesMax) - this.used
   }
 
   /** As append(), of `count` complete entries. */
   appendEncoded(entries: Buffer, from: number, to: number, count: number): void {
-    assert(to - from <= this.encodedRoom, 'the entries fit')
+    assert(to - from <= this.encodedRoom(FILLED_BYTES_MAX), 'the entries fit')
     this.used += entries.copy(this.#bytes, this.used, from, to)
     this.count += count
     this.#index = undefined
@@ -235,6 +249,11 @@ export class WirePage implements Page<StreamId> {
     return this.bytes.subarray(this.start, this.used)
   }
 
+  /** Valid until the page changes. The page stays where it is. */
+  peekBody(): Buffer {
+    return this.#bytes.subarray(this.start, this.used)
+  }
+
   borrowImage(kind: number): PageImage {
     return new PageImage(kind, this.count, this.#bytes, this.start, this.used)
   }
@@ -316,6 +335,7 @@ export class WirePage implements Page<StreamId> {
 export const wireCodec: PageCodec<StreamId, WirePage> = {
   kind: PAGE_KIND.wire,
   bodyBytesMax: WIRE_BODY_BYTES_MAX,
+  filledBytesMax: FILLED_BYTES_MAX,
   ...streamIdKey,
   empty: () => new WirePage(NO_BYTES, 0),
   /** The entries are checked when they are looked for one by one; whole pages are served as the checksum found them. */

@@ -2,6 +2,7 @@
 // tells it of changes, and asks it the questions below. It never looks inside.
 
 import type { StreamId } from '../../base/stream-id.js'
+import type { Compression } from '../../native/row-codec.js'
 import type { WireSlice } from './entries/entry-run.js'
 import type { PelObserver, Pending } from './pel/pending.js'
 
@@ -18,6 +19,8 @@ export interface ExtensionRecord {
 
 /** A stream has one whenever one of its groups has one. */
 export interface PagedExtension extends ExtensionRecord {
+  /** Undefined for the default. */
+  readonly compression: Compression | undefined
   /** The stream is about to change, or one of its groups. @param group its name, if it has an extension */
   noteWrite(group?: string): void
   onAppended(): void

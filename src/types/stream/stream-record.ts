@@ -6,6 +6,7 @@ import { unlessCorrupt } from '../../base/errors.js'
 import { ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { crc32c } from '../../native/crc32c.js'
+import type { Compression } from '../../native/row-codec.js'
 import { purgeTree } from '../../storage/btree/tree-purge.js'
 import { step } from '../../base/steps.js'
 import type { Steps } from '../../base/steps.js'
@@ -41,6 +42,8 @@ export interface RemovalWatcher {
 
 export abstract class StreamRecord extends Row implements MetadataRow {
   extension: PagedExtension | undefined = undefined
+  /** For a copy, whose extension follows its entries. Never stored. */
+  sourceCompression: Compression | undefined = undefined
   maxDeletedId: StreamId = ID_MIN
   entriesAdded: Count = 0
   readonly entries: Entries
@@ -77,6 +80,10 @@ export abstract class StreamRecord extends Row implements MetadataRow {
 
   get owner(): StoreObject {
     return this.object
+  }
+
+  override get compression(): Compression {
+    return (this.extension === undefined ? this.sourceCompression : this.extension.compression) ?? 'lz4'
   }
 
   soleIds(start: StreamId, count: number): StreamId[] | undefined {

@@ -472,6 +472,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   salvaged(step: () => void): Stream {
     const target = Stream.create(this.rows)
+    target.sourceCompression = this.compression
     salvageStream(this, this.entries.intact(), target, step)
     return target
   }

@@ -23,6 +23,7 @@ import { tempDir } from '../../support/temp-dir.js'
 import { unpack } from './archive.js'
 import { ARRIVAL_AGE_MS } from './arrival-workload.js'
 import { chunkValuesOf } from './chunk-workload.js'
+import { compressedAdds } from './compression-workload.js'
 import { addIdempotent, setDate } from './copy-workload.js'
 import { addOnce, deadJobsOf } from './dead-job-workload.js'
 import { DELAY_MS, DELAYED_JOBS, delaysOf } from './delay-workload.js'
@@ -338,6 +339,18 @@ for (let version = FIRST; version <= LAST; version++) {
       f.pass(GROUP_TTL_MS)
       t.same([await f.run('XINFO GROUPS stored'), await f.run('XINFO GROUPS journaled')], [[], []])
     })
+  }
+
+  if (version >= 19) {
+    t.test(`version ${version}: filled pages of both codecs open`, t =>
+      session(t, copyOf(t, 'compression'), async client => {
+        for (const key of ['stored:zstd', 'stored:lz4', 'journaled:zstd']) {
+          const entries = (await client.xrange(key, '-', '+')).map(entry => `XADD ${key} ${entry.flat().join(' ')}`)
+          t.same(entries, compressedAdds(key), key)
+          t.equal(String(await run(client, `XCFGGET ${key}`)).includes('compression,zstd'), key.endsWith('zstd'))
+        }
+      }),
+    )
   }
 
   if (version >= 18) {

@@ -12,6 +12,7 @@ import { pack } from './archive.js'
 import { writeArrivals } from './arrival-workload.js'
 import { writeAttempts } from './attempt-workload.js'
 import { chunkValuesOf, writeChunks } from './chunk-workload.js'
+import { writeCompressed } from './compression-workload.js'
 import { writeCopies } from './copy-workload.js'
 import { deadJobsOf, writeDeadJobs } from './dead-job-workload.js'
 import { delaysOf, writeDelays } from './delay-workload.js'
@@ -192,6 +193,12 @@ await session('groups', async client => {
   await writeGroups(client, 'stored')
   await client.save()
   await writeGroups(client, 'journaled')
+})
+
+await session('compression', async client => {
+  await writeCompressed(client, 'stored')
+  await client.save()
+  await writeCompressed(client, 'journaled')
 })
 
 if (Date.now() >= deadlineMs) throw new Error('The idempotency IDs have expired. Repeat on a less busy machine.')

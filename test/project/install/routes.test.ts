@@ -152,7 +152,7 @@ route('tarball', 'the tarball of a fresh clone needs no compiler, script or root
   run(project, ['npm', 'install', '--ignore-scripts', tarball], NO_COMPILER)
   const modules = join(project, 'node_modules')
   for (const tool of ['typescript', 'rollup', 'node-gyp']) t.notOk(fs.existsSync(join(modules, tool)), tool)
-  for (const name of ['LuaJIT', 'LMDB', 'LZ4', 'lmdb-js', 'node-addon-api']) {
+  for (const name of ['LuaJIT', 'LMDB', 'LZ4', 'zstd', 'lmdb-js', 'node-addon-api']) {
     t.match(fs.readFileSync(join(modules, `millrace/native/build/licenses/${name}.txt`), 'utf8'), /copyright/i, name)
   }
   await checkServer(t, join(modules, '.bin/millrace'))

@@ -3,9 +3,7 @@
 
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { addon } from '../../../src/native/addon.js'
-import { compressionDictionary } from '../../../src/storage/lmdb/binding.js'
-import { COMPRESSED_MARK } from '../../../src/storage/lmdb/page-writer.js'
+import { decompressed } from '../../../src/storage/lmdb/stored-page.js'
 import { decodeRecord, KeyListReader } from '../../../src/storage/packed/block-format.js'
 import { newerMeta, PAGE_BYTES, pagesOf, reachableBytes } from '../../support/lmdb-layout.js'
 import type { Node } from '../../support/lmdb-layout.js'
@@ -43,12 +41,7 @@ function decodeRows(file: Buffer, note: (bytes: Buffer | undefined, place: strin
     leaves.flatMap(({ tree, nodes }) =>
       tree === table ? nodes.map((node): [number, Buffer] => [node.key.readUInt32BE(), valueOf(file, node)]) : [],
     )
-  for (const [, stored] of rowsOf('pages')) {
-    if (stored[0] < COMPRESSED_MARK) continue
-    const page = Buffer.alloc(addon.decompressRow(stored, compressionDictionary(), Buffer.alloc(0)))
-    addon.decompressRow(stored, compressionDictionary(), page)
-    note(page, 'a compressed page')
-  }
+  for (const [, stored] of rowsOf('pages')) note(decompressed(stored), 'a compressed page')
   const blocks = new Map(rowsOf('records'))
   for (const [block, list] of rowsOf('key-lists')) {
     for (const keys = new KeyListReader(block, list.subarray(0, -4)); keys.next();) {

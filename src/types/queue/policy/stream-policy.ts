@@ -2,6 +2,7 @@
 // stream also has one when only its groups have policies, because their timers find the key through it.
 
 import type { StreamId } from '../../../base/stream-id.js'
+import type { Compression } from '../../../native/row-codec.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import type { PagedExtension } from '../../stream/extension.js'
 import { JOB_TREE } from '../jobs/job-indexes.js'
@@ -36,7 +37,7 @@ export interface StreamSettings {
   readonly fsync?: 'always'
   readonly idlettl?: number
   /** 'lz4' is the default. */
-  readonly compression?: 'lz4' | 'zstd'
+  readonly compression?: Compression
 }
 
 /** When the policy's timer may have work after a write to a paged stream. Reads no page. */
@@ -112,6 +113,10 @@ export class StreamPolicy extends PolicyRecord implements PagedExtension, WriteO
 
   get limits(): StreamSettings {
     return this.settings
+  }
+
+  get compression(): Compression | undefined {
+    return this.limits.compression
   }
 
   get hasIndexedGroups(): boolean {

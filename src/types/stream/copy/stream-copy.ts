@@ -54,6 +54,7 @@ export class StreamCopy<S extends CopiedStream> implements RemovalWatcher, Dispo
     readonly target: S,
     host: GroupsHost,
   ) {
+    target.sourceCompression = source.compression
     this.#entries = new EntriesCopy(source, target)
     this.#nodes = new NodesCopy(source, target)
     this.#groups = new GroupsCopy(source, target, host, (from, to, step) =>

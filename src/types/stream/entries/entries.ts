@@ -14,7 +14,9 @@ import type { ChunkPage, PageNode } from '../../../storage/btree/ordered-pages.j
 import { checkTree } from '../../../storage/btree/tree-check.js'
 import type { Requests } from '../../../storage/cache/requests.js'
 import { intactPages } from '../../../storage/btree/intact-pages.js'
-import { wireCodec } from '../../../storage/pages/wire-page.js'
+import { PageFill } from '../../../storage/pages/page-fill.js'
+import { ENTRY_HEADER_BYTES_MAX } from '../../../storage/pages/wire-entry.js'
+import { WIRE_BODY_BYTES_MAX, wireCodec } from '../../../storage/pages/wire-page.js'
 import type { WirePage } from '../../../storage/pages/wire-page.js'
 import { borrowPage, peekPage, requestPage } from '../../../storage/btree/entry-pages.js'
 import type { MetadataRow } from '../metadata-row.js'
@@ -52,6 +54,8 @@ export class Entries implements RangeSource {
   #tail: WirePage | undefined = undefined
   #tailNode: Node | undefined = undefined
   #unflushed = 0
+  /** Undefined until a page has been full. */
+  #fill: PageFill | undefined = undefined
   #cache: EntryCache | undefined = undefined
   readonly #pages: Tree
   readonly #metadata: MetadataRow
@@ -60,6 +64,11 @@ export class Entries implements RangeSource {
   constructor(metadata: MetadataRow, root?: Buffer) {
     this.#metadata = metadata
     this.#pages = new OrderedPages(metadata.rows, metadata.object, wireCodec, () => metadata.markDirty(), root)
+    this.#pages.identity.settings = metadata
+  }
+
+  get #bodyBytesMax(): number {
+    return this.#fill?.bodyBytesMax ?? WIRE_BODY_BYTES_MAX
   }
 
   /** The pages, which know of all entries then. */
@@ -160,7 +169,7 @@ export class Entries implements RangeSource {
 
   /** Reads what append() will need for an entry of `bytes`, while a command can still be retried or refused. */
   prepareAppend(bytes = 0): void {
-    if (this.#tail?.fits(bytes) !== true) this.#nodeToExtend()
+    if (this.#tail?.fits(bytes, this.#bodyBytesMax) !== true) this.#nodeToExtend()
   }
 
   /** The last node, with its page in memory; undefined when a new page is to begin whatever comes. */
@@ -184,7 +193,7 @@ export class Entries implements RangeSource {
   /** `id` is above all others; `pairs` fields and values are RESP bulk strings in fields[from, to). */
   append(id: StreamId, pairs: number, fields: Buffer, from: number, to: number): void {
     const tail = this.#tail
-    if (tail === undefined || !tail.fits(to - from)) return this.#appendInTree(id, pairs, fields, from, to)
+    if (tail?.fits(to - from, this.#bodyBytesMax) !== true) return this.#appendInTree(id, pairs, fields, from, to)
     const { arena, cache } = this.#metadata.rows
     const grows = !tail.hasRoom(to - from)
     tail.append(id, pairs, fields, from, to, arena)
@@ -193,7 +202,7 @@ export class Entries implements RangeSource {
   }
 
   get encodedRoom(): number {
-    return this.#tail?.encodedRoom ?? 0
+    return this.#tail?.encodedRoom(this.#bodyBytesMax) ?? 0
   }
 
   /** Right after append(): more entries for the same page, `encodedRoom` bytes at most. */
@@ -205,16 +214,23 @@ export class Entries implements RangeSource {
   #appendInTree(id: StreamId, pairs: number, fields: Buffer, from: number, to: number): void {
     const { arena } = this.#metadata.rows
     const last = this.#nodeToExtend()
-    const fits = last?.resident?.fits(to - from) === true
+    const fits = last?.resident !== undefined && this.#mayExtend(last.resident, to - from)
     const node = fits ? last : this.#pages.appendNode(id)
     const page = this.#pages.willChange(node)
     // A stream whose last page was filled or sealed is likely to fill the next one.
-    if (last !== undefined && node !== last && page.fits(to - from)) page.reserve(arena)
+    if (last !== undefined && node !== last && page.fits(to - from)) page.reserve(arena, this.#bodyBytesMax)
     else if (last === undefined && this.#pages.count > 0) page.reserve(arena, SEALED_BYTES_MIN)
     page.append(id, pairs, fields, from, to, arena)
     this.#pages.changed(node)
     this.#tail = page
     this.#tailNode = node
+  }
+
+  #mayExtend(page: WirePage, bytes: number): boolean {
+    if (page.fits(bytes, this.#bodyBytesMax)) return true
+    const { compression } = this.#metadata
+    if (this.#fill?.compression !== compression) this.#fill = new PageFill(compression)
+    return this.#fill.takes(page, ENTRY_HEADER_BYTES_MAX + bytes)
   }
 
   /** Valid until the command ends. A cold page is read into a window. */

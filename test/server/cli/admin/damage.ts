@@ -7,8 +7,9 @@ import { tempDir } from '../../../support/temp-dir.js'
 import { startInProcess } from '../../../support/in-process.js'
 import type { RespClient } from '../../../support/resp-client.js'
 import { Environment } from '../../../../src/storage/lmdb/environment.js'
-import { getU48 } from '../../../../src/storage/row.js'
-import type { Table } from '../../../../src/storage/row.js'
+import { PageWriter } from '../../../../src/storage/lmdb/page-writer.js'
+import { decompressed } from '../../../../src/storage/lmdb/stored-page.js'
+import { getU48, Table } from '../../../../src/storage/row.js'
 
 export const ENTRIES = 3000
 export const FIELDS = 2000
@@ -54,6 +55,7 @@ export const remove: Change = () => undefined
 
 /**
  * Applies `change` to the rows of `table` that `which` picks; returns what puts them back.
+ * @param form 'plain' changes a page as it is before compression
  * @throws Error when there is no such row
  */
 export async function damage(
@@ -61,27 +63,34 @@ export async function damage(
   table: Table,
   which: (key: Buffer, place: number) => boolean,
   change: Change,
+  form: 'plain' | 'stored' = 'plain',
 ): Promise<() => Promise<void>> {
   const before = new Map<Buffer, Buffer>()
-  await withRows(store, table, rows => {
+  await withRows(store, table, (rows, pages) => {
+    const isPlainPage = table === Table.Pages && form === 'plain'
     let place = 0
     for (const key of Array.from(rows.getKeys(), found => Buffer.from(found))) {
       if (which(key, place++)) before.set(key, Buffer.from(rows.getBinary(key)!))
     }
     if (before.size === 0) throw new Error('no row to damage')
     for (const [key, value] of before) {
-      const other = change(value)
+      const other = change(isPlainPage ? decompressed(value) : value)
       if (other === undefined) rows.removeSync(key)
+      else if (isPlainPage) pages.put(key, other)
       else rows.putSync(key, other)
     }
   })
   return () => withRows(store, table, rows => before.forEach((value, key) => void rows.putSync(key, value)))
 }
 
-async function withRows(store: string, table: Table, work: (rows: Database<Buffer, Buffer>) => void): Promise<void> {
+async function withRows(
+  store: string,
+  table: Table,
+  work: (rows: Database<Buffer, Buffer>, pages: PageWriter) => void,
+): Promise<void> {
   const environment = new Environment(store)
   try {
-    environment.root.transactionSync(() => work(environment.tables[table]))
+    environment.root.transactionSync(() => work(environment.tables[table], new PageWriter(environment)))
   } finally {
     await environment.close()
   }

@@ -34,7 +34,7 @@ function fieldsOf(value: number): Buffer {
 
 const wire: Driver<StreamId, WirePage> = {
   name: 'wire pages',
-  codec: { ...wireCodec, bodyBytesMax: 500 },
+  codec: { ...wireCodec, bodyBytesMax: 500, filledBytesMax: undefined },
   appendOnly: true,
   key: n => idOf(1_700_000_000_000 + Math.floor(n / 3), n % 3),
   add: (page, n, value) => {

@@ -36,6 +36,10 @@ class Trees extends Row {
   readonly entries: Entries
   #isBuilt = false
 
+  override get compression(): 'lz4' {
+    return 'lz4'
+  }
+
   constructor(readonly rows: Rows) {
     super()
     const touch = () => this.markDirty()

@@ -130,17 +130,18 @@ t.test('lmdb is the one that was compiled here, with optimisation', t => {
   t.end()
 })
 
-t.test("pages that were packed with and without lmdb's dictionary are read alike", async t => {
+t.test('pages that lmdb has packed with and without its dictionary are read alike', async t => {
   const folder = temporaryFolder(t)
   const text = '{"name":"value","type":"text"}'.repeat(500)
-  for (const use of ['both', 'write'] as const) {
-    const environment = new Environment(folder, use)
-    putRow(environment, Table.Pages, Buffer.from(use), text)
-    await environment.close()
+  const writer = new Environment(folder)
+  for (const [name, compression] of Object.entries({ with: true, without: { dictionary: Buffer.alloc(0) } })) {
+    const pages = writer.root.openDB('pages', { encoding: 'binary', keyEncoding: 'binary', compression })
+    pages.putSync(Buffer.from(name), sealed(Table.Pages, Buffer.from(name), text))
   }
+  await writer.close()
   const environment = new Environment(folder, 'read')
   t.same(
-    ['both', 'write'].map(key => String(environment.read(Table.Pages, Buffer.from(key)))),
+    ['with', 'without'].map(key => String(environment.read(Table.Pages, Buffer.from(key)))),
     [text, text],
   )
   t.ok(environment.space().tables[Table.Pages].bytes < text.length, 'they are packed')

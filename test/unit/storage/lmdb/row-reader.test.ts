@@ -9,6 +9,7 @@ import { CommandBuffers } from '../../../../src/storage/cache/command-buffers.js
 import type { RowRef } from '../../../../src/storage/cache/page-misses.js'
 import { compressionDictionary } from '../../../../src/storage/lmdb/binding.js'
 import { Environment } from '../../../../src/storage/lmdb/environment.js'
+import { PageWriter } from '../../../../src/storage/lmdb/page-writer.js'
 import { sealValue } from '../../../../src/storage/lmdb/row-checksum.js'
 import { NOT_CACHED, RowReader, Source } from '../../../../src/storage/lmdb/row-reader.js'
 import { blockKey } from '../../../../src/storage/packed/block-format.js'
@@ -55,12 +56,21 @@ function setUp(t: Test, cacheBytes = 64 << 20) {
     onCorruption: what => reports.push(what),
   })
   t.teardown(() => (reader.close(), environment.close()))
+  const pages = new PageWriter(environment)
+  // As earlier releases wrote them.
+  const withDictionary = environment.root.openDB('pages', {
+    encoding: 'binary',
+    keyEncoding: 'binary',
+    compression: true,
+  })
   const put = (table: Table, values: readonly Buffer[]): void => {
     environment.root.transactionSync(() =>
       values.forEach((value, i) => {
         const sealed = Buffer.concat([value, Buffer.alloc(4)])
         sealValue(table, keyOf(i), sealed)
-        environment.tables[table].putSync(keyOf(i), sealed)
+        if (table !== Table.Pages) environment.tables[table].putSync(keyOf(i), sealed)
+        else if (i % 3 === 2) withDictionary.putSync(keyOf(i), sealed)
+        else pages.put(keyOf(i), sealed, i % 3 === 0 ? 'lz4' : 'zstd')
       }),
     )
     reader.refresh()

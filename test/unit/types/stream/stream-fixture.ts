@@ -137,6 +137,7 @@ export function lastListpackBytes(dump: Buffer): number | undefined {
 export function headIn(rows: MemoryRows): MetadataRow {
   const head = {
     rows,
+    compression: 'lz4' as const,
     object: new StoreObject(rows.newId()),
     dirtyEpoch: 0,
     markDirty: () => void (head.dirtyEpoch = rows.epoch),

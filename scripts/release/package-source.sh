@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# bash luajit-source.sh DIRECTORY
-# Unpacks the source package of the installed libluajit-5.1-dev as DIRECTORY/source, so that both architectures get one
+# bash package-source.sh PACKAGE DIRECTORY
+# Unpacks the source package of the installed PACKAGE as DIRECTORY/source, so that both architectures get one
 # version with the same patches. apt keeps its state in DIRECTORY, needs no root, and checks the archive's signatures.
 set -euo pipefail
 shopt -s nullglob
-cd "$1"
-package=$(dpkg-query --show --showformat '${source:Package}=${source:Version}' libluajit-5.1-dev)
+cd "$2"
+package=$(dpkg-query --show --showformat '${source:Package}=${source:Version}' "$1")
 
 mkdir -p parts lists/partial cache/archives/partial
 for file in /etc/apt/sources.list /etc/apt/sources.list.d/*.{list,sources}; do
