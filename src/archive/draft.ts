@@ -4,7 +4,6 @@ import { randomBytes } from 'node:crypto'
 import { mkdir, open, rename, rm, stat, statfs } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { DIRECTORY_MODE, FILE_MODE, hasCode } from '../base/durable-file.js'
-import { writeSparse } from '../storage/disk/sparse-copy.js'
 import { dropFromCache, UNSYNCED_BYTES_MAX } from '../storage/disk/uncached-file.js'
 import { volumeOf } from '../storage/disk/volume.js'
 import { namesIn } from './catalog.js'
@@ -16,38 +15,32 @@ const FUSE_TYPE = 0x65735546
 
 /**
  * Returns the hidden path.
- * @param bytes the approximate total size of `chunks`
- * @param holeBytes the bytes that come from holes. If there are any, the draft is sparse, except in a mounted bucket.
+ * @param bytes about the most that `chunks` take together
  */
 export async function writeDraft(
   place: Place,
   bytes: number,
   chunks: Iterable<Buffer> | AsyncIterable<Buffer>,
   onProgress: OnProgress,
-  holeBytes = 0,
 ): Promise<string> {
   const dir = join(place.archive, INCOMING_NAME)
   await makeDirectory(dir)
-  const isOrdinary = (bytes >= UNSYNCED_BYTES_MAX || holeBytes > 0) && (await statfs(dir)).type !== FUSE_TYPE
-  const isSparse = isOrdinary && holeBytes > 0
-  const neededBytes = isSparse ? bytes - holeBytes : bytes
-  await requireRoom(place, neededBytes)
+  const isOrdinary = bytes >= UNSYNCED_BYTES_MAX && (await statfs(dir)).type !== FUSE_TYPE
+  await requireRoom(place, bytes)
   const path = join(dir, `${prefixOf(place)}${randomBytes(8).toString('hex')}.partial`)
   const file = await open(path, 'wx', FILE_MODE)
   try {
-    let [length, written, synced] = [0, 0, 0]
+    let [written, synced] = [0, 0]
     for await (const chunk of chunks) {
-      if (!isSparse) await file.writeFile(chunk)
-      written += isSparse ? await writeSparse(file, chunk, length) : chunk.length
-      onProgress((length += chunk.length))
+      await file.writeFile(chunk)
+      onProgress((written += chunk.length))
       if (written - synced < UNSYNCED_BYTES_MAX) continue
       if (isOrdinary) {
         await file.datasync()
         await dropFromCache(file.fd)
       }
-      await requireRoom(place, Math.max(neededBytes - (synced = written), 0))
+      await requireRoom(place, Math.max(bytes - (synced = written), 0))
     }
-    if (isSparse) await file.truncate(length)
     await file.sync()
     await dropFromCache(file.fd)
     await file.close()

@@ -1,8 +1,10 @@
-// The bytes of an archive's files: a header that all have, then records or the blocks of a store.
+// The bytes of an archive's files: a header that all have, then records or a store in compressed blocks.
 // Layout: docs/format/archive.md.
 
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
 import { basename } from 'node:path'
+import { promisify } from 'node:util'
+import { constants, zstdCompress, zstdDecompressSync } from 'node:zlib'
 import { CorruptionError, UsageError } from '../base/errors.js'
 import type { ShardEvidence } from '../cluster/evidence/shard-evidence.js'
 import { crc32c } from '../native/crc32c.js'
@@ -11,13 +13,20 @@ import { DATA_FORMAT_VERSION } from '../storage/data-directory.js'
 import type { Epoch } from '../storage/wal/history.js'
 import { recordBytesAt, sequenceAt } from '../storage/wal/journal-record.js'
 
-export const ARCHIVE_VERSION = 1
+export const ARCHIVE_VERSION = 2
+/** Its records and blocks are not compressed. */
+const PLAIN_VERSION = 1
 export const ARCHIVE_MAGIC = 'MILLARCH'
 /** Offsets in a file's header. On disk, so frozen. Numbers are little-endian. */
 export const HEADER = { MAGIC: 0, CRC: 8, VERSION: 12, LENGTH: 16, JSON: 20 } as const
-/** A base is cut into blocks of this size, each followed by its checksum. */
+/** The most that one block holds before compression. */
 export const BLOCK_BYTES = 1 << 20
+/** Offsets in a compressed block. */
+const BLOCK = { CRC: 0, LENGTH: 4, FRAME: 8 } as const
 const CRC_BYTES = 4
+/** A base holds the store's pages until it is written, so speed counts most. */
+const ZSTD_OPTIONS = { chunkSize: BLOCK_BYTES / 4, params: { [constants.ZSTD_c_compressionLevel]: 1 } }
+const compress = promisify(zstdCompress)
 
 export interface ShardNote {
   readonly atMs: number
@@ -54,10 +63,18 @@ export function encodeHeader(header: Omit<BaseHeader, 'format'> | Omit<SegmentHe
   return bytes
 }
 
-export function blockChecksum(block: Buffer): Buffer {
-  const bytes = Buffer.alloc(CRC_BYTES)
-  bytes.writeUInt32LE(crc32c(block, 0, block.length))
-  return bytes
+/** The bytes of a whole file. @param contents in pieces of up to BLOCK_BYTES, each valid until the next */
+export async function* encodeFile(
+  header: Buffer,
+  contents: Iterable<Buffer> | AsyncIterable<Buffer>,
+): AsyncGenerator<Buffer, void, undefined> {
+  yield header
+  for await (const piece of contents) {
+    const block = Buffer.concat([Buffer.alloc(BLOCK.FRAME), await compress(piece, ZSTD_OPTIONS)])
+    block.writeUInt32LE(block.length - BLOCK.FRAME, BLOCK.LENGTH)
+    block.writeUInt32LE(crc32c(block, BLOCK.LENGTH, block.length), BLOCK.CRC)
+    yield block
+  }
 }
 
 /** Reads one file from its start. Methods throw CorruptionError, also for what the system cannot read. */
@@ -69,6 +86,9 @@ export class ArchiveFile<H extends Header> {
   #buffer = Buffer.alloc(0)
   /** The file offset of the buffer's start. */
   #offset = 0
+  #isPlain = false
+  /** What has been decompressed and not read yet. */
+  #contents: Buffer = Buffer.alloc(0)
 
   /** @throws UsageError for the file of a later release */
   constructor(path: string) {
@@ -85,9 +105,10 @@ export class ArchiveFile<H extends Header> {
 
   *records(first: number, end: number): Generator<Buffer, void, undefined> {
     for (let sequence = first; sequence < end; sequence++) {
-      const record = this.#peek(this.#peek(RECORD.BODY).readUInt32LE(RECORD.LENGTH))
+      const record = this.#peekContents(this.#peekContents(RECORD.BODY).readUInt32LE(RECORD.LENGTH))
       if (recordBytesAt(record, 0) === 0 || sequenceAt(record, 0) !== sequence) throw this.#corrupt()
-      this.#skip(record.length)
+      if (this.#isPlain) this.#skip(record.length)
+      else this.#contents = this.#contents.subarray(record.length)
       yield record
     }
   }
@@ -95,10 +116,9 @@ export class ArchiveFile<H extends Header> {
   *blocks(bytes: number): Generator<Buffer, void, undefined> {
     for (let at = 0; at < bytes; at += BLOCK_BYTES) {
       const length = Math.min(BLOCK_BYTES, bytes - at)
-      const block = this.#peek(length + CRC_BYTES)
-      if (block.readUInt32LE(length) !== crc32c(block, 0, length)) throw this.#corrupt()
-      this.#skip(block.length)
-      yield block.subarray(0, length)
+      const block = this.#isPlain ? this.#takePlainBlock(length) : this.#takeBlock()
+      if (block.length !== length) throw this.#corrupt()
+      yield block
     }
   }
 
@@ -113,7 +133,8 @@ export class ArchiveFile<H extends Header> {
     const newer = (what: string, version: number, known: number): UsageError =>
       new UsageError(`The file ${this.#path} has ${what} version ${version}; this program reads up to ${known}.`)
     const version = bytes.readUInt32LE(HEADER.VERSION)
-    if (version !== ARCHIVE_VERSION) throw newer('archive', version, ARCHIVE_VERSION)
+    this.#isPlain = version === PLAIN_VERSION
+    if (version !== ARCHIVE_VERSION && !this.#isPlain) throw newer('archive', version, ARCHIVE_VERSION)
     const header = JSON.parse(bytes.toString('utf8', HEADER.JSON)) as H
     if (header.format > DATA_FORMAT_VERSION) throw newer('data directory', header.format, DATA_FORMAT_VERSION)
     if (header.name !== basename(this.#path)) {
@@ -121,6 +142,36 @@ export class ArchiveFile<H extends Header> {
     }
     this.#skip(bytes.length)
     return header
+  }
+
+  #takePlainBlock(length: number): Buffer {
+    const block = this.#peek(length + CRC_BYTES)
+    if (block.readUInt32LE(length) !== crc32c(block, 0, length)) throw this.#corrupt()
+    this.#skip(block.length)
+    return block.subarray(0, length)
+  }
+
+  #takeBlock(): Buffer {
+    const length = this.#peek(BLOCK.FRAME).readUInt32LE(BLOCK.LENGTH)
+    // A corrupt length must not bring a whole base into memory.
+    if (length > 2 * BLOCK_BYTES) throw this.#corrupt()
+    const block = this.#peek(BLOCK.FRAME + length)
+    if (block.readUInt32LE(BLOCK.CRC) !== crc32c(block, BLOCK.LENGTH, block.length)) throw this.#corrupt()
+    const options = { chunkSize: ZSTD_OPTIONS.chunkSize, maxOutputLength: BLOCK_BYTES }
+    const contents = this.#io(() => zstdDecompressSync(block.subarray(BLOCK.FRAME), options))
+    this.#skip(block.length)
+    return contents
+  }
+
+  /** As #peek(), of the bytes before compression. A record may span blocks. */
+  #peekContents(length: number): Buffer {
+    if (this.#isPlain) return this.#peek(length)
+    if (length > this.#contents.length) {
+      const pieces = [this.#contents]
+      for (let bytes = pieces[0].length; bytes < length; bytes += pieces.at(-1)!.length) pieces.push(this.#takeBlock())
+      this.#contents = Buffer.concat(pieces)
+    }
+    return this.#contents.subarray(0, length)
   }
 
   /** The result stays valid: a buffer is never written twice. */

@@ -10,7 +10,7 @@ import type { Epoch } from '../storage/wal/history.js'
 import type { Base, Timeline } from './catalog.js'
 import { isOnDataDisk, publishDraft, writeDraft } from './draft.js'
 import { missingRecords } from './extract.js'
-import { encodeHeader, readSegmentHeader } from './file-format.js'
+import { encodeFile, encodeHeader, readSegmentHeader } from './file-format.js'
 import type { Jobs, OnProgress, Place } from './jobs.js'
 import { JournalReader } from './journal-reader.js'
 import type { Run } from './journal-reader.js'
@@ -146,7 +146,7 @@ export class Shipper {
     const { primaryMs, address } = moment
     const name = segmentFileName({ serial, first: tail.end, end, minMs, maxMs, throughMs, primaryMs, kind })
     const header = encodeHeader({ name, epoch, address, shards })
-    const chunks = Iterator.concat([header], run === undefined ? [] : this.#reader.chunks(run))
+    const chunks = encodeFile(header, run === undefined ? [] : this.#reader.chunks(run))
     const path = await this.publish(job, await writeDraft(job, header.length + to - from, chunks, onProgress), name)
     Object.assign(tail, { path, serial, end, epoch })
   }

@@ -4,7 +4,7 @@
 import { InvariantError } from '../base/assert.js'
 import { readStoreFile } from '../storage/lmdb/read-store-file.js'
 import { removeDrafts, writeDraft } from './draft.js'
-import { BLOCK_BYTES, blockChecksum, encodeHeader } from './file-format.js'
+import { BLOCK_BYTES, encodeFile, encodeHeader } from './file-format.js'
 import type { JobAnswer, JobMessage, Jobs, OnProgress } from './jobs.js'
 import { Listings } from './listing.js'
 import { baseName } from './names.js'
@@ -18,13 +18,11 @@ const pruner = new Pruner(listings)
 const wanted = new Set<number>()
 let cleaning: Promise<void> | undefined
 
-async function* baseChunks(job: Jobs['copy']['job'], onProgress: OnProgress): AsyncGenerator<Buffer, void, undefined> {
-  yield encodeHeader({ name: baseName(job), bytes: job.file.bytes })
+async function* storeBlocks(job: Jobs['copy']['job'], onProgress: OnProgress): AsyncGenerator<Buffer, void, undefined> {
   let readBytes = 0
   for await (const block of readStoreFile(job.file, BLOCK_BYTES, () => onProgress(0))) {
     onProgress((readBytes += block.length))
     yield block
-    yield blockChecksum(block)
   }
 }
 
@@ -32,9 +30,12 @@ async function perform(message: JobMessage & { kind: keyof Jobs }, onProgress: O
   await (cleaning ??= removeDrafts(message.job).catch(() => void (cleaning = undefined)))
   if (message.kind === 'ship') return shipper.ship(message.job, onProgress)
   if (message.kind === 'copy') {
-    const chunks = baseChunks(message.job, onProgress)
-    const { file, holeBytes } = message.job
-    return { draft: await writeDraft(message.job, file.bytes, chunks, () => undefined, holeBytes) }
+    const { job } = message
+    const chunks = encodeFile(
+      encodeHeader({ name: baseName(job), bytes: job.file.bytes }),
+      storeBlocks(job, onProgress),
+    )
+    return { draft: await writeDraft(job, job.file.bytes - job.holeBytes, chunks, () => undefined) }
   }
   if (message.kind === 'prune') await pruner.prune(message.job, onProgress)
   else await shipper.publish(message.job, message.job.draft, baseName(message.job))

@@ -237,10 +237,10 @@ t.test('files that are corrupt or missing', SLOW, async t => {
   await t.test('a later version is refused', async t => {
     const { archive, second } = copy()
     const bytes = readFileSync(second)
-    bytes.writeUInt32LE(2, HEADER.VERSION)
+    bytes.writeUInt32LE(3, HEADER.VERSION)
     bytes.writeUInt32LE(crc32c(bytes, HEADER.VERSION, HEADER.JSON + bytes.readUInt32LE(HEADER.LENGTH)), HEADER.CRC)
     writeFileSync(second, bytes)
-    await t.rejects(restore(t, archive, '--until', times[3]), /archive version 2/)
+    await t.rejects(restore(t, archive, '--until', times[3]), /archive version 3/)
   })
 })
 
