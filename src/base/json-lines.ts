@@ -5,13 +5,8 @@ import { isUtf8 } from 'node:buffer'
 import { latin1Of, putLatin1, viewOf } from './copy-bytes.js'
 import { UsageError } from './errors.js'
 import { Byte, partsOf, UNESCAPED } from './json-parts.js'
-
-export interface LineEntry {
-  readonly stream: Buffer
-  readonly id: string
-  /** Names and values in turn. */
-  readonly fields: readonly Buffer[]
-}
+import { WireCursor } from './wire-entries.js'
+import type { WireEntries } from './wire-entries.js'
 
 export interface ParsedLine {
   /** Only a line in the form that jsonLines() writes has one. */
@@ -37,15 +32,17 @@ const PIECE_BYTES = 1 << 14
 /** Up to here, comparing every pair of names is faster than a set. */
 const FEW_NAMES = 16
 
-/** One line for each entry, each with its newline. */
-export function jsonLines(entries: readonly LineEntry[]): Buffer {
-  let bytes = 0
-  for (const { stream, fields } of entries) {
-    bytes += stream.length + 64
-    for (const word of fields) bytes += word.length + 3
-  }
-  const writer = new LineWriter(Math.ceil(bytes * 1.25))
-  for (const entry of entries) writer.entry(entry)
+/** One line for each entry, each with its newline. @param allocate is asked once, for what most lines fit in */
+export function jsonLines(
+  stream: Buffer,
+  { bytes, from, length }: WireEntries,
+  allocate: (bytes: number) => Buffer = Buffer.allocUnsafe,
+): Buffer {
+  if (length === 0) return Buffer.alloc(0)
+  const start = new LineWriter(stream, Buffer.allocUnsafe(2 * stream.length + 32)).start()
+  const writer = new LineWriter(bytes, allocate(Math.ceil(bytes.length * 1.25) + length * (start.length + 16)))
+  const cursor = new WireCursor(bytes, from)
+  for (let i = 0; i < length; i++) writer.entry(start, cursor)
   return writer.written()
 }
 
@@ -53,9 +50,18 @@ class LineWriter {
   #bytes: Buffer
   #view: DataView
   #at = 0
+  readonly #sourceView: DataView
+  /** The start and the end of each name and value of the entry in the source. Only `#spanCount` of them count. */
+  readonly #spans: number[] = []
+  #spanCount = 0
 
-  constructor(capacity: number) {
-    this.#bytes = Buffer.allocUnsafe(capacity)
+  /** @param source has all words that are written */
+  constructor(
+    private readonly source: Buffer,
+    target: Buffer,
+  ) {
+    this.#sourceView = viewOf(source)
+    this.#bytes = target
     this.#view = viewOf(this.#bytes)
   }
 
@@ -63,85 +69,113 @@ class LineWriter {
     return this.#bytes.subarray(0, this.#at)
   }
 
-  entry({ stream, id, fields }: LineEntry): void {
+  /** What precedes the ID in each line of the stream whose name is the source, as latin1. */
+  start(): string {
     this.#ascii('{"stream":')
-    this.#word(stream)
-    this.#ascii(',"id":"')
-    this.#ascii(id)
-    this.#ascii('","fields":')
-    const start = this.#at
-    if (hasRepeatedName(fields) || !this.#object(fields)) {
-      this.#at = start
-      this.#pairs(fields)
+    this.#word(0, this.source.length)
+    this.#ascii(',"id":')
+    return this.written().toString('latin1')
+  }
+
+  entry(start: string, cursor: WireCursor): void {
+    this.#ascii(start)
+    cursor.id()
+    this.#word(cursor.from, cursor.to)
+    this.#ascii(',"fields":')
+    const spans = this.#spans
+    const count = (this.#spanCount = 2 * cursor.length())
+    for (let i = 0; i < count; i += 2) {
+      cursor.word()
+      spans[i] = cursor.from
+      spans[i + 1] = cursor.to
+    }
+    const at = this.#at
+    if (hasRepeatedName(this.source, spans, count) || !this.#object()) {
+      this.#at = at
+      this.#pairs()
     }
     this.#ascii('}\n')
   }
 
   /** False if a name is not UTF-8. */
-  #object(fields: readonly Buffer[]): boolean {
-    this.#ascii('{')
-    for (let i = 0; i < fields.length; i += 2) {
-      if (i > 0) this.#ascii(',')
-      if (!this.#string(fields[i])) return false
-      this.#ascii(':')
-      this.#word(fields[i + 1])
+  #object(): boolean {
+    const spans = this.#spans
+    this.#byte(Byte.OpenObject)
+    for (let i = 0; i < this.#spanCount; i += 4) {
+      if (i > 0) this.#byte(Byte.Comma)
+      if (!this.#string(spans[i], spans[i + 1])) return false
+      this.#byte(Byte.Colon)
+      this.#word(spans[i + 2], spans[i + 3])
     }
     this.#ascii('}')
     return true
   }
 
-  #pairs(fields: readonly Buffer[]): void {
-    for (let i = 0; i < fields.length; i += 2) {
+  #pairs(): void {
+    const spans = this.#spans
+    for (let i = 0; i < this.#spanCount; i += 4) {
       this.#ascii(i === 0 ? '[[' : '],[')
-      this.#word(fields[i])
-      this.#ascii(',')
-      this.#word(fields[i + 1])
+      this.#word(spans[i], spans[i + 1])
+      this.#byte(Byte.Comma)
+      this.#word(spans[i + 2], spans[i + 3])
     }
     this.#ascii(']]')
   }
 
-  #word(word: Buffer): void {
+  #word(from: number, to: number): void {
     const start = this.#at
-    if (this.#string(word)) return
+    if (this.#string(from, to)) return
     this.#at = start
     this.#ascii('{"base64":"')
-    for (let from = 0; from < word.length; from += 3 * PIECE_BYTES) {
-      this.#reserve(4 * PIECE_BYTES)
-      this.#at += this.#bytes.write(word.toString('base64', from, from + 3 * PIECE_BYTES), this.#at, 'latin1')
+    for (let at = from; at < to; at += 3 * PIECE_BYTES) {
+      this.#ascii(this.source.toString('base64', at, Math.min(to, at + 3 * PIECE_BYTES)))
     }
     this.#ascii('"}')
   }
 
   /** False if the word is not UTF-8. What was written is then of no use. */
-  #string(word: Buffer): boolean {
-    const { length } = word
-    if (length > PIECE_BYTES && !isUtf8(word)) return false
-    this.#reserve(2)
-    this.#bytes[this.#at++] = Byte.Quote
+  #string(from: number, to: number): boolean {
+    const isLong = to - from > PIECE_BYTES
+    if (isLong && !isUtf8(this.source.subarray(from, to))) return false
+    this.#byte(Byte.Quote)
     let flags = 0
-    for (let from = 0; from < length; from += PIECE_BYTES) {
-      flags |= this.#escaped(word, from, Math.min(length, from + PIECE_BYTES))
-    }
-    this.#bytes[this.#at++] = Byte.Quote
-    return (flags & Flag.NotAscii) === 0 || isUtf8(word)
+    for (let at = from; at < to; at += PIECE_BYTES) flags |= this.#escaped(at, Math.min(to, at + PIECE_BYTES))
+    this.#byte(Byte.Quote)
+    return isLong || (flags & Flag.NotAscii) === 0 || isUtf8(this.source.subarray(from, to))
   }
 
-  /** Leaves room for a closing quote, and returns the flags. A branch for each quote would be mispredicted. */
-  #escaped(word: Buffer, from: number, to: number): number {
+  /** Returns the flags. A branch for each quote would be mispredicted. */
+  #escaped(from: number, to: number): number {
     this.#reserve((to - from) * 2)
-    const [view, written] = [this.#view, WRITTEN]
+    const { source } = this
+    const words = this.#sourceView
+    const view = this.#view
+    const written = WRITTEN
     let at = this.#at
     let flags = 0
-    for (let i = from; i < to; i++) {
-      const code = written[word[i]]
-      view.setUint16(at, code, true)
-      at = (at + ((code >> 16) & 3)) | 0
-      flags |= code
+    let i = from
+    // Four at a time take half as long.
+    for (; i + 4 <= to; i += 4) {
+      const word = words.getInt32(i, true)
+      const a = written[word & 0xff]
+      const b = written[(word >> 8) & 0xff]
+      const c = written[(word >> 16) & 0xff]
+      const d = written[word >>> 24]
+      at = put(view, put(view, put(view, put(view, at, a), b), c), d)
+      flags |= a | b | c | d
+    }
+    for (; i < to; i++) {
+      at = put(view, at, written[source[i]])
+      flags |= written[source[i]]
     }
     if ((flags & Flag.LongEscape) === 0) this.#at = at
-    else this.#ascii(JSON.stringify(word.toString('latin1', from, to)).slice(1, -1))
-    this.#reserve(1)
+    else this.#ascii(JSON.stringify(source.toString('latin1', from, to)).slice(1, -1))
     return flags
+  }
+
+  #byte(byte: Byte): void {
+    this.#reserve(1)
+    this.#bytes[this.#at++] = byte
   }
 
   #ascii(text: string): void {
@@ -150,7 +184,10 @@ class LineWriter {
   }
 
   #reserve(room: number): void {
-    if (this.#at + room <= this.#bytes.length) return
+    if (this.#at + room > this.#bytes.length) this.#grow(room)
+  }
+
+  #grow(room: number): void {
     const larger = Buffer.allocUnsafe(Math.ceil((this.#at + room) * 1.5))
     this.#bytes.copy(larger, 0, 0, this.#at)
     this.#bytes = larger
@@ -158,16 +195,26 @@ class LineWriter {
   }
 }
 
-function hasRepeatedName(fields: readonly Buffer[]): boolean {
-  if (fields.length > 2 * FEW_NAMES) {
-    const names = fields.filter((_, i) => i % 2 === 0).map(name => name.toString('latin1'))
-    return new Set(names).size < names.length
+/** Returns where it ends. @param code of WRITTEN */
+function put(view: DataView, at: number, code: number): number {
+  view.setUint16(at, code, true)
+  return (at + ((code >> 16) & 3)) | 0
+}
+
+/** @param spans the first `count` are the start and the end of each name and value */
+function hasRepeatedName(bytes: Buffer, spans: readonly number[], count: number): boolean {
+  if (count > 4 * FEW_NAMES) {
+    const names = new Set<string>()
+    for (let i = 0; i < count; i += 4) names.add(latin1Of(bytes, spans[i], spans[i + 1]))
+    return names.size < count / 4
   }
-  for (let i = 2; i < fields.length; i += 2) {
-    const name = fields[i]
-    for (let k = 0; k < i; k += 2) {
-      const other = fields[k]
-      if (name.length === other.length && name[0] === other[0] && name.equals(other)) return true
+  for (let i = 4; i < count; i += 4) {
+    const length = spans[i + 1] - spans[i]
+    for (let k = 0; k < i; k += 4) {
+      if (spans[k + 1] - spans[k] !== length) continue
+      let same = 0
+      while (same < length && bytes[spans[i] + same] === bytes[spans[k] + same]) same++
+      if (same === length) return true
     }
   }
   return false

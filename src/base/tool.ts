@@ -4,7 +4,7 @@
 export interface ToolOutput {
   out(text: string): void
   err(text: string): void
-  /** In place of `out`, for JSON lines of any amount. Resolves when the reader has room for more. */
+  /** In place of `out`, for JSON lines of any amount. Resolves once they are written, and `bytes` may be reused. */
   lines?(bytes: Buffer): Promise<void>
 }
 

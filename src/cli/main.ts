@@ -2,7 +2,6 @@
 // The command line: reads the configuration, starts one server, tells when it is ready, and ends it at a signal.
 // What the operator must know goes to standard error as one sentence, with exit status 1.
 
-import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { systemClock } from 'millrace-client/shared/clock'
 import { askedFor, readCommandLine, USAGE } from '../config/command-line.js'
@@ -75,8 +74,8 @@ async function main(): Promise<void> {
       out: text => process.stdout.write(argv[0] === 'worker' ? text : printable(text)),
       err: text => process.stderr.write(printableLines(redacted(text))),
       async lines(bytes) {
-        if (process.stdout.write(process.stdout.isTTY ? printableJson(bytes.toString()) : bytes)) return
-        await once(process.stdout, 'drain')
+        const shown = process.stdout.isTTY ? printableJson(bytes.toString()) : bytes
+        await new Promise(resolve => process.stdout.write(shown, resolve))
       },
     })
     return

@@ -5,7 +5,7 @@ import { Connection } from '../common/connection.js'
 import type { RedisClient } from '../common/redis-client.js'
 import { decodeFields } from '../common/replies.js'
 import { UsageError } from '../shared/usage-error.js'
-import { scanPages } from './scan-pages.js'
+import { DECODED, scanPages } from './scan-pages.js'
 import type { ScanQuery } from './scan-pages.js'
 
 /** An entry must meet every condition that is given. */
@@ -65,7 +65,7 @@ async function* entriesOf(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<ScannedEntry, void> {
   signal?.throwIfAborted()
-  for await (const { entries } of scanPages(connection, Buffer.from(connection.keyPrefix + key), query)) {
+  for await (const { entries } of scanPages(connection, Buffer.from(connection.keyPrefix + key), query, DECODED)) {
     signal?.throwIfAborted()
     for (const [id, raw] of entries) {
       yield { id: id.toString(), fields: decodeFields(raw), raw }

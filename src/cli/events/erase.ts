@@ -5,6 +5,7 @@ import { batches } from '../../base/batches.js'
 import { UsageError } from '../../base/errors.js'
 import { jsonLines } from '../../base/json-lines.js'
 import type { ToolOutput } from '../../base/tool.js'
+import { wireEntriesOf } from '../../base/wire-entries.js'
 import { quoted } from '../../integrity/finding-text.js'
 import { ProgressBar } from '../admin/progress.js'
 import { tool } from '../admin/tool-arguments.js'
@@ -12,24 +13,25 @@ import { vacuumServers } from '../admin/vacuum.js'
 import { Erasure } from './erasure.js'
 import type { Kind } from './erasure.js'
 import { Filter, FILTER_OPTIONS } from './filter.js'
-import { groupsOf, letterStreamsOf, letterStreamsOfPrefixes } from './letter-streams.js'
-import type { LetterStream } from './letter-streams.js'
+import { groupsOf, letterStreamsOf, showsLetters } from './letter-streams.js'
 import { Selection, SELECTION_OPTIONS } from './selection.js'
 import { bytesOf, counted, Server, SERVER_OPTIONS, URL_ARGUMENT } from './server.js'
 
 const STREAMS_AT_ONCE = 32
 /** A dead-letter stream that many streams share stays among so many recent ones, and is searched only once. */
 const RECENT_MAX = 10_000
+const ALL_STREAMS = new Selection([], '')
 
 const NOUNS: Readonly<Record<Kind, [one: string, many: string]>> = {
   entry: ['entry', 'entries'],
   'dead-letter': ['dead letter', 'dead letters'],
   redriven: ['redriven copy', 'redriven copies'],
   scheduled: ['scheduled entry', 'scheduled entries'],
+  job: ['job', 'jobs'],
 }
 
 export const eraseTool = tool('erase', {
-  summary: 'Lists the entries that match, with their dead letters, redriven copies and scheduled entries.',
+  summary: 'Lists the entries that match, with their dead letters, redriven copies, scheduled entries and jobs.',
   ...URL_ARGUMENT,
   ...SELECTION_OPTIONS,
   ...FILTER_OPTIONS,
@@ -60,13 +62,14 @@ async function vacuum({ connection, target }: Server, output: ToolOutput): Promi
 
 class Erase {
   readonly #erasure: Erasure
-  readonly #counts: Record<Kind, number> = { entry: 0, 'dead-letter': 0, redriven: 0, scheduled: 0 }
+  readonly #counts: Record<Kind, number> = { entry: 0, 'dead-letter': 0, redriven: 0, scheduled: 0, job: 0 }
   /** Dead-letter streams that have been searched, the latest last. */
   readonly #recent = new Set<string>()
   #output!: Required<ToolOutput>
   #streamsDone = 0
   #streams = 0
-  #hasJobs = false
+  /** The other streams that the user may not look into. */
+  #denied = 0
 
   constructor(
     private readonly server: Server,
@@ -78,7 +81,8 @@ class Erase {
   }
 
   get totals(): string {
-    const parts = Object.entries(NOUNS).map(([kind, nouns]) => counted(this.#counts[kind as Kind], ...nouns))
+    const kinds = (Object.keys(NOUNS) as Kind[]).filter(kind => kind !== 'job' || this.#counts.job > 0)
+    const parts = kinds.map(kind => counted(this.#counts[kind], ...NOUNS[kind]))
     return `${parts.slice(0, -1).join(', ')} and ${parts.at(-1)}`
   }
 
@@ -105,7 +109,10 @@ class Erase {
       throw error
     }
     if (this.#streams === 0 && selection.prefix !== undefined) bar.output.err(`${selection.absence}\n`)
-    if (this.#hasJobs) bar.output.err('Job records keep their IDs, tenants, errors and results: see XJOBREMOVE.\n')
+    if (this.#denied > 0) {
+      const streams = counted(this.#denied, 'other stream', 'other streams')
+      bar.output.err(`This user may not read ${streams}, so former dead letters there have not been searched.\n`)
+    }
   }
 
   get #total(): number {
@@ -135,66 +142,67 @@ class Erase {
 
   async #searchStream(key: string): Promise<void> {
     const [{ server }, erasure] = [this, this.#erasure]
-    const before = this.#total
     let share = 0
     const reach = (reached: number): void => {
       this.#streamsDone += reached - share
       share = reached
     }
     this.#streams++
+    await erasure.jobs(key)
     await erasure.scheduled(key)
     const info = await server.infoOf(key)
     if (info !== undefined) {
       if (info.groups > 0) await this.#searchCopies(key)
       await erasure.entries(key, info, reach)
-      if (info.groups > 0 && this.#total > before) this.#hasJobs ||= (await server.send('XJOBINFO', key)) !== null
     }
     reach(1)
   }
 
   async #searchCopies(key: string): Promise<void> {
-    for (const group of await groupsOf(this.server, key)) await this.#erasure.redriven(key, group)
+    for (const group of await groupsOf(this.server, key)) {
+      await this.#erasure.learnFormerNames(key, group)
+      await this.#erasure.redriven(key, group)
+    }
   }
 
   /** False if there is no dead-letter stream. */
   async #searchLetters(): Promise<boolean> {
-    const { server, selection } = this
-    let hasLetters = false
-    const search = async (letters: LetterStream): Promise<void> => {
-      hasLetters = (await this.#searchLetterStream(letters)) || hasLetters
-    }
+    const { server } = this
     this.#recent.clear()
+    this.#denied = 0
     await this.#eachStream(async key => {
-      for (const letters of await letterStreamsOf(server, key)) await search(letters)
+      for (const letters of await letterStreamsOf(server, key)) {
+        // A listing leaves to the next loop what that will find, so as to print nothing twice.
+        const shows = this.#recent.has(letters) || (await showsLetters(server, letters))
+        if (shows === false || (shows && this.deletes)) await this.#searchLetterStream(letters)
+      }
     })
-    for await (const keys of letterStreamsOfPrefixes(server, selection)) {
-      for (const some of batches(keys, { items: STREAMS_AT_ONCE })) await all(some.map(key => search({ key })))
+    const searchIfLetters = async (key: string): Promise<void> => {
+      const shows = await showsLetters(server, key).catch((error: Error) => {
+        if (!error.message.startsWith('NOPERM')) throw error
+        this.#denied++
+      })
+      if (shows === true) await this.#searchLetterStream(key)
     }
-    return hasLetters
+    for await (const keys of ALL_STREAMS.lists(server, STREAMS_AT_ONCE)) await all(keys.map(searchIfLetters))
+    return this.#recent.size > 0
   }
 
-  /** False if there is no such stream, or it needs no search. */
-  async #searchLetterStream(letters: LetterStream): Promise<boolean> {
+  async #searchLetterStream(key: string): Promise<void> {
     const { server, selection } = this
-    const { key, renamed } = letters
     const isNew = !this.#recent.delete(key)
     this.#recent.add(key)
     if (this.#recent.size > RECENT_MAX) this.#recent.delete(this.#recent.values().next().value!)
-    if ((!isNew && renamed === undefined) || (selection.has(key) && !this.deletes)) return false
-    // A user who may not read the default name of a stream without such a group is not held up by it.
-    const type = await server.send<Buffer>('TYPE', key).catch((error: Error) => {
-      if (letters.isGuess !== true || !error.message.startsWith('NOPERM')) throw error
-    })
-    const info = String(type) === 'stream' ? await server.infoOf(key) : undefined
-    if (info !== undefined) await this.#erasure.letters(letters, info, selection, isNew)
-    return info !== undefined
+    if (!isNew || (selection.has(key) && !this.deletes)) return
+    const info = await server.infoOf(key)
+    if (info !== undefined) await this.#erasure.letters(key, info, selection)
   }
 
   /** What has been erased is not printed, so that no log keeps it. */
   async #note(kind: Kind, key: string, entries: readonly WireEntry[]): Promise<void> {
     this.#counts[kind] += entries.length
     if (this.deletes || entries.length === 0) return
-    const lines = jsonLines(entries.map(([id, fields]) => ({ stream: bytesOf(key), id: id.toString(), fields })))
+    const lines = jsonLines(bytesOf(key), wireEntriesOf(entries))
     const withKind = (): string => lines.toString('latin1').replace(/^\{/gm, `{"kind":"${kind}",`)
     await this.#output.lines(kind === 'entry' ? lines : Buffer.from(withKind(), 'latin1'))
   }

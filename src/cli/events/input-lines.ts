@@ -2,6 +2,7 @@
 
 import { isUtf8 } from 'node:buffer'
 import { UsageError } from '../../base/errors.js'
+import { joinPooled, release } from './pooled-bytes.js'
 
 export interface InputLines {
   /** The number of the first, from 1. */
@@ -22,7 +23,10 @@ const BY_MARK: Readonly<Record<string, string>> = { fffe: 'utf-16le', feff: 'utf
 /** No UTF-8 has this byte. */
 const INVALID = Buffer.of(0xff)
 
-/** Yields the lines that each chunk completes. @throws BadLine after the lines before it */
+/**
+ * Yields the lines that each chunk completes. They are valid until the next ones are asked for.
+ * @throws BadLine after the lines before it
+ */
 export async function* linesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<InputLines> {
   let first = 1
   let open: Buffer[] = []
@@ -32,6 +36,7 @@ export async function* linesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<In
     const lines = split(bytes)
     const bad = isUtf8(bytes) ? undefined : lines.findIndex(line => !isUtf8(line))
     yield { first, lines: lines.slice(0, bad) }
+    release(bytes)
     first += bad ?? lines.length
     if (bad !== undefined) throw new BadLine(first, 'it is not valid Unicode. Save the file as UTF-8')
   }
@@ -41,14 +46,14 @@ export async function* linesOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<In
     followsCr = chunk.at(-1) === CR
     const end = Math.max(chunk.lastIndexOf(LF), chunk.lastIndexOf(CR)) + 1
     if (end > 0) {
-      yield* complete(Buffer.concat([...open, chunk.subarray(0, end)]))
+      yield* complete(joinPooled([...open, chunk.subarray(0, end)]))
       ;[open, openBytes] = [[], 0]
     }
     open.push(chunk.subarray(end))
     openBytes += chunk.length - end
     if (openBytes > LINE_MIB_MAX << 20) throw new BadLine(first, `it is longer than ${LINE_MIB_MAX} MiB`)
   }
-  if (openBytes > 0) yield* complete(Buffer.concat([...open, Buffer.of(LF)]))
+  if (openBytes > 0) yield* complete(joinPooled([...open, Buffer.of(LF)]))
 }
 
 /** @param bytes end with a line end */

@@ -7,8 +7,7 @@ import { hashSlot } from 'millrace-client/shared/hash-slot'
 import { deadLetterKey } from '../../base/dead-letter-key.js'
 import { UsageError } from '../../base/errors.js'
 import { quoted } from '../../integrity/finding-text.js'
-import type { InputEntry } from './input-entries.js'
-import { packBatch } from './packed-batch.js'
+import type { PackedBatch } from './packed-batch.js'
 import { bytesOf } from './server.js'
 import type { Server } from './server.js'
 
@@ -25,18 +24,22 @@ local call, pcall, stream, receipt = redis.call, redis.pcall, KEYS[1], ARGV[1]
 if KEYS[2] and (call('GET', KEYS[2]) or '') ~= receipt then
   return redis.error_reply('ERR another load of this file is under way')
 end
-local function isStored(words)
+local function isStored(_, ...)
+  local words = {...}
   local entry = words[1] ~= '*' and pcall('XRANGE', stream, words[1], words[1])[1]
   if not entry or #entry[2] ~= #words - 1 then return false end
   for i, word in ipairs(entry[2]) do if word ~= words[i + 1] then return false end end
   return true
 end
-local done, known, lastId, refusal = 0, 0
-for _, words in ipairs(cmsgpack.unpack(ARGV[4])) do
-  local id = pcall('XADD', stream, unpack(words))
+local function add(after, ...) return after, pcall('XADD', stream, ...) end
+local take, packed, at, done, known, lastId, refusal = cmsgpack.unpack_limit, ARGV[4], 0, 0, 0
+while at >= 0 do
+  local from, count = take(packed, 1, at)
+  local id
+  at, id = add(take(packed, count, from))
   if type(id) == 'table' then
-    if not isStored(words) then refusal = id.err break end
-    id, known = words[1], known + 1
+    if not isStored(take(packed, count, from)) then refusal = id.err break end
+    id, known = select(2, take(packed, 1, from)), known + 1
   end
   done, lastId = done + 1, id
 end
@@ -70,8 +73,8 @@ export interface Addition {
 
 const digestOf = (data: string | Buffer): string => hash('sha256', data).slice(0, 16)
 
-export async function findReceipt(server: Server, stream: string, first: InputEntry): Promise<Receipt> {
-  const name = `load-${digestOf(packBatch([{ ...first, id: '*' }]))}`
+export async function findReceipt(server: Server, stream: string, first: PackedBatch): Promise<Receipt> {
+  const name = `load-${digestOf(first.fieldsOfFirst)}`
   // A name that begins with the stream's is within the same ACL pattern. Unpaired braces can put it in another slot.
   let key = deadLetterKey(`${stream}:${name}`, stream)
   if (hashSlot(key) !== hashSlot(stream)) key = deadLetterKey(`${name}-${digestOf(stream)}`, stream)
@@ -103,11 +106,11 @@ export async function addEntries(
   { connection }: Server,
   stream: string,
   receipt: Receipt | undefined,
-  batch: readonly InputEntry[],
+  batch: PackedBatch,
 ): Promise<Addition> {
   const words: (string | Buffer)[] = receipt === undefined ? [] : [bytesOf(receipt.key)]
   const checksums = receipt === undefined ? '' : checksumsOf(batch)
-  words.push(receipt?.value ?? '', String(batch[0].number - 1), checksums, packBatch(batch))
+  words.push(receipt?.value ?? '', String(batch.before), checksums, batch.bytes)
   const [done, known, value, refusal] = await connection.atMostOnce(() =>
     connection.sendAround<[number, number, Buffer, Buffer?]>(
       'EVAL',
@@ -124,8 +127,6 @@ export async function finishReceipt(server: Server, { key, value }: Receipt, pat
   await server.send('SET', key, [...value.split(' ', 3), digestOf(path)].join(' '), 'EX', FINISHED_S)
 }
 
-function checksumsOf(batch: readonly InputEntry[]): string {
-  const bytes = Buffer.alloc(4 * batch.length)
-  for (const [i, { checksum }] of batch.entries()) bytes.writeUInt32BE(checksum, 4 * i)
-  return bytes.toString('hex')
+function checksumsOf({ checksums }: PackedBatch): string {
+  return Buffer.from(Uint32Array.from(checksums).buffer).swap32().toString('hex')
 }

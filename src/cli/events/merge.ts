@@ -10,7 +10,7 @@ import { UsageError } from '../../base/errors.js'
 
 /**
  * Whole lines of jsonLines(), by ID and then by their bytes. A string is an ID that no later line is below: it lets a
- * merge go on with other sources while this one finds nothing.
+ * merge go on with other sources while this one finds nothing. A page is valid until the next item is asked for.
  */
 export type Source = AsyncGenerator<Buffer | string, void>
 export type Lines = AsyncGenerator<Buffer, void>
@@ -84,7 +84,8 @@ export async function* merge(sources: readonly Source[]): Lines {
     const bytes = top.to - top.from
     // A source that finds nothing must not hold back the lines that are certain.
     if (at > from && (bytes === 0 || at + bytes > page.length)) yield page.subarray(from, (from = at))
-    if (at + bytes > page.length) [page, from, at] = [Buffer.allocUnsafe(Math.max(bytes, PAGE_BYTES)), 0, 0]
+    if (at + bytes > page.length) from = at = 0
+    if (bytes > page.length) page = Buffer.allocUnsafe(Math.max(bytes, PAGE_BYTES))
     if (!equals(top, heap[1]) && !equals(top, heap[2])) at = copyBytes(top.page, top.from, top.to, page, at)
     if (!top.step() && !(await top.refill())) {
       heap[0] = heap.at(-1)!

@@ -1,28 +1,91 @@
 // A batch of entries as one argument for a script, in MessagePack. An argument for each word would cost the client
 // more than all its other work. msgpackr does not serve, because Lua's cmsgpack refuses its type for bytes.
 
-import { copyBytes, putLatin1 } from '../../base/copy-bytes.js'
-import type { InputEntry } from './input-entries.js'
+import { copyBytes, putLatin1, viewOf } from '../../base/copy-bytes.js'
+import { release, takePooled } from './pooled-bytes.js'
 
-const [ARRAY, STRING] = [0xdd, 0xdb]
-/** The type, and a length of 32 bits. */
+const [UINT32, STRING] = [0xce, 0xdb]
+/** The type, and a number of 32 bits. */
 const HEADER_BYTES = 5
+/** Most batches never have to grow. */
+const FIRST_BYTES = 640 << 10
 
-/** An array that has for each entry an array of its ID and its fields. */
-export function packBatch(batch: readonly InputEntry[]): Buffer {
-  let bytesMax = HEADER_BYTES
-  for (const { id, bytes, spans } of batch) bytesMax += HEADER_BYTES * (spans.length / 2 + 2) + id.length + bytes.length
-  const packed = Buffer.allocUnsafe(bytesMax)
-  const putHeader = (at: number, type: number, length: number): number => {
-    packed[at] = type
-    return packed.writeUInt32BE(length, at + 1)
+export class PackedBatch implements Disposable {
+  /** For each entry, the number of its line. */
+  readonly lines: number[] = []
+  /** For each entry, that of the input up to it, without blank lines, line ends and byte order marks. */
+  readonly checksums: number[] = []
+  readonly #starts: number[] = []
+  #bytes: Buffer = Buffer.alloc(0)
+  #view = viewOf(this.#bytes)
+  #end = 0
+
+  /** @param before how many entries of the input precede it */
+  constructor(public before: number) {}
+
+  get length(): number {
+    return this.lines.length
   }
-  let at = putHeader(0, ARRAY, batch.length)
-  for (const { id, bytes, spans } of batch) {
-    at = putLatin1(id, packed, putHeader(putHeader(at, ARRAY, spans.length / 2 + 1), STRING, id.length))
+
+  get byteLength(): number {
+    return this.#end
+  }
+
+  /** For each entry the number of its words, and then its ID and its fields. Lua needs no table to pass them on. */
+  get bytes(): Buffer {
+    return this.#bytes.subarray(this.#starts[0], this.#end)
+  }
+
+  get firstId(): string {
+    return this.#bytes.toString('latin1', this.#starts[0] + 2 * HEADER_BYTES, this.#firstIdEnd)
+  }
+
+  get fieldsOfFirst(): Buffer {
+    return this.#bytes.subarray(this.#firstIdEnd, this.#starts[1] ?? this.#end)
+  }
+
+  get #firstIdEnd(): number {
+    const at = this.#starts[0] + HEADER_BYTES
+    return at + HEADER_BYTES + this.#view.getUint32(at + 1)
+  }
+
+  /** @param id for XADD @param spans the start and the end of each name and value in `source` */
+  add(line: number, checksum: number, id: string, source: Buffer, spans: readonly number[]): void {
+    this.#reserve(HEADER_BYTES * (spans.length / 2 + 2) + id.length + source.length)
+    this.lines.push(line)
+    this.checksums.push(checksum)
+    this.#starts.push(this.#end)
+    const bytes = this.#bytes
+    let at = this.#header(this.#end, UINT32, spans.length / 2 + 1)
+    at = putLatin1(id, bytes, this.#header(at, STRING, id.length))
     for (let i = 0; i < spans.length; i += 2) {
-      at = copyBytes(bytes, spans[i], spans[i + 1], packed, putHeader(at, STRING, spans[i + 1] - spans[i]))
+      at = copyBytes(source, spans[i], spans[i + 1], bytes, this.#header(at, STRING, spans[i + 1] - spans[i]))
     }
+    this.#end = at
   }
-  return packed.subarray(0, at)
+
+  /** Leaves out the first `count` entries. */
+  skip(count: number): void {
+    this.before += count
+    for (const list of [this.lines, this.checksums, this.#starts]) list.splice(0, count)
+  }
+
+  [Symbol.dispose](): void {
+    release(this.#bytes)
+  }
+
+  #header(at: number, type: number, number: number): number {
+    this.#bytes[at] = type
+    this.#view.setUint32(at + 1, number)
+    return at + HEADER_BYTES
+  }
+
+  #reserve(room: number): void {
+    if (this.#end + room <= this.#bytes.length) return
+    const larger = takePooled(Math.max(2 * this.#end + room, FIRST_BYTES))
+    this.#bytes.copy(larger, 0, 0, this.#end)
+    release(this.#bytes)
+    this.#bytes = larger
+    this.#view = viewOf(larger)
+  }
 }

@@ -12,10 +12,11 @@ import { wholeNumber } from '../admin/tool-connection.js'
 import { Filter, FILTER_OPTIONS } from './filter.js'
 import { firstLines, mergeGroups } from './merge.js'
 import type { Lines } from './merge.js'
+import { Positions } from './positions.js'
 import { Selection, SELECTION_OPTIONS } from './selection.js'
 import { counted, Server, SERVER_OPTIONS, URL_ARGUMENT } from './server.js'
 import { StreamLines } from './stream-lines.js'
-import { rangeOf } from './time-range.js'
+import { isTime, rangeOf } from './time-range.js'
 import type { Range } from './time-range.js'
 
 /** So many streams are merged in memory. */
@@ -24,15 +25,14 @@ const NOTICES_MAX = 10
 const POLL_MS = 100
 /** --follow spends at most one part in so many of its time on looking for new streams. */
 const LISTING_PAUSE = 10
-/** A lower ID is a counter, which the clock says nothing about. */
-const UNIX_MS_MIN = 100_000_000_000n
 
 interface Request {
   readonly selection: Selection
   readonly range: Range
   readonly filter: Filter
   readonly count: number
-  readonly follows: boolean
+  /** Only with --follow. */
+  readonly positions: Positions | undefined
 }
 
 export const readTool = tool('read', {
@@ -46,14 +46,15 @@ export const readTool = tool('read', {
   '-f, --follow': 'goes on with new entries',
   ...SERVER_OPTIONS,
 }).action(async ([url, ...keys], flags, output) => {
+  using positions = flags.follow === true ? new Positions() : undefined
   const request: Request = {
     selection: new Selection(keys, flags.prefix),
     range: rangeOf(flags.since, flags.until, systemClock.nowMs(), output),
     filter: new Filter(flags),
     count: flags.count === undefined ? Infinity : wholeNumber('--count', flags.count, Number.MAX_SAFE_INTEGER),
-    follows: flags.follow === true,
+    positions,
   }
-  return Server.use(url, flags, server => new Read(server, request).run(output))
+  return await Server.use(url, flags, server => new Read(server, request).run(output))
 })
 
 class Read {
@@ -67,15 +68,15 @@ class Read {
     private readonly server: Server,
     private readonly request: Request,
   ) {
-    this.#streams = new StreamLines(server, request.range, request.filter, notice => {
+    this.#streams = new StreamLines(server, request.range, request.filter, request.positions, notice => {
       if (++this.#notices <= NOTICES_MAX) this.#output.err(`${notice}\n`)
     })
-    if (request.follows) this.#streams.seen = new Map()
   }
 
   async run(output: ToolOutput): Promise<void> {
     const { server } = this
-    const { selection, follows } = this.request
+    const { selection, positions } = this.request
+    const follows = positions !== undefined
     let total = Infinity
     {
       using bar = new ProgressBar(output, () => ({
@@ -89,7 +90,7 @@ class Read {
       const listed = await this.#print(selection.lists(server, GROUP_STREAMS))
       if (listed === 0) this.#output.err(`${selection.absence}\n`)
     }
-    if (follows) await this.#follow()
+    if (follows) await this.#follow(positions)
   }
 
   /** A misspelt key must not pass for an empty stream. */
@@ -97,7 +98,7 @@ class Read {
     for (const keys of batches(this.request.selection.keys, { items: GROUP_STREAMS })) {
       const infos = await Promise.all(keys.map(key => this.server.infoOf(key)))
       for (const key of keys.filter((_, i) => infos[i] === undefined)) {
-        if (!this.request.follows) throw new UsageError(`There is no stream ${quoted(key)}.`)
+        if (this.request.positions === undefined) throw new UsageError(`There is no stream ${quoted(key)}.`)
         this.#output.err(`There is no stream ${quoted(key)} yet.\n`)
       }
     }
@@ -127,31 +128,32 @@ class Read {
   }
 
   /** Polling works alike on Redis, across the shards of a cluster, and for streams that do not exist yet. */
-  async #follow(): Promise<void> {
+  async #follow(positions: Positions): Promise<void> {
     const { selection, count } = this.request
     const nowMs = (): number => systemClock.monotonicUs() / 1000
     let [pauseMs, listAtMs] = [POLL_MS, 0]
     for (let isLast = false; !isLast && this.#printed < count;) {
       await sleep(pauseMs)
-      isLast = this.#hasPassedEnd()
-      const keys = new Set([...selection.keys, ...this.#streams.seen!.keys()])
+      isLast = this.#hasPassedEnd(positions)
       let startedMs = nowMs()
       if (selection.prefix !== undefined && (isLast || startedMs >= listAtMs)) {
-        await this.#addNewStreams(keys)
+        await this.#addNewStreams(positions)
         listAtMs = nowMs() + LISTING_PAUSE * (nowMs() - startedMs)
         startedMs = nowMs()
       }
       const before = this.#printed
-      await this.#print(batches(keys, { items: GROUP_STREAMS }))
+      await this.#print(
+        selection.prefix === undefined ? selection.lists(this.server, GROUP_STREAMS) : positions.lists(GROUP_STREAMS),
+      )
       pauseMs = this.#printed > before ? POLL_MS : Math.min(Math.max(POLL_MS, nowMs() - startedMs), 10 * POLL_MS)
     }
   }
 
   /** A listing that a failover or a slot move cuts short is completed by a later one. */
-  async #addNewStreams(keys: Set<string>): Promise<void> {
+  async #addNewStreams(positions: Positions): Promise<void> {
     try {
       for await (const list of this.request.selection.lists(this.server, GROUP_STREAMS)) {
-        for (const key of list) keys.add(key)
+        for (const key of list) positions.add(key)
       }
     } catch (error) {
       if (!this.server.connection.isCluster || (error as Error).message.startsWith('NOPERM')) throw error
@@ -159,11 +161,10 @@ class Read {
   }
 
   /** Whether no entry up to --until can come any more. */
-  #hasPassedEnd(): boolean {
+  #hasPassedEnd(positions: Positions): boolean {
     const { selection, range } = this.request
-    const untilMs = range.to >> 64n
-    if (untilMs >= UNIX_MS_MIN && untilMs < systemClock.nowMs()) return true
-    const hasPassed = (key: string): boolean => (this.#streams.seen!.get(key)?.head ?? -1n) >= range.to
+    if (isTime(range.to) && range.to >> 64n < systemClock.nowMs()) return true
+    const hasPassed = (key: string): boolean => (positions.get(key)?.head ?? -1n) >= range.to
     return selection.prefix === undefined && selection.keys.values().every(hasPassed)
   }
 }

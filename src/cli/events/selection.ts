@@ -2,6 +2,8 @@
 
 import type { Cluster } from 'ioredis'
 import { primariesOf } from 'millrace-client/internal'
+import type { Connection } from 'millrace-client/internal'
+import { hashSlotOfBytes } from 'millrace-client/shared/hash-slot'
 import { UsageError } from '../../base/errors.js'
 import { quoted } from '../../integrity/finding-text.js'
 import { bytesOf, keyOf } from './server.js'
@@ -27,12 +29,6 @@ export class Selection {
 
   has(key: string): boolean {
     return this.prefix === undefined ? this.keys.has(key) : key.startsWith(this.prefix)
-  }
-
-  /** Whether it may have a key that begins with `prefix`. */
-  overlaps(prefix: string): boolean {
-    if (this.prefix === undefined) return this.keys.values().some(key => key.startsWith(prefix))
-    return prefix.startsWith(this.prefix) || this.prefix.startsWith(prefix)
   }
 
   /** The keys in lists of up to `size`. As with SCAN, a key may come twice. */
@@ -62,28 +58,47 @@ export class Selection {
   }
 }
 
-/** @throws UsageError if a slot has moved meanwhile, since its keys may have been missed */
-export async function* streamsUnder(server: Server, prefix: string): AsyncGenerator<string[]> {
+/** The keys of a slot that moves meanwhile may be missed, so they are listed again. @throws UsageError */
+async function* streamsUnder(server: Server, prefix: string): AsyncGenerator<string[]> {
   const { connection, target } = server
-  const owners = (): string =>
-    connection.isCluster ? (connection.client as Cluster).slots.map(nodes => nodes[0]).join() : ''
-  const primaries = await primariesOf(connection).catch((error: Error) => {
-    if (!(error instanceof UsageError)) throw error
-    throw new UsageError(`${target.label} is a node of a cluster whose other nodes cannot be reached from here.`)
-  })
-  const before = owners()
+  const findPrimaries = (): Promise<Connection[]> =>
+    primariesOf(connection).catch((error: Error) => {
+      if (!(error instanceof UsageError)) throw error
+      throw new UsageError(`${target.label} is a node of a cluster whose other nodes cannot be reached from here.`)
+    })
+  const owners = (): string[] => Array.from((connection.client as Cluster).slots, nodes => nodes?.[0])
   const pattern = bytesOf(`${prefix.replace(/[\\*?[\]]/g, '\\$&')}*`)
-  for (const node of primaries) {
-    let cursor = '0'
-    do {
-      const words = [cursor, 'MATCH', pattern, 'COUNT', SCAN_COUNT, 'TYPE', 'stream']
-      const [next, keys] = await node.send<[Buffer, Buffer[]]>('SCAN', words)
-      cursor = next.toString()
-      yield keys.map(key => key.toString('latin1'))
-    } while (cursor !== '0')
+  let primaries = await findPrimaries()
+  if (!connection.isCluster) return yield* streamsOf(connection, pattern)
+  for (let left: Set<number> | undefined; left?.size !== 0;) {
+    const before = owners()
+    const isLeft = (slot: number): boolean => left?.has(slot) !== false
+    for (const node of primaries) {
+      for await (const keys of streamsOf(node, pattern)) yield keys.filter(key => isLeft(slotOf(key)))
+    }
+    await Promise.all(primaries.map(checkNoKeysMove))
+    primaries = await findPrimaries()
+    left = new Set(owners().flatMap((owner, slot) => (owner !== before[slot] && isLeft(slot) ? slot : [])))
   }
-  if (connection.isCluster) await primariesOf(connection)
-  if (owners() !== before) {
-    throw new UsageError('Slots have moved while the streams were listed, so some may be missing. Run this again.')
-  }
+}
+
+/** Redis moves a slot key by key, before the slot changes its owner. @throws UsageError */
+async function checkNoKeysMove(node: Connection): Promise<void> {
+  const slot = /\[(\d+)->-/.exec(await node.text<string>('CLUSTER', 'NODES'))?.[1]
+  if (slot === undefined) return
+  throw new UsageError(`Slot ${slot} is being moved, so a list of the streams may be incomplete. Run this again later.`)
+}
+
+function slotOf(key: string): number {
+  return hashSlotOfBytes(bytesOf(key), 0, key.length)
+}
+
+async function* streamsOf(node: Connection, pattern: Buffer): AsyncGenerator<string[]> {
+  let cursor = '0'
+  do {
+    const words = [cursor, 'MATCH', pattern, 'COUNT', SCAN_COUNT, 'TYPE', 'stream']
+    const [next, keys] = await node.send<[Buffer, Buffer[]]>('SCAN', words)
+    cursor = next.toString()
+    yield keys.map(key => key.toString('latin1'))
+  } while (cursor !== '0')
 }

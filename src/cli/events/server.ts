@@ -2,13 +2,14 @@
 // byte.
 
 import type { Cluster, Redis } from 'ioredis'
-import { Connection, positionOf, sizeOf } from 'millrace-client/internal'
+import { Connection, DECODED, positionOf } from 'millrace-client/internal'
 import type { Position, WireEntry } from 'millrace-client/internal'
 import { UsageError } from '../../base/errors.js'
 import { quoted } from '../../integrity/finding-text.js'
 import type { Flags } from '../admin/tool-arguments.js'
 import { connectToolToAll, serverTarget, TLS_OPTIONS, CONNECTION_OPTIONS } from '../admin/tool-connection.js'
 import type { ServerTarget } from '../admin/tool-connection.js'
+import { leaveUndecoded } from './undecoded-replies.js'
 
 export const URL_ARGUMENT = { '<url>': 'redis[s]://[[user]:password@]host[:port][/db]; of any node in a cluster' }
 
@@ -80,6 +81,11 @@ export class Server implements Disposable {
     Object.assign(options, isCluster ? ofCluster : { retryStrategy: retry, maxRetriesPerRequest: null })
   }
 
+  /** From now on, XSCAN and XRANGE resolve with the bytes of their replies. Call while no request is under way. */
+  leaveEntriesUndecoded(): void {
+    leaveUndecoded(this.client, new Set(['XSCAN', 'XRANGE']))
+  }
+
   /** Sends a command whose first argument is `key`. */
   send<Reply>(name: Uppercase<string>, key: string, ...args: (string | Buffer | number | string[])[]): Promise<Reply> {
     return this.connection.sendAround(name, [], bytesOf(key), ...args)
@@ -100,7 +106,7 @@ export class Server implements Disposable {
       length: fieldOf(reply, 'length') as number,
       added: (fieldOf(reply, 'entries-added') ?? fieldOf(reply, 'length')) as number,
       first: first === null ? undefined : positionOf(first[0].toString()),
-      sampleBytes: first === null ? 0 : sizeOf([first]),
+      sampleBytes: first === null ? 0 : DECODED.sizeOf([first]),
       head: positionOf(String(fieldOf(reply, 'last-generated-id'))),
       maxDeleted: positionOf(String(fieldOf(reply, 'max-deleted-entry-id') ?? 0)),
       groups: fieldOf(reply, 'groups') as number,
@@ -134,12 +140,12 @@ export function counted(count: number, one: string, many: string): string {
   return `${count.toLocaleString('en')} ${count === 1 ? one : many}`
 }
 
-/** Undefined if the stream or the group is missing, as when another client has just removed it. */
+/** Undefined if the stream, the group or the job records are missing, as when another client has just removed them. */
 export async function unlessGone<Reply>(request: Promise<Reply>): Promise<Reply | undefined> {
   try {
     return await request
   } catch (error) {
-    if (/^(NOGROUP|WRONGTYPE|ERR no such key)/.test((error as Error).message)) return undefined
+    if (/^(NOGROUP|NOJOBS|WRONGTYPE|ERR no such key)/.test((error as Error).message)) return undefined
     throw error
   }
 }

@@ -1,23 +1,30 @@
 // Reads streams for `read`, as JSON lines, and says where entries have been trimmed.
 
 import { idOf, positionOf, scanPages } from 'millrace-client/internal'
-import type { Position } from 'millrace-client/internal'
+import type { Position, ReplyForm } from 'millrace-client/internal'
 import { jsonLines } from '../../base/json-lines.js'
+import { WireEntries } from '../../base/wire-entries.js'
 import { quoted } from '../../integrity/finding-text.js'
 import type { Filter } from './filter.js'
 import { firstLines, merge } from './merge.js'
 import type { Lines, Source } from './merge.js'
+import { release, takePooled } from './pooled-bytes.js'
+import type { Positions, Seen } from './positions.js'
 import { bytesOf } from './server.js'
 import type { Server, StreamInfo } from './server.js'
-import { positionAt, shareBefore } from './time-range.js'
+import { isTime, positionAt, shareBefore } from './time-range.js'
 import type { Range } from './time-range.js'
 
 /** The pages of all streams that are merged take about so much. */
 const GROUP_BYTES = 8 << 20
-const PAGE_BYTES_MAX = 256 << 10
+const PAGE_BYTES_MAX = 1 << 20
 
-/** What an earlier round of --follow has read. */
-type Seen = Pick<StreamInfo, 'head' | 'added'>
+const UNDECODED: ReplyForm<WireEntries> = {
+  ofScan: reply => WireEntries.ofScan(reply),
+  ofRange: reply => WireEntries.ofRange(reply),
+  lastIdOf: entries => entries.idAt(entries.length - 1),
+  sizeOf: entries => entries.bytes.length,
+}
 
 /** What is to be read of one stream. */
 interface Part {
@@ -29,16 +36,20 @@ interface Part {
 export class StreamLines {
   /** How many streams have been read, with a fraction for each that is under way. */
   streamsDone = 0
-  /** By key. Only --follow needs it. */
-  seen: Map<string, Seen> | undefined
 
-  /** @param onTrim gets a sentence */
+  /**
+   * @param positions what earlier rounds of --follow have read
+   * @param onTrim gets a sentence
+   */
   constructor(
     private readonly server: Server,
     private readonly range: Range,
     private readonly filter: Filter,
+    private readonly positions: Positions | undefined,
     private readonly onTrim: (notice: string) => void,
-  ) {}
+  ) {
+    server.leaveEntriesUndecoded()
+  }
 
   /** The entries that the streams have now, and that no earlier call has given. @param count the most to read */
   async *of(keys: readonly string[], count: number): Lines {
@@ -60,15 +71,10 @@ export class StreamLines {
 
   /** Ends at the stream's present head, so that a fast producer cannot keep a read going. */
   #unread(key: string, info: StreamInfo | undefined): Range | undefined {
-    let seen = this.seen?.get(key)
-    if (seen !== undefined && (info === undefined || info.head < seen.head || info.added < seen.added)) {
-      this.onTrim(`${quoted(key)} has been deleted or replaced. Reading goes on with what it gets next.`)
-      this.seen!.delete(key)
-      seen = undefined
-    }
+    const seen = this.#seenOf(key, info)
     if (info === undefined || info.head === seen?.head) return undefined
     const { head, added, length, first = head + 1n } = info
-    this.seen?.set(key, { head, added })
+    this.positions?.set(key, { head, added })
     const isResumed = seen !== undefined && seen.head >= this.range.from
     const from = isResumed ? seen!.head + 1n : this.range.from
     const to = head < this.range.to ? head : this.range.to
@@ -77,14 +83,35 @@ export class StreamLines {
     return first > to ? undefined : { from: first > from ? first : from, to }
   }
 
+  /** What earlier rounds have read of the stream that `key` has now. */
+  #seenOf(key: string, info: StreamInfo | undefined): Seen | undefined {
+    const seen = this.positions?.get(key)
+    if (info === undefined) this.positions?.delete(key)
+    if (seen === undefined || (info !== undefined && info.head >= seen.head && info.added >= seen.added)) return seen
+    // A new stream has later times than the one before, so this is the old one, and its history must not come again.
+    if (info?.first !== undefined && isTime(info.first) && info.first <= seen.head) {
+      const back = { head: info.head < seen.head ? info.head : seen.head, added: info.added }
+      this.onTrim(
+        `${quoted(key)} has lost its latest entries, as in a failover. Reading goes on after ${idOf(back.head)}.`,
+      )
+      this.positions!.set(key, back)
+      return back
+    }
+    this.onTrim(`${quoted(key)} has been deleted or replaced. Reading goes on with what it gets next.`)
+    return undefined
+  }
+
   /** The server counts what was trimmed together with what was deleted, and knows only the highest deleted ID. */
   #tellOfStart(key: string, { added, length, first, maxDeleted }: StreamInfo, isResumed: boolean): void {
     const rest = first === undefined ? 'it has no entries left' : `it now begins at ${idOf(first)}`
     if (isResumed)
       return this.onTrim(`Entries of ${quoted(key)} were trimmed or deleted before they were read: ${rest}.`)
+    if (maxDeleted === 0n) return this.onTrim(`The start of ${quoted(key)} has been trimmed: ${rest}.`)
+    if (added - length === 1) return
     const hasHole = first !== undefined && maxDeleted > first
-    if (hasHole && added - length === 1) return
-    this.onTrim(`The start of ${quoted(key)} ${hasHole ? 'may have' : 'has'} been trimmed: ${rest}.`)
+    this.onTrim(
+      `The first entries of ${quoted(key)} ${hasHole ? 'may have' : 'have'} been deleted or trimmed: ${rest}.`,
+    )
   }
 
   async *#read({ key, range, sampleBytes }: Part, count: number, pageBytes: number): Source {
@@ -92,16 +119,18 @@ export class StreamLines {
     const conditions = this.filter.words
     const query = { start: idOf(range.from), end: idOf(range.to), count, conditions, pageBytes, sampleBytes }
     let [from, share] = [range.from, 0]
-    for await (const { entries, next } of scanPages(this.server.connection, stream, query)) {
-      const found = entries.length === 0 ? undefined : positionOf(entries[0][0].toString())
+    for await (const { entries, next } of scanPages(this.server.connection, stream, query, UNDECODED)) {
+      const found = entries.length === 0 ? undefined : positionOf(entries.idAt(0)!)
       const checked = found === from ? undefined : this.#checkTrim(key, from, found)
-      const lines = jsonLines(entries.map(([id, fields]) => ({ stream, id: id.toString('latin1'), fields })))
+      const lines = jsonLines(stream, entries, takePooled)
+      release(entries.bytes)
       await checked
       if (next !== undefined) from = positionAt(next)
       const reached = next === undefined ? 1 : shareBefore(from, range)
       this.streamsDone += reached - share
       share = reached
       yield lines
+      release(lines)
       // After a page with few matches, the next one may take long.
       if (next !== undefined && conditions.length > 0) yield idOf(from)
     }
@@ -112,6 +141,7 @@ export class StreamLines {
     const info = await this.server.infoOf(key)
     const first = info?.first
     if (first !== undefined && (first <= from || first > (found ?? first))) return
-    this.onTrim(`${quoted(key)} was trimmed during the read, so entries from ${idOf(from)} on may be missing.`)
+    const what = info === undefined ? 'was deleted' : info.maxDeleted < from ? 'was trimmed' : 'lost its first entries'
+    this.onTrim(`${quoted(key)} ${what} during the read, so entries from ${idOf(from)} on may be missing.`)
   }
 }

@@ -13,6 +13,8 @@ export interface Range {
 }
 
 const SEQUENCE_MAX = 2n ** 64n - 1n
+/** A lower ID is a counter, which the clock says nothing about. */
+const UNIX_MS_MIN = 100_000_000_000n
 const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5, w: 6048e5 }
 const AGE_PART = /(\d+(?:\.\d+)?)(ms|[smhdw])/g
 const LIKE_A_DATE = /^20\d\d(-\d\d|\d{4})?$/
@@ -52,6 +54,10 @@ function msOf(flag: string, text: string, nowMs: number, output: ToolOutput): nu
   if (localMs === undefined) return parseTime(flag, text)
   output.err(`${flag} ${text} has no time zone, and is taken as local time: ${timeText(localMs)}.\n`)
   return localMs
+}
+
+export function isTime(id: Position): boolean {
+  return id >> 64n >= UNIX_MS_MIN
 }
 
 /** How much of the range lies before `at`, from 0 to 1, if its entries are spread evenly. */

@@ -11,14 +11,12 @@ import { quoted } from '../../integrity/finding-text.js'
 import { ProgressBar } from '../admin/progress.js'
 import type { BarState } from '../admin/progress.js'
 import { tool } from '../admin/tool-arguments.js'
-import { batchesOf } from './input-entries.js'
-import type { InputEntry } from './input-entries.js'
+import { BATCH_BYTES, batchesOf } from './input-entries.js'
 import { BadLine } from './input-lines.js'
 import { addEntries, findReceipt, finishReceipt, loadedBy } from './load-receipt.js'
 import type { Loaded, Receipt } from './load-receipt.js'
+import type { PackedBatch } from './packed-batch.js'
 import { counted, fieldOf, keyOf, Server, SERVER_OPTIONS, URL_ARGUMENT } from './server.js'
-
-const CHUNK_BYTES = 256 << 10
 
 interface Input {
   open(): Readable & { readonly bytesRead: number }
@@ -59,11 +57,11 @@ function inputOf(name: string): Input {
   )
   if (stats.isDirectory()) throw new UsageError(`${path} is a directory, not a file of JSON lines.`)
   const file = stats.isFile() ? { path: realpathSync(path), bytes: stats.size } : undefined
-  return { open: () => createReadStream(path, { highWaterMark: CHUNK_BYTES }), file }
+  return { open: () => createReadStream(path, { highWaterMark: BATCH_BYTES }), file }
 }
 
 class Load {
-  #source: { readonly bytesRead: number } | undefined
+  #source: ReturnType<Input['open']> | undefined
   #receipt: Receipt | undefined
   #added = 0
   #firstId: string | undefined
@@ -89,7 +87,7 @@ class Load {
     const { server, stream } = this
     const { file } = this.input
     let loaded: Loaded | undefined
-    for await (const [first] of file === undefined ? [] : this.#batches()) {
+    for await (const first of file === undefined ? [] : this.#batches()) {
       this.#receipt = await findReceipt(server, stream, first)
       loaded = await loadedBy(server, stream, this.#receipt, file!.path)
       break
@@ -124,7 +122,7 @@ class Load {
     return `${why} ${done}${this.#receipt === undefined ? '' : ' The same command goes on after them.'}`
   }
 
-  #batches(): AsyncGenerator<InputEntry[]> {
+  #batches(): AsyncGenerator<PackedBatch> {
     const source = this.input.open()
     this.#source = source
     return batchesOf(source, this.keepsIds)
@@ -133,25 +131,38 @@ class Load {
   /** False if the input does not begin with what was loaded. Then nothing has been added. */
   async #addAfter(loaded: Loaded | undefined): Promise<boolean> {
     let toSkip = loaded?.entries ?? 0
-    for await (const batch of this.#batches()) {
-      const last = batch[toSkip - 1] as InputEntry | undefined
-      if (last !== undefined) {
-        if (last.checksum !== loaded!.checksum) return false
-        ;[this.#skipped, this.#line] = [last.number, last.line]
+    let adding: Promise<void> | undefined
+    try {
+      // The next batch is made while the server adds this one.
+      for await (const batch of this.#batches()) {
+        if (toSkip > 0 && toSkip <= batch.length) {
+          if (batch.checksums[toSkip - 1] !== loaded!.checksum) return false
+          ;[this.#skipped, this.#line] = [loaded!.entries, batch.lines[toSkip - 1]]
+        }
+        const count = Math.min(toSkip, batch.length)
+        batch.skip(count)
+        toSkip -= count
+        if (batch.length === 0) continue
+        await adding
+        adding = this.#add(batch)
+        // A pipe may have no next line for long.
+        adding.catch(() => this.#source!.destroy())
       }
-      if (batch.length > toSkip) await this.#add(batch.slice(toSkip))
-      toSkip = Math.max(toSkip - batch.length, 0)
+    } finally {
+      // Its failure concerns an earlier line than any other.
+      await adding
     }
     return toSkip === 0
   }
 
-  async #add(batch: readonly InputEntry[]): Promise<void> {
+  async #add(batch: PackedBatch): Promise<void> {
+    using _ = batch
     const { done, known, refusal } = await addEntries(this.server, this.stream, this.#receipt, batch)
-    this.#firstId ??= batch[0].id
+    this.#firstId ??= batch.firstId
     this.#added += done - known
     this.#skipped += known
-    if (done > 0) this.#line = batch[done - 1].line
-    if (refusal !== undefined) throw new BadLine(batch[done].line, refusal)
+    if (done > 0) this.#line = batch.lines[done - 1]
+    if (refusal !== undefined) throw new BadLine(batch.lines[done], refusal)
   }
 
   #changedFile({ entries }: Loaded): UsageError {

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { FastifyReply } from 'fastify'
 import { jsonLines } from '../../base/json-lines.js'
 import { printable } from '../../base/printable.js'
+import { WireEntries } from '../../base/wire-entries.js'
 import type { EntrySelection } from '../api.js'
 import { HttpError } from '../http-error.js'
 import type { DownloadStep, Peer } from '../messages.js'
@@ -17,11 +18,10 @@ const DOWNLOADS_MAX = 4
 /** A download that has begun waits about ten seconds for a slot's move or a shard's restart. */
 const RETRIES_MAX = 20
 const RETRY_MS = 500
-
-type ScanReply = [next: Buffer | null, entries: [id: Buffer, fields: Buffer[]][]]
+const [ARRAY] = Buffer.from('*')
 
 interface Piece {
-  readonly entries: ScanReply[1]
+  readonly entries: WireEntries
   /** Those of the next step. Undefined after the last one. */
   readonly ends: DownloadStep['ends']
 }
@@ -75,7 +75,7 @@ export class Downloads {
     let ends: DownloadStep['ends']
     do {
       const piece = await this.#read(peer, { ...selection, ends }, ends === undefined ? 0 : RETRIES_MAX, signal)
-      yield jsonLines(piece.entries.map(([id, fields]) => ({ stream, id: id.toString(), fields })))
+      yield jsonLines(stream, piece.entries)
       ends = piece.ends
     } while (ends !== undefined)
   }
@@ -84,7 +84,10 @@ export class Downloads {
     signal.throwIfAborted()
     try {
       const { reply, ends } = await this.#main.call('/api/download', peer, step)
-      const [next, entries] = parseReply(Buffer.from(reply.buffer, reply.byteOffset, reply.length)) as ScanReply
+      const bytes = Buffer.from(reply.buffer, reply.byteOffset, reply.length)
+      // Anything else is a failure, which this throws.
+      if (bytes[0] !== ARRAY) parseReply(bytes)
+      const [next, entries] = WireEntries.ofScan(bytes)
       return { entries, ends: next === null ? undefined : [next.toString(), ends[1]] }
     } catch (error) {
       if (retries === 0 || !['unavailable', 'moved'].includes((error as HttpError).code)) throw error

@@ -1,18 +1,40 @@
-// `millrace read`, `write` and `erase` reach every shard from the URL of one node.
+// `millrace read`, `write` and `erase` reach every shard from the URL of one node, also while the cluster changes.
 
 import { Cluster } from 'ioredis'
 import type { Redis } from 'ioredis'
+import { hashSlot } from 'millrace-client/shared/hash-slot'
 import t from 'tap'
+import type { Test } from 'tap'
+import { eraseTool } from '../../../src/cli/events/erase.js'
 import { readTool } from '../../../src/cli/events/read.js'
+import { Selection } from '../../../src/cli/events/selection.js'
+import { Server } from '../../../src/cli/events/server.js'
+import { needsRedis8 } from '../../compatibility/differential/reference.js'
 import { linesOf, numbered, placesOf, Rig } from '../../server/cli/events/rig.js'
 import { SLOW } from '../../support/slow.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
+import { startReference } from './reference.js'
+
+/** So many lines of `large()` fill several pages and batches. */
+const COUNT = 600
+const PADDING = 'x'.repeat(8000)
+const large = (from = 1): string => numbered(COUNT, from).replaceAll('}', `,"v":"${PADDING}"}`)
+const upTo = (count: number): string => String(Array.from({ length: count }, (_, i) => i + 1))
+const numbersOf = (out: string): string => String(linesOf(out).map(line => line.fields.n))
+
+function rigAt(t: Test, port: number): Rig {
+  return new Rig(t, new Cluster([{ host: '127.0.0.1', port }]) as unknown as Redis, `redis://127.0.0.1:${port}`)
+}
+
+/** For Rig.start(): takes the next step after each page. */
+function inTurn(...steps: (() => Promise<unknown>)[]): () => Promise<unknown> {
+  return async () => steps.shift()?.()
+}
 
 t.test('the tools work on all shards, and --follow goes on after a failover', { ...SLOW, ...needsEtcd }, async t => {
   const cluster = await startCluster(t, { shards: 2, replicas: 1, light: true })
   await cluster.healthy()
-  const { port } = cluster.nodes[0]
-  const rig = new Rig(t, new Cluster([{ host: '127.0.0.1', port }]) as unknown as Redis, `redis://127.0.0.1:${port}`)
+  const rig = rigAt(t, cluster.nodes[0].port)
   const keys = ['p:{a}', 'p:{b}', 'p:plain', 'p:{odd']
   await cluster.nodes[0].call('XPREFIXSET', 'p:', 'GROUP', 'g', 'DEADLETTER', 'dead')
   await until(async () => (await cluster.nodes[1].call<unknown[]>('XPREFIXLIST')).length > 0)
@@ -47,4 +69,104 @@ t.test('the tools work on all shards, and --follow goes on after a failover', { 
     (await new Rig(t, rig.redis, `redis://${replica.address}`).write(keys[1], rig.file(numbered(3)))).out,
     'Added 3',
   )
+})
+
+t.test(
+  'the tools lose and repeat nothing while slots move and primaries change',
+  { ...SLOW, ...needsEtcd },
+  async t => {
+    const cluster = await startCluster(t, { shards: 2, replicas: 1, light: true })
+    await cluster.healthy()
+    const shards = [(await cluster.shardOf('{a}')).id, (await cluster.shardOf('{b}')).id]
+    const move = async (key = '{a}'): Promise<void> => {
+      const { id } = await cluster.shardOf(key)
+      const to = shards.find(other => other !== id)!
+      t.equal((await cluster.cli('rebalance', '--slots', String(hashSlot(key)), '--to', to)).status, 0)
+    }
+    const failOver = async (): Promise<void> => {
+      await cluster.healthy()
+      t.equal((await cluster.cli('failover', (await cluster.replicasOf('{a}'))[0].address)).status, 0)
+    }
+    const rig = rigAt(t, (await cluster.primaryOf('{b}')).port)
+
+    for (const key of ['p:{a}1', 'p:{a}2', 'p:{b}1', 'p:{b}2']) await cluster.call(key, 'XADD', key, '1', 'n', '1')
+    const listed = new Set<string>()
+    let moved = ''
+    await Server.use(rig.url, {}, async server => {
+      for await (const [key] of new Selection([], 'p:').lists(server, 1)) {
+        // To the shard that has been listed already.
+        if (listed.add(key).size === 1 && moved === '') await move((moved = key.includes('{a}') ? '{b}' : '{a}'))
+      }
+    })
+    t.equal(listed.size, 4)
+    await move(moved)
+
+    const piped = rig.spawn('write', '{a}s')
+    for (const [i, change] of [move, failOver].entries()) {
+      piped.child.stdin.write(large(i * COUNT + 1))
+      await until(async () => (await cluster.call<number>('{a}', 'XLEN', '{a}s')) > i * COUNT)
+      await change()
+    }
+    piped.child.stdin.end(numbered(1, 2 * COUNT + 1))
+    t.equal(await piped.ended, 0, piped.said.err)
+    const read = rig.start(readTool, ['{a}s'], inTurn(move, failOver))
+    await read.ended
+    t.same([numbersOf(read.said.out), read.said.err], [upTo(2 * COUNT + 1), ''])
+    const listing = rig.start(eraseTool, ['{a}s', '--contains', 'xx'], inTurn(move, failOver))
+    await listing.ended
+    t.equal(numbersOf(listing.said.out), upTo(2 * COUNT))
+    const [erased] = await Promise.all([rig.erase('{a}s', '--contains', 'xx', '--yes'), move()])
+    t.match(erased.out, 'Erased 1,200 entries')
+    t.equal(numbersOf((await rig.read('{a}s')).out), String(2 * COUNT + 1))
+  },
+)
+
+t.test(
+  "a tool that a primary's death ends says so, and finishes when it is run again",
+  { ...SLOW, ...needsEtcd },
+  async t => {
+    const cluster = await startCluster(t, { shards: 2, replicas: 1, light: true })
+    await cluster.healthy()
+    const rig = rigAt(t, (await cluster.primaryOf('{b}')).port)
+    const [primary, file] = [await cluster.primaryOf('{a}'), rig.file(large())]
+    await rig.write('{a}s', file)
+    await cluster.call('{a}', 'COPY', '{a}s', '{a}erased')
+    const { promise: death, resolve: die } = Promise.withResolvers<void>()
+    const read = rig.start(readTool, ['{a}s'], () => death)
+    const others = Promise.allSettled([rig.write('{a}load', file), rig.erase('{a}erased', '--contains', 'xx', '--yes')])
+    await until(async () => read.said.out !== '' && (await cluster.call<number>('{a}', 'XLEN', '{a}load')) > 0)
+    await primary.kill()
+    die()
+    await t.rejects(read.ended, /^127\.0\.0\.1:\d+: /)
+    t.ok(upTo(COUNT).startsWith(numbersOf(read.said.out)))
+    for (const result of await others) if (result.status === 'rejected') t.match(result.reason.message, '127.0.0.1:')
+
+    await until('a replica takes over', async () => (await cluster.primaryOf('{a}')) !== primary)
+    await until(() => rig.write('{a}load', file).catch(() => undefined))
+    t.equal(numbersOf((await rig.read('{a}load')).out), upTo(COUNT))
+    await rig.erase('{a}erased', '--contains', 'xx', '--yes')
+    t.equal(await cluster.call('{a}', 'XLEN', '{a}erased'), 0)
+  },
+)
+
+t.test('read and write work on a Redis Cluster, also while a slot moves', { ...SLOW, ...needsRedis8 }, async t => {
+  const ports = await startReference(t, process.env.REDIS8_SERVER!)
+  const rig = rigAt(t, ports[2])
+  const [target, source] = ports.slice(0, 2).map(port => Rig.at(t, port))
+  const [targetId, sourceId] = await Promise.all([target.run('CLUSTER MYID'), source.run('CLUSTER MYID')])
+  const slot = hashSlot('a')
+  await rig.write('p:{a}', rig.file(large()))
+  await rig.write('p:{b}', rig.file(`{"id":"1-0","fields":{"n":0}}`), '--keep-ids')
+  const migrate = async (): Promise<void> => {
+    await target.run(`CLUSTER SETSLOT ${slot} IMPORTING ${sourceId}`)
+    await source.run(`CLUSTER SETSLOT ${slot} MIGRATING ${targetId}`)
+    await source.redis.migrate('127.0.0.1', ports[0], '', 0, 60_000, 'KEYS', ...(await source.redis.keys('*')))
+  }
+  const { said, ended } = rig.start(readTool, ['--prefix', 'p:'], inTurn(migrate))
+  await ended
+  t.same([numbersOf(said.out), said.err], [`0,${upTo(COUNT)}`, ''])
+  await t.rejects(rig.read('--prefix', 'p:'), new RegExp(`^Slot ${slot} is being moved`))
+  t.match((await rig.write('p:{a}', rig.file(large() + numbered(1, COUNT + 1)))).out, 'Added 1 entry')
+  for (const node of [target, source]) await node.run(`CLUSTER SETSLOT ${slot} NODE ${targetId}`)
+  t.equal(numbersOf((await rig.read('--prefix', 'p:{a')).out), upTo(COUNT + 1))
 })

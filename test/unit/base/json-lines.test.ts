@@ -4,12 +4,13 @@ import t from 'tap'
 import { unlessThrown } from '../../../src/base/failures.js'
 import { jsonLines, parseJsonLine } from '../../../src/base/json-lines.js'
 import { partsOf } from '../../../src/base/json-parts.js'
+import { wireEntriesOf } from '../../../src/base/wire-entries.js'
 import { fc } from '../../support/fast-check.js'
 import { sized } from '../../support/seeded.js'
 
 const bytesOf = (words: readonly (string | Buffer)[]): Buffer[] => words.map(word => Buffer.from(word))
 const lineOf = (...fields: (string | Buffer)[]): string =>
-  jsonLines([{ stream: Buffer.from('orders'), id: '1-0', fields: bytesOf(fields) }]).toString()
+  jsonLines(Buffer.from('orders'), wireEntriesOf([[Buffer.from('1-0'), bytesOf(fields)]])).toString()
 const withFields = (fields: string): string => `{"stream":"orders","id":"1-0","fields":${fields}}\n`
 
 function parseBytes(text: string): { id: string | undefined; fields: Buffer[] } {

@@ -29,6 +29,12 @@ async function fillEveryPlace(rig: Rig): Promise<void> {
   }
 }
 
+function isStored(rig: Rig): boolean {
+  return readdirSync(rig.dataDir, { recursive: true, withFileTypes: true }).some(
+    file => file.isFile() && readFileSync(join(file.parentPath, file.name)).includes(SECRET),
+  )
+}
+
 t.test('it lists every copy until it gets --yes, and then deletes only those', async t => {
   const rig = await Rig.start(t)
   await fillEveryPlace(rig)
@@ -50,16 +56,62 @@ t.test('it lists every copy until it gets --yes, and then deletes only those', a
 
 t.test('with --vacuum no file holds them afterwards', SLOW, async t => {
   const rig = await Rig.start(t)
-  const isStored = (): boolean =>
-    readdirSync(rig.dataDir, { recursive: true, withFileTypes: true }).some(
-      file => file.isFile() && readFileSync(join(file.parentPath, file.name)).includes(SECRET),
-    )
   await fillEveryPlace(rig)
-  await rig.run('SAVE')
+  await rig.run(`XGROUP CREATE s busy 0; XCFGSET s GROUP busy ORDERBY data FAIRBY data; XADD s * ${ANN}`)
+  await rig.run('XREADGROUP GROUP busy c STREAMS s >; SAVE')
   t.match((await rig.erase('s', ...OF_ANN, '--yes')).err, 'until a vacuum')
-  t.ok(isStored())
+  t.ok(isStored(rig))
   t.match((await rig.erase('s', ...OF_ANN, '--yes', '--vacuum')).out, /: done/)
-  t.notOk(isStored())
+  t.notOk(isStored(rig))
+})
+
+t.test('with --vacuum no job record holds them afterwards, also where the entry is gone', SLOW, async t => {
+  const rig = await Rig.start(t)
+  const start = (id: number, fields: string): string => `XADD q ${id} ${fields}; XREADGROUP GROUP workers c STREAMS q >`
+  await rig.run(`XCFGSET q QUEUE BACKOFF 9000000 9000000; ${start(1, 'job result')}; XJOBDONE q workers 1 ${SECRET} 0`)
+  await rig.run(
+    `${start(2, `job id-${SECRET}`)}; XACK q workers 2; ${start(3, `job t tenant ${SECRET}`)}; XACK q workers 3`,
+  )
+  await rig.run(`${start(4, 'job other')}; XJOBDONE q workers 4 fine 0; XTRIM q MAXLEN 0`)
+  await rig.run(`${start(5, 'job stack')}; XNACK q workers FATAL IDS 1 5 REASON oops STACK ${SECRET}`)
+  await rig.run(`${start(6, 'job error')}; XNACK q workers FAIL IDS 1 6 REASON ${SECRET}`)
+  await rig.run(`${start(7, `job progress`)}; XEXTEND q workers c IDS 1 7 PROGRESS ${SECRET}`)
+  await rig.run(`${start(8, `job runs orderKey ${SECRET}`)}; XADD q 9 job waits tenant ${SECRET}`)
+  await rig.run(`XJOBADD q 9000000 job later name ${SECRET}; XADD q 10 job ${SECRET}; XJOBCANCEL q ${SECRET}; SAVE`)
+  t.ok(isStored(rig))
+  t.match((await rig.erase('q', '--contains', SECRET, '--yes', '--vacuum')).out, / and 10 jobs\.\n.*: done/)
+  t.notOk(isStored(rig))
+  t.match(String(await rig.run('XJOBGET q other')), 'result,fine')
+})
+
+t.test('a job goes with its record, and spares the jobs that have had its ID', async t => {
+  const rig = await Rig.start(t)
+  await rig.run('XCFGSET q QUEUE FAIRBY user; XADD q 1 job j data bob; XREADGROUP GROUP workers c STREAMS q >')
+  await rig.run('XNACK q workers FATAL IDS 1 1; XJOBADD q JOBS REUSE 0 2 job j data ann')
+  t.match((await rig.erase('q', '--where', 'data=ann', '--yes')).out, / and 1 job\./)
+  t.match(String(await rig.run('XJOBDETAILS q j')), /state,dead.*data,bob/)
+  await rig.run('XADD q * job k user eve; XJOBCANCEL q k; XTRIM q MAXLEN 0')
+  t.same(linesOf((await rig.erase('q', '--where', 'user=eve')).out), [
+    { kind: 'job', stream: 'q', id: 'k', fields: { job: 'k', user: 'eve' } },
+  ])
+})
+
+t.test('letters are found in a stream that no group names any more', async t => {
+  const rig = await Rig.start(t)
+  await addDead(rig, 'changed', 'DEADLETTER former', ANN, BOB)
+  await addDead(rig, 'other', 'DEADLETTER former', ANN)
+  await addDead(rig, 'gone', 'DEADLETTER orphans', ANN)
+  await rig.run('XADD mixed 1 plain 1; XCFGSET changed GROUP g DEADLETTER mixed; DEL gone; RENAME changed renamed')
+  await rig.run(`XADD renamed 3 ${ANN}; XREADGROUP GROUP g c STREAMS renamed >; XNACK renamed g FATAL IDS 1 3`)
+  await rig.run('XADD mixed * plain 2')
+  const listed = linesOf((await rig.erase('renamed', 'gone', ...OF_ANN)).out).map(line => line.stream)
+  t.same(listed.sort(), ['former', 'mixed', 'orphans', 'renamed', 'renamed'])
+  t.match((await rig.erase('renamed', 'gone', ...OF_ANN, '--yes')).out, 'Erased 2 entries, 3 dead letters,')
+  t.same(await Promise.all(['former', 'mixed', 'orphans'].map(key => rig.redis.xlen(key))), [2, 2, 0])
+
+  await rig.run('ACL SETUSER ann on >secret ~renamed ~mixed +@all')
+  const { err } = await rig.erase('renamed', ...OF_ANN, '--user', 'ann', '--pass', 'secret')
+  t.match(err, 'may not read 3 other streams')
 })
 
 t.test('a shared dead-letter stream keeps the letters of other streams, and a header matches no text', async t => {
@@ -112,10 +164,13 @@ t.test('more matches than a page holds are all erased, and a job queue forgets i
     end`
   await rig.redis.eval(fill, 0)
   await rig.run('XREDRIVE q workers COUNT 500; XTRIM q MINID 301')
-  const { out, err } = await rig.erase('q', '--where', 'tenant=t1', '--yes')
-  t.equal(out, 'Erased 450 entries, 350 dead letters, 250 redriven copies and 600 scheduled entries.\n')
-  t.match(err, 'Job records keep')
+  const listed = await rig.erase('q', '--where', 'tenant=t1')
+  t.match(listed.err, 'Found 450 entries, 350 dead letters, 250 redriven copies, 600 scheduled entries and 1,200 jobs.')
+  t.match((await rig.erase('q', '--where', 'tenant=t1', '--yes')).out, ' and 1,200 jobs.')
   t.match(String(await rig.run('XJOBCOUNTS q')), /dead,350\b/)
   t.equal((await rig.erase('q', '--where', 'tenant=t1')).out, '')
-  t.equal(linesOf((await rig.erase('q', '--where', 'tenant=t0')).out).length, 450 + 350 + 250 + 600)
+  t.equal((await rig.erase('q', '--where', 'tenant=t0')).err, listed.err)
+  await rig.run('XJOBSET q NONE')
+  const { out } = await rig.erase('q', '--where', 'tenant=t0', '--yes')
+  t.equal(out, 'Erased 450 entries, 350 dead letters, 250 redriven copies and 600 scheduled entries.\n')
 })

@@ -39,6 +39,12 @@ t.test('a line from a pipe is added at once, and a bad one ends the tool while t
   t.equal(await ended, 1)
   t.match(said.err, /^millrace: Line 2 cannot be added: it is not JSON.* The stream has the lines up to 1\.\n$/)
   t.same(await rig.redis.keys('*'), ['s'])
+
+  await rig.run('SET text 1')
+  const refused = rig.spawn('write', 'text')
+  refused.child.stdin.write(numbered(1))
+  t.equal(await refused.ended, 1)
+  t.match(refused.said.err, /^millrace: Line 1 cannot be added: WRONGTYPE/)
 })
 
 t.test(

@@ -1,11 +1,16 @@
 // `millrace read`: its order, ranges, filters, notices and --follow.
 
+import { execFile } from 'node:child_process'
+import { promisify } from 'node:util'
 import t from 'tap'
 import { jsonLines } from '../../../../src/base/json-lines.js'
+import { wireEntriesOf } from '../../../../src/base/wire-entries.js'
 import { mergeGroups } from '../../../../src/cli/events/merge.js'
 import type { Lines } from '../../../../src/cli/events/merge.js'
+import { Positions } from '../../../../src/cli/events/positions.js'
 import { readTool } from '../../../../src/cli/events/read.js'
 import { rangeOf } from '../../../../src/cli/events/time-range.js'
+import { ReplyFramer } from '../../../../src/cli/events/undecoded-replies.js'
 import { startInProcess } from '../../../support/in-process.js'
 import { findRedisServer, startRedisServer } from '../../../support/redis-server.js'
 import { sized } from '../../../support/seeded.js'
@@ -75,16 +80,24 @@ t.test('it says so if entries of its range have been trimmed', async t => {
   t.equal(await notice('--since', '20'), '')
   for (const text of ['2026', '2026-03', '20260314']) t.match(await notice('--since', text), /is taken as an ID/)
   await rig.run('XDEL s 30')
-  t.match(await notice(), 'may have been trimmed')
+  t.match(await notice(), 'may have been deleted or trimmed')
   await rig.run('XTRIM s MAXLEN 0')
   t.match(await notice(), 'no entries left')
   await rig.run('DEL s; XADD s 10 n 1; XADD s 20 n 2; XADD s 30 n 3; XDEL s 20')
   t.equal(await notice(), '')
 })
 
+t.test('entries that were deleted are not said to be trimmed', async t => {
+  const rig = await Rig.start(t)
+  await rig.run('XADD s 10 n 1; XADD s 20 n 2; XADD s 30 n 3; XDEL s 10')
+  t.equal((await rig.read('s')).err, '')
+  await rig.run('XDEL s 20')
+  t.equal((await rig.read('s')).err, 'The first entries of "s" have been deleted or trimmed: it now begins at 30-0.\n')
+})
+
 t.test('a slow reader hears of a trim that overtakes it, and gets nothing that was added after its start', async t => {
   const rig = await Rig.start(t)
-  await Promise.all(Array.from({ length: 200 }, (_, i) => rig.redis.xadd('s', i + 1, 'v', 'x'.repeat(8000))))
+  await Promise.all(Array.from({ length: 200 }, (_, i) => rig.redis.xadd('s', i + 1, 'v', 'x'.repeat(30_000))))
   const { said, ended } = rig.start(readTool, ['s'], () => rig.run('XTRIM s MINID 190; XADD s * v new'))
   await ended
   t.match(said.err, /^"s" was trimmed during the read, so entries from \S+ on may be missing\.\n$/)
@@ -94,7 +107,10 @@ t.test('a slow reader hears of a trim that overtakes it, and gets nothing that w
 t.test('groups beyond the first are merged through files, and a line that two of them have comes once', async t => {
   const lineOf = (number: number): Buffer => {
     const fields = [Buffer.from('v'), Buffer.alloc(number % 300 === 0 ? 300_000 : 1, 'x')]
-    return jsonLines([{ stream: Buffer.from(',"id":"0'), id: `${Math.floor(number / 12)}-${number % 12}`, fields }])
+    return jsonLines(
+      Buffer.from(',"id":"0'),
+      wireEntriesOf([[Buffer.from(`${Math.floor(number / 12)}-${number % 12}`), fields]]),
+    )
   }
   async function* source(first: number): Lines {
     yield Buffer.alloc(0)
@@ -103,7 +119,7 @@ t.test('groups beyond the first are merged through files, and a line that two of
   async function* groups(): AsyncGenerator<() => Lines> {
     for (let i = 0; i < 75; i++) yield () => source(i % 70)
   }
-  const merged = Buffer.concat(await Array.fromAsync(mergeGroups(groups())))
+  const merged = Buffer.concat(await Array.fromAsync(mergeGroups(groups()), page => Buffer.from(page)))
   t.ok(merged.equals(Buffer.concat(Array.from({ length: 1000 }, (_, i) => lineOf(i)))))
 })
 
@@ -131,6 +147,70 @@ t.test('--follow goes on with new entries, new streams and replaced streams', as
   await ended
   t.same(placesOf(said.out), ['p:a 5-0', 'p:a 7-0', 'p:b 1-0', 'p:a 2-0', 'p:a 4-0'])
   t.match(said.err, /^"p:a" has been deleted or replaced.*\nEntries of "p:a" were trimmed or deleted before .*\n$/)
+})
+
+t.test('--follow does not print the history again when a stream has lost its latest entries', async t => {
+  const rig = await Rig.start(t)
+  const id = (number: number): string => `1700000000000-${number}`
+  await rig.run(`XADD s ${id(1)} n 1; COPY s behind; XADD s ${id(2)} n 2`)
+  const { said, ended } = rig.start(readTool, ['s', '--follow', '--count', '3'])
+  await until(() => said.out !== '')
+  await rig.run('RENAME behind s')
+  await until(() => said.err !== '')
+  await rig.run(`XADD s ${id(3)} n 3`)
+  await ended
+  t.same(
+    linesOf(said.out).map(line => line.fields.n),
+    ['1', '2', '3'],
+  )
+  t.equal(said.err, `"s" has lost its latest entries, as in a failover. Reading goes on after ${id(1)}.\n`)
+})
+
+t.test('--follow keeps the position of a stream with any name', async t => {
+  using positions = new Positions()
+  const [keys, seen] = [['', 'a', 'a\0', 'a\0b', '\xff'], { head: 2n ** 128n - 1n, added: 2 ** 53 - 1 }]
+  positions.set('a\0', seen)
+  for (const key of [...keys, 'gone']) positions.add(key)
+  positions.delete('gone')
+  t.same([...positions.lists(2)], [keys.slice(0, 2), keys.slice(2, 4), keys.slice(4)])
+  t.strictSame(
+    keys.map(key => positions.get(key)),
+    [undefined, undefined, seen, undefined, undefined],
+  )
+})
+
+t.test('the positions of many streams do not stay in memory', SLOW, async t => {
+  const [count, padding] = [sized(40_000, 1_000_000), 'x'.repeat(900)]
+  const script = `
+    import { Positions } from ${JSON.stringify(import.meta.resolve('../../../../src/cli/events/positions.ts'))}
+    const positions = new Positions()
+    const fill = (from, to) => {
+      for (let i = from; i < to; i++) positions.set(String(i).padStart(9) + '${padding}', { head: 1n, added: i })
+      gc()
+      return process.memoryUsage.rss()
+    }
+    const before = fill(0, 10_000)
+    console.log(fill(10_000, ${count}) - before)`
+  const flags = ['--expose-gc', '--max-semi-space-size=1', '--import', 'tsx', '--input-type=module', '-e', script]
+  const { stdout } = await promisify(execFile)(process.execPath, flags)
+  t.ok(Number(stdout) < 15e6, `the process has grown by ${stdout.trim()} bytes`)
+})
+
+t.test('the end of a reply is found wherever its chunks end', async t => {
+  const replies = ['*2\r\n_\r\n*1\r\n$4\r\n\r\n*9\r\n', '-ERR 12\r\n', '$-1\r\n', '*-1\r\n', '*0\r\n', '$0\r\n\r\n']
+  replies.push('%1\r\n+a\r\n~2\r\n:-5\r\n,1.5\r\n', `=15\r\ntxt:${'\n'.repeat(11)}\r\n`)
+  const bytes = Buffer.from(replies.join(''))
+  for (const size of [1, 2, 3, 7, bytes.length]) {
+    const [framer, found] = [new ReplyFramer(), ['']]
+    for (let start = 0; start < bytes.length; start += size) {
+      const chunk = bytes.subarray(start, start + size)
+      for (let at = 0; at < chunk.length;) {
+        found[found.length - 1] += chunk.toString('latin1', at, (at = framer.pass(chunk, at)))
+        if (framer.isBetweenReplies) found.push('')
+      }
+    }
+    t.same(found, [...replies, ''])
+  }
 })
 
 t.test('--follow waits for a missing stream and through a restart, and ends at --until', SLOW, async t => {

@@ -8,6 +8,7 @@ import { numbered, Rig } from './rig.js'
 
 const TEXT = '{"a":"é😀"}\n{"b":2}\n'
 const utf16 = (text: string): Buffer => Buffer.from(`\ufeff${text}`, 'utf16le')
+const wide = (count: number): string => JSON.stringify({ ...Array<number>(count).fill(0) })
 const upTo = (count: number): string[] => Array.from({ length: count }, (_, i) => `n ${i + 1}`)
 
 for (const name of ['Millrace', 'Redis']) {
@@ -29,6 +30,7 @@ for (const name of ['Millrace', 'Redis']) {
     const other = rig.file('{"id":"3-0","fields":{"n":"other"}}', 'other')
     await t.rejects(rig.write('copy', other, '--keep-ids'), /^Line 1 cannot be added: ERR The (ID|stream)/)
 
+    t.match((await rig.write('wide', rig.file(wide(3990)))).out, 'Added 1 entry')
     await rig.write('plain', rig.file('{"n": 1.10, "big": 12345678901234567890, "o": {"a": [1e3, null]}, "t": true}'))
     t.same(await rig.entries('plain'), ['n 1.10 big 12345678901234567890 o {"a": [1e3, null]} t true'])
   })
@@ -46,9 +48,10 @@ t.test('a file gives the same lines however it was saved, and wherever its chunk
   }
   for (const [name, bytes] of Object.entries(files)) {
     for (const chunks of [[bytes], Array.from(bytes, byte => Buffer.of(byte))]) {
-      const parts = await Array.fromAsync(linesOf(Readable.from(chunks)))
-      const lines = parts.flatMap(({ first, lines }) => lines.map((line, i) => `${first + i} ${line}`))
-      t.same(lines, ['1 {"a":"é😀"}', '2 {"b":2}'], name)
+      const parts = await Array.fromAsync(linesOf(Readable.from(chunks)), ({ first, lines }) =>
+        lines.map((line, i) => `${first + i} ${line}`),
+      )
+      t.same(parts.flat(), ['1 {"a":"é😀"}', '2 {"b":2}'], name)
     }
   }
 })
@@ -56,7 +59,6 @@ t.test('a file gives the same lines however it was saved, and wherever its chunk
 t.test('a bad line is named by its number, and nothing after it is added', async t => {
   const rig = await Rig.start(t)
   const around = (line: string): string => `{"n":1}\r\n\r\n${line}\r\n{"n":2}\r\n`
-  const wide = (count: number): string => JSON.stringify({ ...Array<number>(count).fill(0) })
   const cases: [content: string | Buffer, why: string][] = [
     [around('{"n":'), 'it is not JSON'],
     [around('[1]'), 'it is an array'],
@@ -69,7 +71,6 @@ t.test('a bad line is named by its number, and nothing after it is added', async
     await t.rejects(rig.write(`s${i}`, rig.file(content)), new RegExp(`^Line 3 cannot be added: ${why}.* up to 1\\.`))
     t.same(await rig.entries(`s${i}`), ['n 1'])
   }
-  t.match((await rig.write('wide', rig.file(wide(3990)))).out, 'Added 1 entry')
   await t.rejects(rig.write('s', rig.file(utf16(TEXT).subarray(2, -2).fill(0x61, 12, 18))), /^Line 1 .* NUL bytes/)
   await t.rejects(rig.write('s', rig.file(TEXT), '--keep-ids'), /^Line 1 .* --keep-ids needs "id"/)
   await t.rejects(rig.write('s', `${rig.file('')}.missing`), /^Cannot read .*ENOENT/)
