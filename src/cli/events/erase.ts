@@ -81,8 +81,8 @@ class Erase {
   }
 
   get totals(): string {
-    const kinds = (Object.keys(NOUNS) as Kind[]).filter(kind => kind !== 'job' || this.#counts.job > 0)
-    const parts = kinds.map(kind => counted(this.#counts[kind], ...NOUNS[kind]))
+    const shown = Object.entries(NOUNS).filter(([kind]) => kind !== 'job' || this.#counts.job > 0)
+    const parts = shown.map(([kind, nouns]) => counted(this.#counts[kind as Kind], ...nouns))
     return `${parts.slice(0, -1).join(', ')} and ${parts.at(-1)}`
   }
 
