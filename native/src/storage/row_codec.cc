@@ -31,7 +31,8 @@ size_t EncodeZstd(ByteSpan row, Bytes target) {
   static thread_local std::unique_ptr<ZSTD_CCtx, decltype(&ZSTD_freeCCtx)> context(nullptr, ZSTD_freeCCtx);
   if (context == nullptr) context.reset(ZSTD_createCCtx());
   if (context == nullptr) return 0;
-  const size_t bytes = ZSTD_compressCCtx(context.get(), target.data(), target.size(), row.data(), row.size(), kZstdLevel);
+  const size_t bytes =
+      ZSTD_compressCCtx(context.get(), target.data(), target.size(), row.data(), row.size(), kZstdLevel);
   return ZSTD_isError(bytes) ? 0 : bytes;
 }
 
