@@ -9,11 +9,12 @@ import { ShardTroubles } from './components/host-shards.js'
 import { Name } from './components/layout.js'
 import { showShortcuts, useShortcuts } from './components/shortcuts.js'
 import { Badge, Empty, Loaded, ServerNotice } from './components/status.js'
-import { loginRequired, post } from './lib/client.js'
+import { get, loginRequired, post } from './lib/client.js'
 import { startHeartbeat } from './lib/freshness.js'
-import { ONCE, refreshAll, useGet } from './lib/query.js'
+import { POLL_MS, refreshAll, useQuery } from './lib/query.js'
 import { href, useRoute } from './lib/route.js'
 import type { Route } from './lib/route.js'
+import { hostShards, rights } from './lib/session.js'
 import { useStore } from './lib/store.js'
 import { toggleTheme } from './lib/theme.js'
 import { ClusterView } from './views/cluster.js'
@@ -142,7 +143,7 @@ function Frame(props: FrameProps): ReactNode {
       <TopBar {...props} />
       <main key={page} ref={main} tabIndex={-1}>
         <ServerNotice isHost={isHost} />
-        {isHost && <ShardTroubles />}
+        <ShardTroubles />
         {viewOf(route, props.session)}
       </main>
       <DialogHost />
@@ -150,8 +151,15 @@ function Frame(props: FrameProps): ReactNode {
   )
 }
 
+async function loadSession(): Promise<SessionInfo> {
+  const session = await get('/api/session', {})
+  if (session.hostShards !== undefined) hostShards.set(session.hostShards)
+  if (session.rights !== rights.get()) rights.set(session.rights)
+  return session
+}
+
 export function App(): ReactNode {
-  const query = useGet('/api/session', {}, ONCE)
+  const query = useQuery('session', loadSession, POLL_MS)
   const [wantsLogin, setWantsLogin] = useState(false)
   const reason = useStore(loginRequired)
   if (reason !== undefined || query.data?.user === null) return <LoginView reason={reason} />

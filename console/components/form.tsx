@@ -1,7 +1,9 @@
 // Labelled inputs and form submission.
 
-import { useId, useState } from 'react'
+import { useEffect, useId, useState } from 'react'
 import type { ComponentProps, ReactNode, SyntheticEvent } from 'react'
+import { hasCode } from '../lib/client.js'
+import { rights } from '../lib/session.js'
 
 interface FieldProps extends ComponentProps<'input'> {
   readonly label: string
@@ -53,6 +55,10 @@ interface Submission {
 /** Runs one submission at a time. After a failure the form keeps what was typed. */
 export function useSubmit(run: (values: FormValues) => Promise<void>): Submission {
   const [state, setState] = useState<Omit<Submission, 'onSubmit'>>({ busy: false })
+  useEffect(
+    () => rights.subscribe(() => setState(old => (hasCode(old.error, 'forbidden') ? { busy: false } : old))),
+    [],
+  )
   return {
     ...state,
     onSubmit(event) {

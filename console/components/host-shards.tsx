@@ -1,8 +1,9 @@
 // What the console adds for the shards of `millrace cluster host`.
 
 import type { ReactNode } from 'react'
-import { useGet } from '../lib/query.js'
 import { setParams } from '../lib/route.js'
+import { hostShards } from '../lib/session.js'
+import { useStore } from '../lib/store.js'
 import { Notice } from './status.js'
 
 export function ShardChoice({ shards, chosen }: { shards: number; chosen: number }): ReactNode {
@@ -19,8 +20,7 @@ export function ShardChoice({ shards, chosen }: { shards: number; chosen: number
 
 /** Lists and totals leave out a shard that does not answer, so every view names such shards. */
 export function ShardTroubles(): ReactNode {
-  const { hostShards = [] } = useGet('/api/session', {}).data ?? {}
-  return hostShards.map(
+  return useStore(hostShards).map(
     ({ state, message }, index) =>
       state !== 'ready' && (
         <Notice key={index} tone="critical" title={`Shard ${index} is not ready`}>

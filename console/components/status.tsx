@@ -1,8 +1,10 @@
 // Badges, notices, and the loading, empty and error states.
 
+import { createContext, use } from 'react'
 import type { ReactNode } from 'react'
-import type { Action } from '../../src/http/api.js'
-import { ApiError, isTransient } from '../lib/client.js'
+import type { Action, Gathered } from '../../src/http/api.js'
+import { ApiError, isOutage } from '../lib/client.js'
+import { plainError } from '../lib/error-text.js'
 import { capitalize, localTime } from '../lib/format.js'
 import { outage, serverHealth } from '../lib/freshness.js'
 import type { Query } from '../lib/query.js'
@@ -36,13 +38,22 @@ export function WriteRefusal({ reply }: { reply?: string | null }): ReactNode {
   return (
     reply && (
       <Notice tone="critical" title="This node refuses writes">
-        {reply}
+        {capitalize(plainError(reply))}
       </Notice>
     )
   )
 }
 
-export function Empty({ title, children }: { title: string; children: ReactNode }): ReactNode {
+/** The shards that the enclosing data lack. */
+const AbsentShards = createContext<readonly number[]>([])
+
+export function Empty(props: { title: string; children: ReactNode }): ReactNode {
+  const absent = use(AbsentShards)
+  const which = absent.length === 1 ? `Shard ${absent[0]} does` : `Shards ${absent.join(', ')} do`
+  const { title, children } =
+    absent.length === 0
+      ? props
+      : { title: 'Nothing on the shards that answer', children: `${which} not answer, and may have what you look for.` }
   return (
     <div className="empty">
       <strong>{title}</strong>
@@ -54,6 +65,7 @@ export function Empty({ title, children }: { title: string; children: ReactNode 
 const EXPLANATIONS: Partial<Record<ApiError['code'], readonly [title: string, advice?: string]>> = {
   unreachable: ['Connection lost'],
   unavailable: ['The server is not ready'],
+  'shard-down': ['A shard does not answer', 'This view renews itself when the shard is back.'],
   forbidden: ['Not permitted', 'Log in as another user, or ask an administrator for access.'],
   'not-found': ['Not found', 'It may have been deleted, or it may be in another database.'],
   moved: ['On another node', 'Open the console of the node that has this stream.'],
@@ -92,10 +104,10 @@ export function ServerNotice({ isHost }: { isHost?: boolean }): ReactNode {
   )
 }
 
-/** Leaves transient errors to the ServerNotice. */
+/** Leaves outages to the ServerNotice. */
 export function Loaded<T>({ query, children }: { query: Query<T>; children: (data: T) => ReactNode }): ReactNode {
   const { data, error, oldSinceMs } = query
-  if (error !== undefined && !isTransient(error)) return <ErrorNotice error={error} />
+  if (error !== undefined && !isOutage(error)) return <ErrorNotice error={error} />
   if (data === undefined)
     return (
       <p className="empty muted" aria-busy>
@@ -105,7 +117,7 @@ export function Loaded<T>({ query, children }: { query: Query<T>; children: (dat
   return (
     <>
       {oldSinceMs !== undefined && <small className="as-of">Not updated since {clockTime(oldSinceMs)}</small>}
-      {children(data)}
+      <AbsentShards value={(data as Gathered).absentShards ?? []}>{children(data)}</AbsentShards>
     </>
   )
 }

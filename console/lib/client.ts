@@ -11,6 +11,7 @@ import type {
   SessionInfo,
   StreamRef,
 } from '../../src/http/api.js'
+import { plainError } from './error-text.js'
 import { queryString } from './route.js'
 import { Store } from './store.js'
 
@@ -27,9 +28,13 @@ export class ApiError extends Error {
   }
 }
 
+export const hasCode = (error: Error | undefined, ...codes: ApiError['code'][]): boolean =>
+  error instanceof ApiError && codes.includes(error.code)
+
+/** The whole server does not answer. */
+export const isOutage = (error?: Error): boolean => hasCode(error, 'unreachable', 'unavailable')
 /** Trying again may help. */
-export const isTransient = (error?: Error): boolean =>
-  error instanceof ApiError && (error.code === 'unreachable' || error.code === 'unavailable')
+export const isTransient = (error?: Error): boolean => isOutage(error) || hasCode(error, 'shard-down')
 
 export const sleep = (ms: number): Promise<void> => new Promise(resolve => setTimeout(resolve, ms))
 
@@ -61,7 +66,7 @@ export async function request<T>(
   const { code = response.status >= 502 ? 'unreachable' : 'internal', message = `HTTP status ${response.status}` } =
     body as Partial<ApiFailure>
   if (response.status === 401 && path !== '/api/login') requireLogin(message)
-  throw new ApiError(code, message)
+  throw new ApiError(code, plainError(message))
 }
 
 export function get<P extends keyof GetRoutes>(path: P, input: GetRoutes[P]['input']): Promise<GetRoutes[P]['output']> {
@@ -90,12 +95,14 @@ export async function fillPage<T>(
 ): Promise<Page<T>> {
   const startMs = performance.now()
   let items: readonly T[] = []
+  let absentShards: readonly number[] = []
   for (;;) {
-    const { items: more, next } = await load({ cursor, count: PAGE_SIZE - items.length })
+    const { items: more, next, ...page } = await load({ cursor, count: PAGE_SIZE - items.length })
     items = items.concat(more)
+    absentShards = absentShards.concat(page.absentShards ?? [])
     const tookMs = performance.now() - startMs
     const enough = items.length >= (tookMs < PAGE_FILL_MS ? PAGE_SIZE : 1)
-    if (next === null || enough || signal.aborted) return { items, next }
+    if (next === null || enough || signal.aborted) return { items, next, absentShards }
     cursor = next
   }
 }

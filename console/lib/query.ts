@@ -2,9 +2,10 @@
 
 import { useEffect, useLayoutEffect, useRef, useState } from 'react'
 import type { GetRoutes, Page, Paging } from '../../src/http/api.js'
-import { ApiError, fillPage, get, isTransient, sleep } from './client.js'
+import { fillPage, get, hasCode, isOutage, isTransient, sleep } from './client.js'
 import { reportTrouble } from './freshness.js'
 import { useRoute } from './route.js'
+import { rights } from './session.js'
 import { Store, useStore } from './store.js'
 
 export const POLL_MS = 2000
@@ -18,7 +19,7 @@ const OLD_MS = 4500
 /** As an interval: load once, and again only after an action, a restart or a transient error. */
 export const ONCE = Infinity
 
-/** After a transient error, `data` is the last good result. */
+/** During an outage, `data` is the last good result. */
 export interface Query<T> {
   readonly data?: T
   readonly error?: Error
@@ -46,16 +47,19 @@ export function useQuery<T>(
   const query = state.key === key ? state : {}
   const { data, error, loadedMs } = query
 
+  const rightsAtLoad = useRef('')
   const reload = useLatest(async (signal: AbortSignal) => {
+    rightsAtLoad.current = rights.get()
     const result = await load(signal, data).then(
       loaded => ({ data: loaded, loadedMs: Date.now() }),
-      (failure: Error) => ({ ...(isTransient(failure) && { data, loadedMs }), error: failure }),
+      (failure: Error) => ({ ...(isOutage(failure) && { data, loadedMs }), error: failure }),
     )
     if (!signal.aborted) setState({ key, ...result })
   })
   const restMs = useLatest((tookMs: number) => {
+    if (document.hidden) return Infinity
     // Each denied request would add to the server's ACL log.
-    if (document.hidden || (error instanceof ApiError && error.code === 'forbidden')) return Infinity
+    if (hasCode(error, 'forbidden')) return rights.get() === rightsAtLoad.current ? Infinity : 0
     if (isTransient(error)) return POLL_MS
     return (
       (typeof interval === 'function' ? interval(data) : interval) ??
@@ -90,10 +94,10 @@ function useIsOld(loadedMs: number | undefined): boolean {
   return oldMs === loadedMs
 }
 
-/** Marks the whole page as old for as long as the error is a transient one. */
+/** Marks the whole page as old for as long as the error is an outage. */
 export function useTrouble(error: Error | undefined): void {
   const source = useRef(null)
-  useEffect(() => reportTrouble(source, isTransient(error) ? error : undefined), [error])
+  useEffect(() => reportTrouble(source, isOutage(error) ? error : undefined), [error])
   useEffect(() => () => reportTrouble(source, undefined), [])
 }
 

@@ -4,7 +4,8 @@ import { useEffect, useState } from 'react'
 import type { StreamRef } from '../../src/http/api.js'
 import { mergeCauses } from '../../src/http/causes.js'
 import type { Cause, JobFilter } from '../../src/http/queue-api.js'
-import { get, isTransient, sleep, streamRef } from './client.js'
+import { get, hasCode, isTransient, sleep, streamRef } from './client.js'
+import { rights } from './session.js'
 
 const RETRY_MS = 2000
 
@@ -37,8 +38,11 @@ export function useScan<T>(inputs: unknown, steps: () => AsyncIterable<T>): Scan
     }
     const fail = async (error: Error): Promise<void> => {
       if (isCurrent) setState({ key, error })
-      await sleep(RETRY_MS)
-      if (isCurrent && isTransient(error)) run().catch(fail)
+      const [refused, isForbidden] = [rights.get(), hasCode(error, 'forbidden')]
+      const mustWait = (): boolean => isCurrent && isForbidden && rights.get() === refused
+      do await sleep(RETRY_MS)
+      while (mustWait())
+      if (isCurrent && (isForbidden || isTransient(error))) run().catch(fail)
     }
     run().catch(fail)
     return () => void (isCurrent = false)

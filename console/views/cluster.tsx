@@ -1,13 +1,15 @@
 // Shards with their slots, roles and replication lag. Outside cluster mode, the primary and its replicas.
 
 import type { ReactNode } from 'react'
-import type { ClusterNode, ClusterShard, ClusterView as Cluster } from '../../src/http/api.js'
+import type { ClusterNode, ClusterShard, ClusterView as Cluster, Health, ServerState } from '../../src/http/api.js'
 import { Card, Heading, Stat } from '../components/layout.js'
 import { Badge, Empty, Loaded, Notice, Verdict, WriteRefusal } from '../components/status.js'
 import { Table } from '../components/table.js'
 import type { Column } from '../components/table.js'
 import { capitalize, count, plural } from '../lib/format.js'
 import { useGet } from '../lib/query.js'
+import { hostShards } from '../lib/session.js'
+import { useStore } from '../lib/store.js'
 
 const SLOTS = 16_384
 const RANGES_SHOWN = 4
@@ -15,16 +17,42 @@ const RANGES_SHOWN = 4
 const slotCount = ({ slots }: ClusterShard): number => slots.reduce((sum, [first, last]) => sum + last - first + 1, 0)
 const percent = (slots: number): string => `${(100 * slots) / SLOTS}%`
 
-function nodeStatus({ online, inSync, role }: ClusterNode): ReactNode {
-  if (online === false) return <Verdict tone="critical">Offline</Verdict>
+/** In these states a server still answers reads. */
+const READING: readonly ServerState[] = ['ready', 'disk-full', 'write-fault']
+
+const stateOf = ({ onHost }: ClusterNode): ServerState => onHost?.state ?? 'ready'
+const isOffline = (node: ClusterNode): boolean => node.online === false || stateOf(node) === 'down'
+const numbersOf = ({ nodes }: ClusterShard): number[] => nodes.flatMap(({ onHost }) => onHost?.shard ?? [])
+
+/** The banner has its own poll, and the page must never be more hopeful than it. */
+function withBanner(cluster: Cluster, banner: readonly Health[]): Cluster {
+  const worse = (node: ClusterNode): ClusterNode => {
+    const { state = 'ready' } = (node.onHost && banner.at(node.onHost.shard)) ?? {}
+    return state === 'ready' ? node : { ...node, onHost: { ...node.onHost!, state } }
+  }
+  const shards = cluster.shards.map(shard => ({ ...shard, nodes: shard.nodes.map(worse) }))
+  const rank = (shard: ClusterShard): number => Math.min(...numbersOf(shard), SLOTS)
+  return { ...cluster, shards: shards.sort((a, b) => rank(a) - rank(b)) }
+}
+
+function nodeStatus(node: ClusterNode): ReactNode {
+  const { online, inSync, role, isUnlinked } = node
+  const state = stateOf(node)
+  if (isOffline(node)) return <Verdict tone="critical">Offline</Verdict>
+  if (state === 'busy') return <Verdict tone="critical">Not answering</Verdict>
+  if (state !== 'ready') return <Verdict tone="critical">{capitalize(state.replace('-', ' '))}</Verdict>
+  if (isUnlinked) return <Verdict tone="warning">Not connected</Verdict>
   if (inSync === false) return <Verdict tone="warning">Not in sync</Verdict>
   if (inSync && role === 'replica') return <Verdict tone="ok">In sync</Verdict>
   return online ? <Verdict tone="ok">Online</Verdict> : <Verdict tone="neutral">Unknown</Verdict>
 }
 
 function clusterStatus({ enabled, ok, writeRefusal, shards }: Cluster): ReactNode {
-  if ((enabled && !ok) || writeRefusal !== null) return <Verdict tone="critical">Down</Verdict>
-  const isDegraded = shards.some(({ nodes }) => nodes.some(node => node.online === false || node.inSync === false))
+  const isUnserved = shards.some(({ slots, nodes }) => slots.length > 0 && !READING.includes(stateOf(nodes[0])))
+  if ((enabled && !ok) || isUnserved || writeRefusal !== null) return <Verdict tone="critical">Down</Verdict>
+  const isTroubled = (node: ClusterNode): boolean =>
+    isOffline(node) || stateOf(node) !== 'ready' || node.inSync === false || node.isUnlinked === true
+  const isDegraded = shards.some(({ nodes }) => nodes.some(isTroubled))
   return isDegraded ? <Verdict tone="warning">Degraded</Verdict> : <Verdict tone="ok">Serving</Verdict>
 }
 
@@ -34,7 +62,10 @@ const COLUMNS: readonly Column<ClusterNode>[] = [
     kind: 'wide',
     cell: node => (
       <>
-        <bdi title={node.id}>{node.address}</bdi> {node.self && <Badge tone="neutral">This node</Badge>}
+        <bdi title={node.id}>{node.address}</bdi>{' '}
+        {node.self && (
+          <Badge tone="neutral">{node.onHost ? `This host, shard ${node.onHost.shard}` : 'This node'}</Badge>
+        )}
       </>
     ),
   },
@@ -65,13 +96,18 @@ function Shard({ shard }: { shard: ClusterShard }): ReactNode {
     .slice(0, RANGES_SHOWN)
     .map(range => range.join('–'))
     .join(', ')
+  const numbers = numbersOf(shard).join(' and ')
   const facts = [
     plural(slotCount(shard), 'slot'),
     shard.slots.length > RANGES_SHOWN ? `${ranges}, …` : ranges,
     shard.epoch !== null && `epoch ${shard.epoch}`,
+    numbers && `ID ${shard.id.slice(0, 8)}`,
   ]
   return (
-    <Card title={`Shard ${shard.id}`} tools={<span className="muted">{facts.filter(Boolean).join(' · ')}</span>}>
+    <Card
+      title={`Shard ${numbers || shard.id}`}
+      tools={<span className="muted">{facts.filter(Boolean).join(' · ')}</span>}
+    >
       <div className="slots" aria-hidden>
         {shard.slots.map(([first, last]) => (
           <i key={first} style={{ left: percent(first), width: percent(last - first + 1) }} />
@@ -133,11 +169,7 @@ function Topology(cluster: Cluster): ReactNode {
       )}
       <dl className="stats">
         <Stat label="Shards" value={count(shards.length)} />
-        <Stat
-          label="Nodes"
-          value={count(nodes.length)}
-          note={`${nodes.filter(node => node.online === false).length} offline`}
-        />
+        <Stat label="Nodes" value={count(nodes.length)} note={`${nodes.filter(isOffline).length} offline`} />
         <Stat
           label="Slots assigned"
           value={count(shards.reduce((sum, shard) => sum + slotCount(shard), 0))}
@@ -158,12 +190,13 @@ function Topology(cluster: Cluster): ReactNode {
 
 export function ClusterView(): ReactNode {
   const query = useGet('/api/cluster', {})
-  const { data } = query
+  const banner = useStore(hostShards)
+  const data = query.data && withBanner(query.data, banner)
   return (
     <>
       <Heading title="Cluster" badge={data && clusterStatus(data)} />
       <WriteRefusal reply={data?.writeRefusal} />
-      <Loaded query={query}>{cluster => <Topology {...cluster} />}</Loaded>
+      <Loaded query={{ ...query, data }}>{cluster => <Topology {...cluster} />}</Loaded>
       {data && (
         <small>
           Lag is the number of journal records behind the primary, or bytes for a Redis replica.

@@ -65,8 +65,9 @@ export function JobSearchBox(): ReactNode {
 export function JobSearchView({ job, clustered }: { job: string; clustered: boolean }): ReactNode {
   const { cursor } = useRoute().params
   const query = usePage(job, paging => get('/api/jobs', { job, ...paging }))
-  const { items = [], next } = query.data ?? {}
-  const only = cursor === undefined && next === null && items.length === 1 ? items[0] : undefined
+  const { items = [], next, absentShards = [] } = query.data ?? {}
+  const isWhole = cursor === undefined && next === null && absentShards.length === 0
+  const only = isWhole && items.length === 1 ? items[0] : undefined
   useEffect(() => only && navigate(jobHref(only, only.job), 'replaceState'), [only])
   const empty = (
     <Empty title="No job has this ID">

@@ -9,10 +9,12 @@ import { ShardChoice } from '../components/host-shards.js'
 import { Card, Heading } from '../components/layout.js'
 import { PrefixTable } from '../components/prefix-table.js'
 import { Badge, Loaded, Notice, Verdict, WriteRefusal } from '../components/status.js'
-import { ApiError, get } from '../lib/client.js'
+import { get, hasCode } from '../lib/client.js'
 import { bytes, capitalize, compact, duration, latency, plural } from '../lib/format.js'
 import { useGet, useQuery } from '../lib/query.js'
 import { href, setParams, useRoute } from '../lib/route.js'
+import { hostShards as shardHealth } from '../lib/session.js'
+import { useStore } from '../lib/store.js'
 import { TroubledMailboxes } from './mailboxes.js'
 import { QueueTable } from './queues.js'
 
@@ -180,6 +182,7 @@ export function OverviewView({ hostShards }: { hostShards?: number }): ReactNode
   const shard = hostShards === undefined ? undefined : Number(params.shard ?? 0)
   const query = useQuery<Overview>(['overview', shard], (_signal, previous) => loadOverview(shard, previous), 1000)
   const { data, error } = query
+  const health = useStore(shardHealth).at(shard ?? 0) ?? data?.health
   const { groups: queues = [], truncated } = useGet('/api/groups', { count: QUEUES_MAX, queues: true }).data ?? {}
   return (
     <>
@@ -190,7 +193,7 @@ export function OverviewView({ hostShards }: { hostShards?: number }): ReactNode
             {capitalize(data.role)} · up {duration(data.uptimeMs)} · {plural(data.clients, 'client')}
           </span>
         )}
-        {data?.health.state === 'ready' && !data.writeRefusal && (
+        {data?.health.state === 'ready' && health?.state === 'ready' && !data.writeRefusal && (
           <Verdict tone="ok">{shard === undefined ? 'Server' : 'Shard'} ready</Verdict>
         )}
       </Heading>
@@ -200,7 +203,7 @@ export function OverviewView({ hostShards }: { hostShards?: number }): ReactNode
           {alert}
         </Notice>
       ))}
-      {error instanceof ApiError && error.code === 'forbidden' ? (
+      {hasCode(error, 'forbidden') ? (
         <Notice tone="neutral">
           To see the server’s plots, your user needs permission to run <code>INFO</code>.
         </Notice>

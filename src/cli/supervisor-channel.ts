@@ -57,6 +57,6 @@ function reportPlace({ clusterNode: node }: MillraceServer, send: (place: ShardP
   node?.onChange(() => {
     const { shard, topology, id } = node
     if (topology.revision === 0) return
-    send({ kind: 'place', isPrimary: shard?.primary === id, ranges: topology.rangesOf(shard?.id ?? '') })
+    send({ kind: 'place', nodeId: id, isPrimary: shard?.primary === id, ranges: topology.rangesOf(shard?.id ?? '') })
   })
 }

@@ -40,6 +40,7 @@ export interface ApiFailure {
     | 'refused' // 409: the command's own error
     | 'moved' // 421: another cluster node has the key
     | 'unavailable' // 503: loading or busy; try again
+    | 'shard-down' // 503: one shard of a host does not answer; try again
     | 'internal' // 500
   readonly message: string
 }
@@ -51,6 +52,8 @@ export interface SessionInfo {
   readonly loggedIn: boolean
   /** Why the login of the request's cookie has ended. */
   readonly loginEnded?: string
+  /** Changes with the user's permissions. */
+  readonly rights: string
   readonly version: string
   readonly databases: number
   readonly clusterEnabled: boolean
@@ -185,7 +188,13 @@ export interface QueueDetail extends GroupRef, QueueHealth {
 /** How far behind a group is: by its unread entries, or by the age of its oldest unread entry or open delivery. */
 export type Distance = 'lag' | 'age'
 
-export interface GroupRanking {
+/** An answer that a host puts together from those of its shards. */
+export interface Gathered {
+  /** The shards that did not answer, if there are any. What they have is left out. */
+  readonly absentShards?: readonly number[]
+}
+
+export interface GroupRanking extends Gathered {
   readonly nowMs: number
   /** Worst first, or furthest behind first. */
   readonly groups: readonly GroupHealth[]
@@ -215,7 +224,7 @@ export interface StreamsTotal {
   readonly diskBytes: number
 }
 
-export interface StreamSizes extends StreamsTotal {
+export interface StreamSizes extends StreamsTotal, Gathered {
   /** When the scan began. That of a large database is repeated only now and then. */
   readonly measuredAtMs: number
   /** The share of the keys that the first scan has covered so far; null once it has ended. Each request advances it. */
@@ -226,7 +235,7 @@ export interface StreamSizes extends StreamsTotal {
 }
 
 /** Pass `next` as `cursor` to continue. A search may return a short or empty page before its end. */
-export interface Page<T> {
+export interface Page<T> extends Gathered {
   readonly items: readonly T[]
   readonly next: string | null
 }
@@ -339,7 +348,7 @@ export interface PrefixQueue extends PrefixGroupRef {
   readonly blockedReaders: number
 }
 
-export interface PrefixList {
+export interface PrefixList extends Gathered {
   readonly nowMs: number
   /** Worst first. */
   readonly queues: readonly PrefixQueue[]
@@ -376,7 +385,7 @@ export interface MailboxShard {
   readonly reasons: readonly string[]
 }
 
-export interface MailboxList {
+export interface MailboxList extends Gathered {
   /** Worst first. */
   readonly shards: readonly MailboxShard[]
   readonly truncated: boolean
@@ -392,7 +401,7 @@ export interface PrefixQueueDetail extends PrefixQueue {
   readonly allowed: readonly Action[]
 }
 
-export interface PrefixDetail extends PrefixRef {
+export interface PrefixDetail extends PrefixRef, Gathered {
   readonly nowMs: number
   readonly groups: readonly Name[]
   readonly streams: number
@@ -558,6 +567,10 @@ export interface ClusterNode {
   readonly inSync: boolean | null
   /** Journal records behind the primary; bytes for a Redis replica. */
   readonly lag: number | null
+  /** Its replication link to this node is down, which shows sooner than that it is offline. */
+  readonly isUnlinked?: boolean
+  /** Only from `millrace cluster host`, for its own servers: the number of the shard, and its state. */
+  readonly onHost?: { readonly shard: number; readonly state: ServerState }
 }
 
 export interface ClusterShard {

@@ -1,5 +1,6 @@
 // The main thread's side of the HTTP routes: authenticates each call and hands it to its handler.
 
+import { hash } from 'node:crypto'
 import type { Log } from '../../base/log.js'
 import { MILLRACE_VERSION } from '../../base/version.js'
 import type { Health, SessionInfo } from '../api.js'
@@ -103,6 +104,7 @@ export class Backend {
     return {
       user: user === undefined ? null : toName(user.name),
       loggedIn: peer.token !== undefined || peer.basic !== undefined,
+      rights: user === undefined ? '' : hash('sha256', server.runId + user.line()).slice(0, 16),
       version: MILLRACE_VERSION,
       databases: server.cluster === undefined ? server.config.values.databases : 1,
       clusterEnabled: server.cluster !== undefined,

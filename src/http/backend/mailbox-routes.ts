@@ -12,17 +12,19 @@ import { LIST_GROUPS } from './rankings.js'
 
 const OWNER_BYTES_MAX = 200
 
-function describe(found: ShardObservation, stuckMs: number, nowMs: number): MailboxShard {
+function describe({ log, ...found }: ShardObservation, stuckMs: number, nowMs: number): MailboxShard {
   const unopened = found.unopenedRecords
   const records = counted(unopened ?? 0, 'record')
   const standsStill = found.stalledMs > stuckMs
   const mayStandStill = !standsStill && nowMs - (found.waitingSinceAtMs ?? nowMs) > stuckMs
   const troubles: [applies: boolean, severity: Severity, reason: string][] = [
     [found.watermark === null, 'stuck', 'its watermarks cannot be read'],
+    [log === 'lost', 'stuck', 'its log has lost records, so its owner fails with LogLost'],
     [standsStill, 'stuck', 'records wait, and the watermark stands still'],
     [found.regressions > 0, 'warning', 'its sequence has gone backwards'],
     [unopened === null && found.owner === '', 'warning', 'the epoch waits for an owner'],
     [unopened !== null, 'unknown', `its log has ${records}, but no owner has opened it here`],
+    [log === 'absent', 'unknown', 'its log is not beside it: it is lost, or kept elsewhere'],
     [mayStandStill, 'unknown', 'old records wait, and the owner has not been seen to work yet'],
   ]
   const present = troubles.filter(([applies]) => applies)
@@ -30,7 +32,7 @@ function describe(found: ShardObservation, stuckMs: number, nowMs: number): Mail
     ...found,
     prefix: toName(found.prefix),
     owner: toName(found.owner.slice(0, OWNER_BYTES_MAX)),
-    isStalled: found.watermark === null || standsStill,
+    isStalled: found.watermark === null || log === 'lost' || standsStill,
     severity: present.at(0)?.[1] ?? 'ok',
     reasons: present.map(([, , reason]) => reason),
   }

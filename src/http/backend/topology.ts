@@ -28,14 +28,25 @@ export function clusterView(server: Server): ClusterView {
 /** Only a primary knows the lag of its replicas. */
 function shardedView({ replication }: Server, cluster: Cluster): Topology {
   const lags = replication.replicaLags?.() ?? []
-  const node = ({ id, ip, port, tlsPort, health }: NodeView, role: ClusterNode['role']): ClusterNode => ({
-    id,
-    address: formatAddress(ip, port || tlsPort),
+  const linkOf = ({ ip, port, tlsPort }: NodeView): (typeof lags)[number] | undefined =>
+    lags.find(link => link.host === ip && [port, tlsPort].includes(link.port))
+  const own = cluster.shards().find(shard => [shard.primary, ...shard.replicas].some(({ id }) => id === cluster.myId))
+  const isUnlinked = (view: NodeView): boolean => {
+    if (own === undefined || view.id === cluster.myId) return false
+    if (view.id === own.primary.id) return replication.info().master_link_status === 'down'
+    // A link may come from another address than the one that its replica announces.
+    const lacksLinks = own.primary.id === cluster.myId && lags.length < own.replicas.length
+    return lacksLinks && own.replicas.some(({ id }) => id === view.id) && linkOf(view) === undefined
+  }
+  const node = (view: NodeView, role: ClusterNode['role']): ClusterNode => ({
+    id: view.id,
+    address: formatAddress(view.ip, view.port || view.tlsPort),
     role,
-    self: id === cluster.myId,
-    online: health !== 'fail',
-    inSync: health === 'online',
-    lag: lags.find(link => link.host === ip && [port, tlsPort].includes(link.port))?.lag ?? null,
+    self: view.id === cluster.myId,
+    online: view.health !== 'fail',
+    inSync: view.health === 'online',
+    lag: linkOf(view)?.lag ?? null,
+    ...(isUnlinked(view) && { isUnlinked: true }),
   })
   // Cluster clients see a spare as a shard of its own.
   const formed = cluster.shards().filter(({ primary }) => !cluster.isSpare || primary.id !== cluster.myId)

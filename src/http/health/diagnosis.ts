@@ -38,11 +38,17 @@ const isBehind: Rule['applies'] = (group, stuckMs) => (group.oldestUnreadMs ?? 0
 const needsReader: Rule['applies'] = (group, stuckMs) =>
   !waitsForClock(group) && (isBehind(group, stuckMs) || group.unowned > group.refusedLetters)
 
+const lacksSuccess: Rule['applies'] = ({ sinceSuccessMs }, stuckMs) => (sinceSuccessMs ?? Infinity) >= stuckMs
 /** A few failures are ordinary while other jobs succeed. */
-const isFailing: Rule['applies'] = ({ failuresInRow, pending, unowned, sinceSuccessMs }, stuckMs) =>
-  failuresInRow >= MANY_FAILURES
-    ? pending > 0
-    : failuresInRow > 0 && unowned > 0 && (sinceSuccessMs ?? Infinity) >= stuckMs
+const isFailing: Rule['applies'] = (group, stuckMs) =>
+  group.failuresInRow >= (lacksSuccess(group, stuckMs) ? 1 : MANY_FAILURES)
+/** An occasional success must not hide that most jobs die. Letters that wait have their own rule. */
+const isDying: Rule['applies'] = ({ recentlyDied, recentlyDone, deadLetters }) =>
+  recentlyDied >= MANY_FAILURES && recentlyDied > Math.max(recentlyDone, deadLetters)
+/** Whoever purges a few letters has dealt with them. */
+const isAbandoning: Rule['applies'] = (group, stuckMs) =>
+  group.abandonedInRow > group.deadLetters &&
+  group.abandonedInRow >= (group.discards && lacksSuccess(group, stuckMs) ? 1 : MANY_FAILURES)
 
 /** The oldest delivery has lasted too long, and nothing has happened for as long. */
 const isOverdue = (group: Observation, stuckMs: number, quietMs: number | null): boolean =>
@@ -107,15 +113,28 @@ const RULES: readonly Rule[] = [
   },
   {
     severity: 'warning',
-    applies: isFailing,
+    applies: group => group.deadLetters > 0,
+    reason: group => `${counted(group.deadLetters, 'dead letter is', 'dead letters are')} waiting`,
+    queueReason: group => `${counted(group.jobs!.dead || group.deadLetters, 'job is', 'jobs are')} dead`,
+  },
+  {
+    severity: 'warning',
+    // Once nothing is pending, the letters say the same.
+    applies: (group, stuckMs) => isFailing(group, stuckMs) && (group.pending > 0 || group.deadLetters === 0),
     reason: ({ failuresInRow: count }) =>
       count === 1 ? 'the last attempt has failed' : `the last ${counted(count, 'attempt')} have failed`,
   },
   {
     severity: 'warning',
-    applies: group => group.deadLetters > 0,
-    reason: group => `${counted(group.deadLetters, 'dead letter is', 'dead letters are')} waiting`,
-    queueReason: group => `${counted(group.jobs!.dead || group.deadLetters, 'job is', 'jobs are')} dead`,
+    applies: (group, stuckMs) => isDying(group, stuckMs) && !isFailing(group, stuckMs),
+    reason: ({ recentlyDied: died, recentlyDone: done }) =>
+      `${counted(died, 'job has', 'jobs have')} died in the last minutes, and ${counted(done, 'has', 'have')} succeeded`,
+  },
+  {
+    severity: 'warning',
+    applies: isAbandoning,
+    reason: ({ abandonedInRow: count }) =>
+      count === 1 ? 'the last entry was given up' : `the last ${counted(count, 'entry', 'entries')} were given up`,
   },
   {
     severity: 'warning',
@@ -214,7 +233,8 @@ export function steadyForMs({ level, observation: group }: Diagnosis, stuckMs: n
     ),
     needsReader(group, stuckMs) && !hasPool ? until(unattendedMs(group), Math.max(stuckMs, busyMs(group))) : Infinity,
     waitsForClock(group) ? stuckMs : Infinity,
-    group.failuresInRowMax > 0 ? until(group.sinceSuccessMs, stuckMs) : Infinity,
+    group.failuresInRowMax + group.abandonedInRow > 0 ? until(group.sinceSuccessMs, stuckMs) : Infinity,
+    group.recentlyDied >= MANY_FAILURES ? stuckMs : Infinity,
   )
 }
 

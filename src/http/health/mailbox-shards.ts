@@ -2,7 +2,7 @@
 // A stall and a step backwards show only between two observations, so the last one is kept for each shard.
 
 import { unlessCorrupt } from '../../base/errors.js'
-import { ID_MAX, idOf } from '../../base/stream-id.js'
+import { ID_MAX, idOf, isZeroId } from '../../base/stream-id.js'
 import { Watermarks } from '../../commands/mailbox/lane-watermark.js'
 import { NO_OFFSET } from '../../commands/mailbox/mailbox-arguments.js'
 import { textOf } from '../../commands/mailbox/mailbox-state.js'
@@ -22,10 +22,14 @@ const KEYS_PER_STEP = 256
 const PREFIX_BYTES_MAX = 256
 const SHARD_KEY = /^([^]*)(mbregistry|mblog):\{(0|[1-9]\d{0,9})\}$/
 const USER_STREAM = /mbstream:\{\d+\}:\d+:/
+const FIRST_OFFSET = 1
 const CLOSING_BRACE = '}'.charCodeAt(0)
 
 /** Its prefix and owner are latin1. */
-export type ShardObservation = Omit<MailboxShard, 'isStalled' | 'severity' | 'reasons'>
+export interface ShardObservation extends Omit<MailboxShard, 'isStalled' | 'severity' | 'reasons'> {
+  /** 'lost': the owner fails with LogLost. 'absent': the log has had records, and nothing shows that it was here. */
+  readonly log: 'intact' | 'lost' | 'absent'
+}
 
 export function shardKeys({ prefix, shard }: Pick<ShardObservation, 'prefix' | 'shard'>) {
   const key = (kind: string): string => `${prefix}${kind}:{${shard}}`
@@ -58,6 +62,8 @@ class KnownShard {
   regressions = 0
   /** The owner has been seen to keep up, or to advance. */
   hasWorked = false
+  /** Its log has been seen beside it. */
+  hadLog = false
   #epoch: number | undefined
   #watermark = NO_OFFSET
   #waitingSinceMs: number | undefined
@@ -150,9 +156,14 @@ export class MailboxShards {
       marks &&
       reader.peek(db, keys.log, 'stream', (stream: StreamValue) => {
         const { lag, committedMs } = recordsAfter(stream, marks.lowest)
-        const countRedacted = (set: ZsetValue): number => set.count - set.countBelowScore(marks.lowest, true)
-        return { lag: lag + (reader.peek(db, `${keys.log}:redacted`, 'zset', countRedacted) ?? 0), committedMs }
+        const redacted = (from: number, to: number): number =>
+          reader.peek(db, `${keys.log}:redacted`, 'zset', (set: ZsetValue) => countBetween(set, from, to)) ?? 0
+        const isLost = lacksRecords(stream, marks.lowest, redacted)
+        return { lag: lag + redacted(marks.lowest + 1, Infinity), committedMs, isLost }
       })
+    const hasLog = reader.find(db, keys.log) !== undefined
+    known.hadLog ||= hasLog || reader.find(db, `${keys.log}:end`, 'string') !== undefined
+    const isMissing = !hasLog && (marks?.lowest ?? NO_OFFSET) >= FIRST_OFFSET
     // Without a registry, an owner may still copy the log to another server, or to another prefix.
     const waiting = isOpened ? log : undefined
     const clockMs = Math.floor(reader.executor.server.clock.monotonicUs() / 1000)
@@ -168,11 +179,28 @@ export class MailboxShards {
       watermark: marks?.lowest ?? null,
       lag: waiting?.lag ?? null,
       unopenedRecords: isOpened ? null : (log?.lag ?? 0),
+      log: waiting?.isLost || (isMissing && known.hadLog) ? 'lost' : isMissing ? 'absent' : 'intact',
       stalledMs,
       waitingSinceAtMs: !isBehind ? null : known.hasWorked ? seenSinceMs : Math.min(waiting!.committedMs, seenSinceMs),
       regressions: known.regressions + countOf(fields?.[2]),
     }
   }
+}
+
+function countBetween(set: ZsetValue, from: number, to: number): number {
+  return set.countBelowScore(to, true) - set.countBelowScore(from, false)
+}
+
+/**
+ * Whether a record after the watermark is gone, or the log ends before it, as the owner's checkRetained() judges.
+ * @param redacted counts the records of a range that an erasure has moved out of the stream
+ */
+function lacksRecords(log: StreamValue, watermark: number, redacted: (from: number, to: number) => number): boolean {
+  const wanted = Math.max(watermark + 1, FIRST_OFFSET)
+  const next = timeOf(log.lastId) + (log.lastId.seqLo === 1 ? 2 : 1)
+  const [oldest, deleted] = [log.length === 0 ? next : timeOf(log.firstId), timeOf(log.maxDeletedId)]
+  if (next < wanted || (deleted >= wanted && redacted(deleted, deleted) === 0)) return true
+  return oldest > wanted && (isZeroId(log.maxDeletedId) || redacted(wanted, oldest - 1) < oldest - wanted)
 }
 
 /** `committedMs` is that of the first, or Infinity if it has none. */

@@ -14,7 +14,6 @@ import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import type { GroupDelivery } from '../../types/queue/delivery/group-delivery.js'
 import type { GroupPolicy } from '../../types/queue/delivery/group-policy.js'
 import { countsOf } from '../../types/queue/jobs/job-counts.js'
-import { failuresSinceLastSuccess } from '../../types/queue/jobs/job-history.js'
 import { entryIdOf } from '../../types/queue/jobs/job-record.js'
 import type { JobRecords } from '../../types/queue/jobs/job-records.js'
 import { timeOf } from '../../types/queue/policy/aging.js'
@@ -25,6 +24,8 @@ import type { GroupFigures } from '../api.js'
 import type { QueueCounts } from '../queue-api.js'
 import { arrivalMsOf, sight } from './arrival.js'
 import type { Sighting } from './arrival.js'
+import { outcomesOfGroup, outcomesOfQueue } from './outcomes.js'
+import type { Outcomes } from './outcomes.js'
 import { stepwise } from './stream-reader.js'
 import type { StreamReader, Task } from './stream-reader.js'
 
@@ -37,7 +38,7 @@ export interface OpenStream {
   readonly stream: StreamValue
 }
 
-interface Activity {
+interface Activity extends Outcomes {
   /** As in GroupDetail. */
   readonly completed: number
   /** The time since a job last succeeded, and since one reported new progress. Null if that is not known. */
@@ -47,10 +48,6 @@ interface Activity {
   readonly jobs?: QueueCounts
   /** As in QueueHealth; null without job records. */
   readonly oldestOpenMs: number | null
-  /** At least so many attempts have failed since the last success. It is 0 without job records, or open jobs. */
-  readonly failuresInRow: number
-  /** At most so many. The stored history has only minutes, so the two may differ after a restart. */
-  readonly failuresInRowMax: number
 }
 
 interface Ages extends Pick<GroupFigures, 'oldestUnreadMs' | 'oldestPendingMs' | 'oldestUnfinishedMs'> {
@@ -139,14 +136,11 @@ export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup
       lag > 0 && group.pendingCount >= (plain?.maxPending ?? Infinity) ? 'maxpending' : limitOf(delivery, atMs),
     redelivered: record?.counter('redelivered') ?? 0,
     deadLettered,
-    deadLetters:
-      letters > 0
-        ? Math.min(letters, lengthOf(reader, db, letterTargetOf(queuesOf(reader.keyspace.database(db)), key, policy)))
-        : 0,
+    deadLetters: letters > 0 ? Math.min(letters, storedLetters(reader, at, group, policy)) : 0,
     retentionHeldBytes: unlessCorrupt(() => heldBytesOf(stream, group, atMs), 0),
     retrying: scheduler?.retryCount ?? 0,
     refusedLetters: scheduler?.length(Queue.Dead) ?? 0,
-    ...activityOf(stream, group, { atMs, lag, givenUp: givenUpBy(delivery) }, previous),
+    ...activityOf(stream, group, { atMs, lag, delivery }, previous),
   }
 }
 
@@ -195,7 +189,7 @@ function givenUpBy(delivery: GroupDelivery | undefined): number {
 function activityOf(
   stream: StreamValue,
   group: StreamGroup,
-  { atMs, lag, givenUp }: { atMs: number; lag: number; givenUp: number },
+  { atMs, lag, delivery }: { atMs: number; lag: number; delivery: GroupDelivery | undefined },
   previous: Observation | undefined,
 ): Activity {
   // The records forget their times when the stream is unloaded. A time in the future is from before a clock step.
@@ -203,21 +197,19 @@ function activityOf(
     const ms = knownMs || (previous?.atMs ?? 0) - (previousAgeMs ?? Infinity)
     return ms > 0 && ms <= atMs ? atMs - ms : null
   }
-  const completed = Number(stream.entriesAdded) - lag - group.pendingCount - givenUp
+  const completed = Number(stream.entriesAdded) - lag - group.pendingCount - givenUpBy(delivery)
   const records = jobsOfGroup(stream, group)
   // A trim of unread entries raises `completed` too, but it leaves only unread entries in the stream.
   const hasRisen = completed > (previous?.completed ?? Infinity) && lag < stream.length
   const jobs = records && countsOf(stream, records, atMs)
   const isOpen = records !== undefined && records.enteredCount > 0
-  const [failuresInRow, failuresInRowMax] = isOpen ? failuresInRowOf(records, jobs!, previous) : [0, 0]
   return {
     completed,
     sinceSuccessMs: since(records?.succeededMs ?? (hasRisen ? atMs : 0), previous?.sinceSuccessMs),
     sinceProgressMs: since(records?.progressMs ?? 0, previous?.sinceProgressMs),
     jobs,
     oldestOpenMs: isOpen ? oldestOpenMs(records, atMs) : null,
-    failuresInRow,
-    failuresInRowMax,
+    ...(records ? outcomesOfQueue(records, jobs!, atMs, previous) : outcomesOfGroup(delivery, completed, previous)),
   }
 }
 
@@ -229,15 +221,6 @@ function oldestOpenMs(records: JobRecords, nowMs: number): number | null {
   // An ID is ahead of the clock if that was set back, or if a client chose an earlier ID.
   const enteredMs = timeOf(id) <= nowMs ? timeOf(id) : 0
   return Math.max(nowMs - Math.max(enteredMs, job.addedMs), 0)
-}
-
-/** The least and the most. The records know it exactly after a success, until the stream is unloaded. */
-function failuresInRowOf(records: JobRecords, { succeeded, failed }: QueueCounts, previous?: Observation): number[] {
-  if (records.failedAtSuccess <= failed) return [failed - records.failedAtSuccess, failed - records.failedAtSuccess]
-  const [least, most] = unlessCorrupt(() => failuresSinceLastSuccess(records.policy), [0, failed])
-  if (previous?.jobs?.succeeded !== succeeded) return [least, most]
-  const added = failed - previous.jobs.failed
-  return [Math.max(previous.failuresInRow + added, least), Math.min(previous.failuresInRowMax + added, most)]
 }
 
 /** The policy of a packed group that has no state under it. Its scheduler is then not worth building. */
@@ -321,6 +304,13 @@ function countTrimmed(stream: StreamValue, group: StreamGroup, delivery: GroupDe
   return count
 }
 
-function lengthOf(reader: StreamReader, db: number, key: string | undefined): number {
-  return key === undefined ? 0 : (reader.peek(db, key, 'stream', ({ length }: StreamValue) => length) ?? 0)
+/** The entries of the group's dead-letter stream. A queue also finds its letters in its former ones. */
+function storedLetters(reader: StreamReader, at: OpenStream, group: StreamGroup, policy: GroupPolicy): number {
+  const target = letterTargetOf(queuesOf(reader.keyspace.database(at.db)), at.key, policy)
+  const keys = new Set([
+    ...(target === undefined ? [] : [target]),
+    ...(jobsOfGroup(at.stream, group)?.letterStreams ?? []),
+  ])
+  const lengthOf = (key: string): number => reader.peek(at.db, key, 'stream', ({ length }: StreamValue) => length) ?? 0
+  return keys.values().reduce((sum, key) => sum + lengthOf(key), 0)
 }

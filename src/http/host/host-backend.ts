@@ -8,7 +8,7 @@ import { HttpError } from '../http-error.js'
 import type { HttpBackend } from '../http-service.js'
 import type { Call, Input, Peer } from '../messages.js'
 import { utf8Bytes } from '../names.js'
-import { gather, routeToShards } from './routing.js'
+import { gather, responsive, routeToShards } from './routing.js'
 import type { Caller, ShardLink } from './shard-link.js'
 
 const STOPPING: Health = { state: 'stopping', message: 'The host is shutting down.' }
@@ -78,7 +78,8 @@ export class HostBackend implements HttpBackend {
   }
 
   async #sessionInfo(caller: Caller): Promise<SessionInfo> {
-    const [{ output }] = await gather(this.#shards, '/api/session', caller, {})
-    return { ...output, hostShards: this.#shards.map(({ health }) => health) }
+    const answers = await gather(responsive(this.#shards), '/api/session', caller, {})
+    const rights = answers.map(({ output }) => output.rights).join()
+    return { ...answers[0].output, rights, hostShards: this.#shards.map(({ health }) => health) }
   }
 }

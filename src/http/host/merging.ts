@@ -2,6 +2,7 @@
 
 import { largestFirst } from '../../keyspace/stream-sizes.js'
 import type {
+  ClusterNode,
   ClusterView,
   Distance,
   GroupHealth,
@@ -13,9 +14,10 @@ import type {
   StreamSizes,
   StreamsTotal,
 } from '../api.js'
-import { distanceOf, SEVERITIES } from '../health/diagnosis.js'
+import { counted, distanceOf, SEVERITIES } from '../health/diagnosis.js'
 import { worstShardFirst } from '../health/mailbox-shards.js'
 import { worstQueueFirst } from '../health/queue-diagnosis.js'
+import type { ShardLink } from './shard-link.js'
 
 export interface Answer<T> {
   readonly shard: number
@@ -84,6 +86,13 @@ export function mergeSizes(answers: readonly Answer<StreamSizes>[]): StreamSizes
   }
 }
 
+/** A queue has streams on every shard, so it is not healthy while one of them does not answer. */
+export function withAbsent<Queue extends PrefixQueue>(queue: Queue, absentShards: readonly number[] = []): Queue {
+  if (absentShards.length === 0) return queue
+  const reasons = [...queue.reasons, `${counted(absentShards.length, 'shard does', 'shards do')} not answer`]
+  return { ...queue, severity: queue.severity === 'ok' ? 'unknown' : queue.severity, reasons }
+}
+
 /** The severity and its reasons come from the worst shard. */
 function mergeQueue(parts: readonly Answer<PrefixQueue>[]): PrefixQueue {
   const [worst] = parts.toSorted((a, b) => worstQueueFirst(a.output, b.output))
@@ -135,24 +144,38 @@ export function mergePrefixDetails(answers: readonly Answer<PrefixDetail>[]): Pr
   }
 }
 
-/** Each shard knows the whole cluster, but only its own troubles and the lag of its own replicas. */
-export function mergeClusterViews(answers: readonly Answer<ClusterView>[]): ClusterView {
+/**
+ * Each shard knows the whole cluster, but only its own troubles and the lag of its own replicas. The supervisor knows
+ * at once that one of its shards has ended, whereas etcd waits for a lease to expire.
+ */
+export function mergeClusterViews(answers: readonly Answer<ClusterView>[], links: readonly ShardLink[]): ClusterView {
   const views = answers.map(({ output }) => output)
   const reports = views.flatMap(({ shards }) => shards.flatMap(({ nodes }) => nodes))
-  const own = new Set(reports.filter(({ self }) => self).map(({ id }) => id))
+  const unlinked = new Set(reports.filter(({ isUnlinked }) => isUnlinked).map(({ id }) => id))
   const lags = new Map(reports.filter(({ lag }) => lag !== null).map(({ id, lag }) => [id, lag]))
-  const { shards } = views.find(view => view.shards.length > 0) ?? views[0]
+  const merge = (node: ClusterNode): ClusterNode => {
+    const merged = {
+      ...node,
+      self: false,
+      lag: lags.get(node.id) ?? null,
+      isUnlinked: unlinked.has(node.id) || undefined,
+    }
+    const link = links.find(({ place }) => place.nodeId === node.id)
+    if (link === undefined) return merged
+    const hasAnswered = answers.some(({ shard }) => shard === link.index)
+    const state = link.health.state === 'ready' && !hasAnswered ? 'busy' : link.health.state
+    return { ...merged, self: true, online: node.online && link.isUp, onHost: { shard: link.index, state } }
+  }
+  const { shards: known } = views.find(view => view.shards.length > 0) ?? views[0]
+  const shards = known.map(shard => ({ ...shard, nodes: shard.nodes.map(merge) }))
   return {
     enabled: true,
-    ok: views.every(({ ok }) => ok),
+    ok: views.every(({ ok }) => ok) && shards.every(({ slots, nodes }) => slots.length === 0 || nodes[0].online),
     etcdConnected: views.every(({ etcdConnected }) => etcdConnected),
     etcdWritable: views.every(({ etcdWritable }) => etcdWritable),
     conflict: views.find(({ conflict }) => conflict !== undefined)?.conflict,
     keysOutsideSlots: views.reduce((sum, { keysOutsideSlots = 0 }) => sum + keysOutsideSlots, 0),
     writeRefusal: views.find(({ writeRefusal }) => writeRefusal !== null)?.writeRefusal ?? null,
-    shards: shards.map(shard => ({
-      ...shard,
-      nodes: shard.nodes.map(node => ({ ...node, self: own.has(node.id), lag: lags.get(node.id) ?? null })),
-    })),
+    shards,
   }
 }

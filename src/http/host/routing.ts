@@ -1,7 +1,7 @@
 // Routes a request to a host's shards: to the shard that has the stream, to all at once, or to each in turn.
 
 import { hashSlot } from 'millrace-client/shared/hash-slot'
-import type { Name } from '../api.js'
+import type { Gathered, Name } from '../api.js'
 import { PAGE_ITEMS } from '../backend/context.js'
 import type { MetricsSnapshot } from '../backend/server-routes.js'
 import { HttpError } from '../http-error.js'
@@ -15,6 +15,7 @@ import {
   mergePrefixLists,
   mergeRankings,
   mergeSizes,
+  withAbsent,
 } from './merging.js'
 import type { Answer } from './merging.js'
 import type { Caller, ShardLink } from './shard-link.js'
@@ -36,16 +37,19 @@ type Handlers = {
 
 const isAbsent = (error: unknown): boolean => ['unavailable', 'internal'].includes((error as HttpError).code)
 
+function impatient({ peer, deadlineMs }: Caller): Caller {
+  return { peer, deadlineMs: Math.min(deadlineMs, sharedClockMs() + GATHER_MS) }
+}
+
 /** Leaves out the shards that are down or busy. Resolves with at least one answer. @throws HttpError */
 export async function gather<Route extends keyof Calls>(
   shards: Shards,
   route: Route,
-  { peer, deadlineMs }: Caller,
+  caller: Caller,
   input: Input<Route>,
 ): Promise<Answer<Output<Route>>[]> {
-  const caller = { peer, deadlineMs: Math.min(deadlineMs, sharedClockMs() + GATHER_MS) }
   const results = await Promise.allSettled(
-    shards.map(async shard => ({ shard: shard.index, output: await shard.call(route, caller, input) })),
+    shards.map(async shard => ({ shard: shard.index, output: await shard.call(route, impatient(caller), input) })),
   )
   const errors = results.flatMap(result => (result.status === 'rejected' ? [result.reason] : []))
   const failure = errors.find(error => !isAbsent(error)) ?? (errors.length === shards.length ? errors[0] : undefined)
@@ -53,9 +57,46 @@ export async function gather<Route extends keyof Calls>(
   return results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []))
 }
 
-/** The shards that own slots. If none does, all shards are returned, so that they report their own errors. */
+/** Asks the shards that own slots, and says which of them the merged answer lacks. */
+async function gatherInto<Route extends keyof Calls, Merged>(
+  shards: Shards,
+  route: Route,
+  caller: Caller,
+  input: Input<Route>,
+  merge: (answers: Answer<Output<Route>>[]) => Merged,
+): Promise<Merged & Gathered> {
+  const asked = serving(shards)
+  const answers = await gather(asked, route, caller, input)
+  const absent = asked.map(({ index }) => index).filter(index => !answers.some(({ shard }) => shard === index))
+  return { ...merge(answers), ...noting(absent) }
+}
+
+const noting = (absentShards: readonly number[]): Gathered => (absentShards.length > 0 ? { absentShards } : {})
+
+/** For a report on the shards' states, which must not wait for the one that it is to call busy. */
+export function responsive(shards: Shards): Shards {
+  const found = shards.filter(({ health }) => health.state === 'ready')
+  return found.length > 0 ? shards.filter(({ health }) => health.state !== 'busy') : shards
+}
+
+/** Tells the absence of one shard from that of the host. */
+async function callOne<Route extends keyof Calls>(
+  shard: ShardLink,
+  route: Route,
+  caller: Caller,
+  input: Input<Route>,
+): Promise<Output<Route>> {
+  return shard.call(route, caller, input).catch((error: unknown) => {
+    const { code, message } = error as HttpError
+    // A download tries again by itself.
+    if (code !== 'unavailable' || route === '/api/download') throw error
+    throw new HttpError('shard-down', message.startsWith('Shard') ? message : `Shard ${shard.index}: ${message}`)
+  })
+}
+
+/** The shards that own slots, or may. If none does, all shards are returned, so that they report their own errors. */
 function serving(shards: Shards): Shards {
-  const found = shards.filter(({ place }) => place.ranges.length > 0)
+  const found = shards.filter(({ place, isUp }) => place.ranges.length > 0 || (!isUp && place.nodeId === undefined))
   return found.length > 0 ? found : shards
 }
 
@@ -82,18 +123,18 @@ async function pageOf<Route extends '/api/streams' | '/api/jobs' | '/api/prefix-
   const first = cursor === undefined ? 0 : shards.findIndex(shard => cursor.endsWith(cursorAt(shard)))
   if (first < 0) throw new HttpError('bad-request', 'The cursor is not valid.')
   const items: Output<Route>['items'][number][] = []
-  let absent = 0
+  const absent: number[] = []
   for (const [i, shard] of shards.slice(first).entries()) {
-    if (items.length >= count) return { items, next: cursorAt(shard) }
+    if (items.length >= count) return { items, next: cursorAt(shard), ...noting(absent) }
     const paging = { cursor: (i === 0 && cursor?.slice(0, -INDEX_DIGITS)) || undefined, count: count - items.length }
-    const page = await shard.call(route, caller, { ...input, ...paging }).catch((error: unknown) => {
-      if (!isAbsent(error) || ++absent === shards.length) throw error
+    const page = await shard.call(route, impatient(caller), { ...input, ...paging }).catch((error: unknown) => {
+      if (!isAbsent(error) || absent.push(shard.index) === shards.length) throw error
       return { items: [], next: null }
     })
     for (const item of page.items) items.push(item)
-    if (page.next !== null) return { items, next: cursorAt(shard, page.next) }
+    if (page.next !== null) return { items, next: cursorAt(shard, page.next), ...noting(absent) }
   }
-  return { items, next: null }
+  return { items, next: null, ...noting(absent) }
 }
 
 const HANDLERS: Handlers = {
@@ -106,26 +147,31 @@ const HANDLERS: Handlers = {
 
   async '/api/overview'(shards, caller, { shard = 0, sinceMs }) {
     if (shard >= shards.length) throw new HttpError('not-found', `There is no shard ${shard}.`)
-    return shards[shard].call('/api/overview', caller, { sinceMs })
+    return callOne(shards[shard], '/api/overview', caller, { sinceMs })
   },
 
   '/api/cluster': async (shards, caller, input) =>
-    mergeClusterViews(await gather(shards, '/api/cluster', caller, input)),
+    mergeClusterViews(await gather(responsive(shards), '/api/cluster', caller, input), shards),
 
-  '/api/groups': async (shards, caller, { count = PAGE_ITEMS, queues, by }) =>
-    mergeRankings(await gather(serving(shards), '/api/groups', caller, { count, queues, by }), count, by),
+  '/api/groups': (shards, caller, { count = PAGE_ITEMS, queues, by }) =>
+    gatherInto(shards, '/api/groups', caller, { count, queues, by }, answers => mergeRankings(answers, count, by)),
 
-  '/api/mailboxes': async (shards, caller, { count = PAGE_ITEMS }) =>
-    mergeMailboxLists(await gather(serving(shards), '/api/mailboxes', caller, { count }), count),
+  '/api/mailboxes': (shards, caller, { count = PAGE_ITEMS }) =>
+    gatherInto(shards, '/api/mailboxes', caller, { count }, answers => mergeMailboxLists(answers, count)),
 
   /** Asks for the full lists: a queue's total also needs the shards on which the queue is not among the worst. */
-  '/api/prefixes': async (shards, caller, { count = PAGE_ITEMS }) =>
-    mergePrefixLists(await gather(serving(shards), '/api/prefixes', caller, { count: PREFIXES_MAX }), count),
+  async '/api/prefixes'(shards, caller, { count = PAGE_ITEMS }) {
+    const all = { count: PREFIXES_MAX }
+    const list = await gatherInto(shards, '/api/prefixes', caller, all, answers => mergePrefixLists(answers, count))
+    return { ...list, queues: list.queues.map(queue => withAbsent(queue, list.absentShards)) }
+  },
 
-  '/api/prefix': async (shards, caller, input) =>
-    mergePrefixDetails(await gather(serving(shards), '/api/prefix', caller, input)),
+  async '/api/prefix'(shards, caller, input) {
+    const detail = await gatherInto(shards, '/api/prefix', caller, input, mergePrefixDetails)
+    return { ...detail, queue: detail.queue && withAbsent(detail.queue, detail.absentShards) }
+  },
 
-  '/api/sizes': async (shards, caller, input) => mergeSizes(await gather(serving(shards), '/api/sizes', caller, input)),
+  '/api/sizes': (shards, caller, input) => gatherInto(shards, '/api/sizes', caller, input, mergeSizes),
 
   '/api/streams'(shards, caller, input) {
     // An exact match comes first.
@@ -163,5 +209,5 @@ export async function routeToShards(shards: Shards, call: Call): Promise<unknown
   const handler = HANDLERS[route]
   if (handler !== undefined) return handler(shards, call, input as never)
   if (OF_DEFINITIONS.has(route)) return preferred(serving(shards)).call(route, call, input as never)
-  return ownerOf(shards, (input as { stream: Name }).stream).call(route, call, input as never)
+  return callOne(ownerOf(shards, (input as { stream: Name }).stream), route, call, input as never)
 }

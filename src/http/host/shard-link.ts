@@ -8,6 +8,8 @@ import { MainThread } from '../worker/main-thread.js'
 /** What a node reports whenever its place in the cluster may have changed. */
 export interface ShardPlace {
   readonly kind: 'place'
+  /** Unknown until the shard has started once. */
+  readonly nodeId?: string
   readonly isPrimary: boolean
   readonly ranges: readonly { readonly from: number; readonly to: number }[]
 }

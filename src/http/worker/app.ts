@@ -24,6 +24,7 @@ const STATUS: Record<ApiFailure['code'], number> = {
   moved: 421,
   internal: 500,
   unavailable: 503,
+  'shard-down': 503,
 }
 const [SELF, NONE] = ["'self'", "'none'"]
 const CONTENT_POLICY = {

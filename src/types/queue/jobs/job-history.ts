@@ -44,6 +44,16 @@ export function failuresSinceLastSuccess(policy: PolicyRecord): [least: number, 
   return [after === tree.count ? 0 : failed - totalAt(after, 1), after === 0 ? failed : failed - totalAt(after - 1, 1)]
 }
 
+/** The jobs that have succeeded and died in the minutes that began at `sinceMs` or later. @throws PageMiss */
+export function endingsSince(policy: PolicyRecord, sinceMs: number): [succeeded: number, died: number] {
+  const tree = policy.tree(JOB_TREE.HISTORY)
+  const numberAt = (rank: number, i: number): number => getU48(tree.at(rank)!.value, i * NUMBER_BYTES)
+  if (policy.counter(MINUTE) * MINUTE_MS < sinceMs) return [0, 0]
+  const first = boundary(0, tree.count, rank => numberAt(rank, 0) * MINUTE_MS >= sinceMs)
+  if (first === tree.count) return [0, 0]
+  return [policy.counter(TOTAL.SUCCEEDED) - numberAt(first, 1), policy.counter(TOTAL.DIED) - numberAt(first, 3)]
+}
+
 /** For each minute of the last day with an event, ascending: its start in Unix ms, and the counts of TOTAL. */
 export function historyOf(policy: PolicyRecord, nowMs: number): number[][] {
   const items = Array.from(policy.tree(JOB_TREE.HISTORY).from(), ({ value }) => value)
