@@ -69,6 +69,14 @@ export function timeOfId(id: string): string {
   return isTimeId(id) ? localTime(Number.parseInt(id)) : ''
 }
 
+/** A rewind leaves a group at the highest ID below its target, which no entry has. */
+export function positionText(id: string): string {
+  const [first, second] = id.split('-').map(BigInt)
+  const isRewound = second === 2n ** 64n - 1n
+  const shown = isRewound ? `${first + 1n}-0` : id
+  return `${isRewound ? 'just before ' : ''}${timeOfId(shown) || shown}`
+}
+
 export const positionHint = (hasTimeIds: boolean): string => (hasTimeIds ? 'ID or YYYY-MM-DD HH:MM' : 'ID')
 
 /** An entry ID, Unix ms, or an ISO time that is local unless it names a zone. Returns an ID or Unix ms. */

@@ -9,7 +9,7 @@ import { Field } from '../components/form.js'
 import type { FormValues } from '../components/form.js'
 import { Preview, PreviewDialog } from '../components/preview.js'
 import { get, groupRef, post } from '../lib/client.js'
-import { count, duration, entryCount, localTime, parsePosition, timeOfId } from '../lib/format.js'
+import { count, duration, entryCount, localTime, parsePosition, plural, positionText, timeOfId } from '../lib/format.js'
 import { useScan } from '../lib/scan.js'
 
 const REWIND_DEFAULT_MS = 300_000
@@ -23,6 +23,11 @@ export interface Selection {
 const idsOf = (rows: readonly PendingEntry[]): string[] => rows.map(({ id }) => id)
 const seen = ({ id, consumer, deliveries }: PendingEntry): SeenDelivery => ({ id, consumer, deliveries })
 
+function outcomeOf(past: string, changed: number, total: number): string {
+  if (changed === total) return `${past} ${entryCount(changed)}.`
+  return `${past} ${count(changed)} of ${entryCount(total)}. The others have changed meanwhile.`
+}
+
 function SelectionDialog(
   props: Selection & { verb: string; past: string; destructive?: boolean; children: ReactNode } & {
     send(values: FormValues): Promise<{ count: number }>
@@ -32,8 +37,7 @@ function SelectionDialog(
   const run = async (values: FormValues): Promise<string> => {
     const { count: changed } = await send(values)
     onDone()
-    if (changed === rows.length) return `${past} ${entryCount(changed)}.`
-    return `${past} ${count(changed)} of ${entryCount(rows.length)}. The others have changed meanwhile.`
+    return outcomeOf(past, changed, rows.length)
   }
   return (
     <Confirm title={`${verb} ${entryCount(rows.length)}`} target={group} {...{ verb, run, destructive }}>
@@ -98,22 +102,34 @@ export function ReleaseDialog(props: Selection): ReactNode {
   )
 }
 
-export function HandOverDialog(props: Selection): ReactNode {
-  const { group, rows } = props
-  // The first choice is the consumer that was seen last, unless it has these entries already.
-  const owns = (name: string): number => Number(rows.every(({ consumer }) => consumer === name))
-  const consumers = group.consumerList.toSorted((a, b) => owns(a.name) - owns(b.name) || a.idleMs - b.idleMs)
+export function HandOverDialog({ group, rows, onDone }: Selection): ReactNode {
+  const notOf = (name: string): PendingEntry[] => rows.filter(({ consumer }) => consumer !== name)
+  const consumers = group.consumerList.filter(({ name }) => notOf(name).length > 0).sort((a, b) => a.idleMs - b.idleMs)
   const labels = consumers.map(({ name, idleMs }, index) => [index, `${name} (seen ${duration(idleMs)} ago)`])
-  const send = ({ to }: FormValues) =>
-    post('/api/hand-over', { ...groupRef(group), to: consumers[Number(to)].name, entries: rows.map(seen) })
+  const recipientOf = ({ typed, to }: FormValues): string | undefined => typed || consumers[Number(to)]?.name
+  const preview = (values: FormValues): Promise<Affected> | undefined => {
+    const to = recipientOf(values)
+    if (to === undefined) return undefined
+    const own = rows.length - notOf(to).length
+    const note = own === 0 ? undefined : `That consumer already owns ${entryCount(own)} of the selection.`
+    return Promise.resolve({ ...spanOf(idsOf(notOf(to))), note })
+  }
+  const run = async (values: FormValues): Promise<string> => {
+    const to = recipientOf(values)!
+    const { count: changed } = await post('/api/hand-over', { ...groupRef(group), to, entries: notOf(to).map(seen) })
+    onDone()
+    return outcomeOf('Handed over', changed, notOf(to).length)
+  }
+  const hint = `The list has ${count(consumers.length)} of the group’s ${plural(group.consumers, 'consumer')}.`
   return (
-    <SelectionDialog {...props} verb="Hand over" past="Handed over" send={send}>
+    <PreviewDialog title="Hand over entries" target={group} verb="Hand over" preview={preview} run={run}>
       <p>
         The new consumer gets the entries when it reads its own pending ones, with the ID <code>0</code>. If the present
         consumer is still working, they may be processed twice.
       </p>
-      <Field label="New consumer" name="to" choices={Object.fromEntries(labels)} />
-    </SelectionDialog>
+      {consumers.length > 0 && <Field label="New consumer" name="to" choices={Object.fromEntries(labels)} />}
+      <Field label={consumers.length > 0 ? 'Or type its name' : 'Name of the new consumer'} name="typed" hint={hint} />
+    </PreviewDialog>
   )
 }
 
@@ -143,7 +159,7 @@ export function RewindDialog({ group }: { group: GroupDetail }): ReactNode {
         Entries from this point on are delivered again, even acknowledged ones.{' '}
         {position === '0-0'
           ? 'The group is still at the start.'
-          : `The group has read up to ${timeOfId(position) || position}.`}
+          : `The group has read up to ${positionText(position)}.`}
       </p>
       <Field label="Read again from" name="from" {...(hasTimeIds ? timeField : { placeholder: 'ID' })} />
     </PreviewDialog>

@@ -9,7 +9,10 @@ import { joinSpans, spanOf } from '../../src/http/spans.js'
 import { BulkDialog } from '../components/bulk-dialog.js'
 import { Confirm } from '../components/dialog.js'
 import { Preview } from '../components/preview.js'
+import { Notice } from '../components/status.js'
 import { get, groupRef, post, streamRef } from '../lib/client.js'
+import { plural } from '../lib/format.js'
+import { changeMatching, countMatching } from '../lib/matching-jobs.js'
 import { useScan } from '../lib/scan.js'
 import { FilterSummary } from './job-filter.js'
 
@@ -50,31 +53,29 @@ function effectOf(change: JobChange, state: JobState): string {
   return `A removed job is ${isFinalState(state) ? '' : 'cancelled and '}deleted for good, and its ID becomes free.`
 }
 
+function LeftOut({ change, left = 0 }: { change: JobChange; left?: number }): ReactNode {
+  if (left === 0) return null
+  return (
+    <Notice tone="neutral" title={`This leaves out ${plural(left, 'job')}`}>
+      {change === 'retry'
+        ? 'A job cannot be retried if its data was discarded or deleted, or while a newer job has its ID.'
+        : 'A job that is due already waits only for a worker, or for a pause or a limit to end.'}
+    </Notice>
+  )
+}
+
 /** @param start the cursor at which the page's own list began, if that list is not live */
 export function ChangeMatchingDialog(props: ChangeProps & { filter: JobFilter; start?: string }): ReactNode {
   const { change, filter } = props
   const target = streamRef(props.queue)
-  const scan = useScan([target, filter], async function* () {
-    const start = props.start ?? (await get('/api/queue-cursor', { ...target, state: filter.state })).cursor
-    for (let [cursor, span] = [start, spanOf([])]; ;) {
-      const step = await get('/api/queue-span', { ...target, ...filter, cursor })
-      yield { start, ...(span = joinSpans(span, step)) }
-      if (step.next === null) return
-      cursor = step.next
-    }
-  })
-  async function* steps({ start }: { start: string }): AsyncGenerator<number> {
-    for (let cursor = start; ;) {
-      const { count, next } = await post('/api/change-matching', { ...target, ...filter, change, cursor })
-      yield count
-      if (next === null) return
-      cursor = next
-    }
-  }
+  const selection = { ...target, ...filter, change }
+  const scan = useScan(selection, () => countMatching(selection, props.start))
+  const steps = ({ start }: { start: string }): AsyncIterable<number> => changeMatching(selection, start)
   return (
     <BulkDialog {...WORDS[change]} target={target} noun={`${filter.state} job`} scan={scan} steps={steps}>
       <FilterSummary filter={filter} />
       <p>{effectOf(change, filter.state)}</p>
+      <LeftOut change={change} left={scan.found?.left} />
     </BulkDialog>
   )
 }
@@ -105,10 +106,11 @@ export function ChangeRunningDialog({ queue, change, filter }: ChangeProps & { f
 }
 
 export function ChangeJobsDialog(
-  props: ChangeProps & { state: JobState; jobs: readonly JobKey[]; onChanged?: () => void },
+  props: ChangeProps & { state: JobState; jobs: readonly (JobKey & { isMovable?: boolean })[]; onChanged?: () => void },
 ): ReactNode {
   const { change, state } = props
-  const [target, jobs] = [streamRef(props.queue), props.jobs.map(keyOf)]
+  const target = streamRef(props.queue)
+  const jobs = props.jobs.filter(({ isMovable }) => change === 'remove' || isMovable !== false).map(keyOf)
   async function* steps(): AsyncGenerator<number> {
     const { count } = await post('/api/change-jobs', { ...target, change, state, jobs })
     yield count
@@ -118,6 +120,7 @@ export function ChangeJobsDialog(
   return (
     <BulkDialog {...WORDS[change]} target={target} noun={`${state} job`} scan={scan} steps={steps}>
       <p>{effectOf(change, state)}</p>
+      <LeftOut change={change} left={props.jobs.length - jobs.length} />
     </BulkDialog>
   )
 }

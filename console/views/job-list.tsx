@@ -5,7 +5,7 @@ import type { ReactNode } from 'react'
 import { isFinalState } from 'millrace-client/shared/job-limits'
 import type { JobState } from 'millrace-client/shared/job-limits'
 import type { QueueDetail } from '../../src/http/api.js'
-import type { JobFilter, ListedJob } from '../../src/http/queue-api.js'
+import type { JobFilter, JobRow } from '../../src/http/queue-api.js'
 import { ActionButton } from '../components/dialog.js'
 import { Card, Name } from '../components/layout.js'
 import { Empty, ErrorNotice, Loaded, Notice } from '../components/status.js'
@@ -30,16 +30,16 @@ interface Snapshot {
   readonly nowMs: number
 }
 
-const keyOf = ({ job, atMs, addedAtMs }: ListedJob): string => `${addedAtMs} ${atMs} ${job}`
+const keyOf = ({ job, atMs, addedAtMs }: JobRow): string => `${addedAtMs} ${atMs} ${job}`
 
-function timingOf({ atMs, dueAtMs, startedAtMs, consumer }: ListedJob, state: JobState, nowMs: number): string {
+function timingOf({ atMs, dueAtMs, startedAtMs, consumer }: JobRow, state: JobState, nowMs: number): string {
   if (dueAtMs !== null) return `${state === 'waiting' ? 'Retry due' : 'Due'} ${dueIn(dueAtMs - nowMs)}`
   if (startedAtMs === null) return ''
   if (state === 'running') return `Running for ${duration(nowMs - startedAtMs)} on ${consumer}`
   return state === 'done' ? `Ran for ${duration(atMs - startedAtMs)}` : ''
 }
 
-function columnsOf({ queue, filter: { state } }: ListProps): Column<ListedJob>[] {
+function columnsOf({ queue, filter: { state } }: ListProps): Column<JobRow>[] {
   const text = (value: string | null): ReactNode =>
     value === null ? (
       MISSING
@@ -71,7 +71,7 @@ function columnsOf({ queue, filter: { state } }: ListProps): Column<ListedJob>[]
   ]
 }
 
-function Actions(props: ListProps & { start?: string; selected: readonly ListedJob[]; isEmpty: boolean }): ReactNode {
+function Actions(props: ListProps & { start?: string; selected: readonly JobRow[]; isEmpty: boolean }): ReactNode {
   const { queue, filter, start, selected, isEmpty } = props
   const scope = selected.length > 0 ? `${selected.length} selected` : hasTerms(filter) ? 'all matching' : 'all'
   return changesOf(filter.state).map(change => (
@@ -114,8 +114,8 @@ function Jobs(props: ListProps & { title: string; snapshot?: Snapshot }): ReactN
   const rows = query.data?.items ?? []
   const selected = rows.filter(row => checked.includes(keyOf(row)))
   if (checked.length > selected.length) setChecked(selected.map(keyOf))
-  const select = (jobs: readonly ListedJob[]): void => setChecked(jobs.map(keyOf))
-  const checkbox = (row: ListedJob): ReactNode => (
+  const select = (jobs: readonly JobRow[]): void => setChecked(jobs.map(keyOf))
+  const checkbox = (row: JobRow): ReactNode => (
     <input
       type="checkbox"
       aria-label={`Select ${row.job}`}
@@ -141,7 +141,7 @@ function Jobs(props: ListProps & { title: string; snapshot?: Snapshot }): ReactN
   ) : (
     <p className="empty muted">No job is {filter.state}.</p>
   )
-  const columns: Column<ListedJob>[] = [{ label: 'Select', kind: 'compact', cell: checkbox }, ...columnsOf(props)]
+  const columns: Column<JobRow>[] = [{ label: 'Select', kind: 'compact', cell: checkbox }, ...columnsOf(props)]
   return (
     <Card title={title} tools={tools}>
       <PagedTable query={query} columns={columns} rowKey={keyOf} empty={empty} />

@@ -19,9 +19,10 @@ import type { FormValues } from '../components/form.js'
 import { Name } from '../components/layout.js'
 import { Preview, PreviewDialog } from '../components/preview.js'
 import { ApiError, get, groupRef, post, prefixGroupRef } from '../lib/client.js'
-import { entryCount, parseCount, plural } from '../lib/format.js'
+import { parseCount, plural } from '../lib/format.js'
 import { useScan } from '../lib/scan.js'
-import { purgeTenant } from './tenant.js'
+import { describePurge, previewPurge, purgeTenant } from './tenant.js'
+import type { Purge } from './tenant.js'
 
 export type Owner = GroupDetail | PrefixQueueDetail
 
@@ -113,8 +114,7 @@ export function RedriveDialog({ group }: { group: Owner }): ReactNode {
       <Field
         label="Number of letters"
         name="count"
-        type="number"
-        min={1}
+        inputMode="numeric"
         defaultValue={group.deadLetters || 100}
         required
       />
@@ -153,16 +153,23 @@ export function RedriveLetterDialog({ target, letter }: LetterProps): ReactNode 
 export function PurgeLetterDialog(props: LetterProps & { mayPurgeTenant: boolean }): ReactNode {
   const { target, letter, mayPurgeTenant } = props
   const { tenant } = letter
-  const run = async (values: FormValues): Promise<string> => {
+  const run = async (_: FormValues, purge: Purge | null): Promise<string> => {
     const { count } = await post('/api/delete-letters', { ...target, letters: [letter.id] })
     const letters = plural(count, 'dead letter')
-    if (tenant === null || values.withTenant === undefined) return `Purged ${letters}.`
-    return `Purged ${letters} and ${entryCount(await purgeTenant({ ...target, tenant }, true))}.`
+    if (purge === null) return `Purged ${letters}.`
+    return `Purged ${letters} and ${await purgeTenant({ ...target, tenant: tenant! }, purge)}.`
   }
-  const preview = ({ withTenant }: FormValues) =>
-    withTenant ? get('/api/tenant-purge-preview', { ...target, tenant: tenant!, retries: true }) : null
+  const preview = ({ withTenant }: FormValues): Promise<Purge> | null =>
+    withTenant ? previewPurge({ ...target, tenant: tenant! }, true) : null
   return (
-    <PreviewDialog title="Purge the dead letter" {...{ target, preview, run }} verb="Purge" destructive mayBeEmpty>
+    <PreviewDialog
+      title="Purge the dead letter"
+      {...{ target, preview, run }}
+      what={describePurge}
+      verb="Purge"
+      destructive
+      mayBeEmpty
+    >
       <p>
         The letter of the entry <code>{letter.originalId}</code> is deleted, and can no longer be redriven.
       </p>

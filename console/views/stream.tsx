@@ -66,7 +66,7 @@ export function StreamView({ target }: { target: StreamRef }): ReactNode {
           <>
             <ReadOnlyBadge allowed={data.allowed} />
             <ActionButton action="trim" on={data} label="Trim" dialog={<TrimDialog stream={data} />} />
-            <ActionButton action="add" on={data} label="Add entry" dialog={<AddDialog target={target} />} primary />
+            <ActionButton action="add" on={data} label="Add entry" dialog={<AddDialog stream={data} />} primary />
           </>
         )}
       </Heading>

@@ -12,16 +12,7 @@ import type {
   TenantLimit,
   TenantOptions,
 } from 'millrace-client/shared/policy-options'
-import type {
-  JobFailure,
-  JobFilter,
-  JobKey,
-  ListedJob,
-  QueueCounts,
-  QueueHistory,
-  Step,
-  TallyStep,
-} from './queue-api.js'
+import type { JobFailure, JobFilter, JobKey, JobRow, QueueCounts, QueueHistory, Step, TallyStep } from './queue-api.js'
 
 /**
  * A key, group, consumer or field name. Printable UTF-8 stands for itself, a backslash is doubled, and any other byte
@@ -618,12 +609,52 @@ export interface NewField {
   readonly encoding?: Payload['encoding']
 }
 
+/** A group, and the entries of a range that it has not finished. */
+export interface Holder {
+  readonly group: Name
+  readonly unread: number
+  readonly pending: number
+  /** Those entries are open jobs. */
+  readonly isQueue: boolean
+}
+
+export interface Holders {
+  /** Their unfinished entries stay. Otherwise they lose them. */
+  readonly areSpared: boolean
+  /** Those with the most, and the number of the others. */
+  readonly groups: readonly Holder[]
+  readonly others: number
+  /** The search stopped early, so the figures may be too low. */
+  readonly isPartial: boolean
+}
+
 /** What an action would take. The IDs are null if that is nothing. */
 export interface Affected {
   readonly count: number
   readonly firstId: string | null
   readonly lastId: string | null
   readonly note?: string
+  /** Only of a deletion of entries that some group has not finished. */
+  readonly holders?: Holders
+  /** Only of a deletion from a dead-letter stream. `origins` are some of the streams that the letters come from. */
+  readonly letters?: { readonly origins: readonly Name[]; readonly areSpared: boolean }
+}
+
+/** Neighbouring entries. Both ends are included. */
+export type IdRun = readonly [first: EntryId, last: EntryId]
+
+export interface TrimPreview extends Affected {
+  readonly runs: readonly IdRun[]
+}
+
+/** What the preview of a tenant's purge has counted. */
+export interface PurgeBound {
+  /** No later entry goes, unless it belongs to a job that was delayed at `atMs`. */
+  readonly lastId: EntryId
+  readonly atMs: number
+  readonly retries: readonly EntryId[]
+  /** The group has job records, and the user may remove jobs. The caller counts and removes the delayed ones. */
+  readonly withDelayed: boolean
 }
 
 /** Needs a limit. Of several, the one that deletes most applies. A mailbox's log keeps its uncopied records. */
@@ -631,9 +662,9 @@ export interface TrimRequest extends StreamRef {
   readonly maxLen?: number
   /** An ID, or Unix ms if the stream's IDs are times. */
   readonly minId?: string
-  /** No later entry goes. Pass that of the preview. */
-  readonly lastId?: EntryId
-  /** Spares what a group has not finished, in addition to the entries within the limit. */
+  /** No other entry goes. Pass those of the preview. A run behind a spared entry needs XDELEX. */
+  readonly runs?: readonly IdRun[]
+  /** Spares dead letters and what a group has not finished, in addition to the entries within the limit. */
   readonly ackedOnly?: boolean
 }
 
@@ -687,14 +718,17 @@ export interface GetRoutes {
   '/api/queue-history': Route<StreamRef, QueueHistory>
   /** A list, a count and a change that start at this cursor all leave out what arrives, ends or fails later. */
   '/api/queue-cursor': Route<StreamRef & { state: JobState }, { cursor: string; nowMs: number }>
-  '/api/queue-jobs': Route<StreamRef & JobFilter & Paging, Page<ListedJob>>
+  '/api/queue-jobs': Route<StreamRef & JobFilter & Paging, Page<JobRow>>
   '/api/queue-tally': Route<StreamRef & JobFilter & { cursor?: string }, TallyStep>
-  /** Counts as the tally does, and finds the first and the last job's ID in place of the causes. */
-  '/api/queue-span': Route<StreamRef & JobFilter & { cursor?: string }, Step & Affected>
-  '/api/trim-preview': Route<TrimRequest, Affected>
+  /** Counts the jobs that `change` would take, with the first and the last ID. It would leave `left` matching ones. */
+  '/api/queue-span': Route<
+    StreamRef & JobFilter & { cursor?: string; change?: JobChange },
+    Step & Affected & { left: number }
+  >
+  '/api/trim-preview': Route<Omit<TrimRequest, 'runs'>, TrimPreview>
   '/api/retention-preview': Route<RetentionRequest, Affected>
   '/api/rewind-preview': Route<RewindRequest, Affected>
-  '/api/tenant-purge-preview': Route<TenantRef & { retries?: boolean }, Affected>
+  '/api/tenant-purge-preview': Route<TenantRef & { retries?: boolean }, Affected & { bound: PurgeBound }>
   '/api/scheduled': Route<StreamRef & Paging, Page<ScheduledEntry>>
   /** The named ones in the order of their names, from the name `from` on. */
   '/api/schedules': Route<StreamRef & Paging & { from?: Name }, Page<ScheduledEntry>>
@@ -715,12 +749,12 @@ export interface PostRoutes {
   /** Sets an HttpOnly cookie. An empty `user` means 'default'. */
   '/api/login': Route<{ user: string; password: string }, SessionInfo>
   '/api/logout': Route<Empty, SessionInfo>
-  /** Creates the stream if needed. */
+  /** Creates the stream if needed. One whose last ID is no time needs an `id`. */
   '/api/add': Route<StreamRef & { id?: string; fields: readonly NewField[] }, { id: EntryId }>
   '/api/ack': Route<GroupRef & { ids: readonly EntryId[] }, { count: number }>
   /** XNACK SILENT: the entries lose their owner, and the attempt is refunded. */
   '/api/release': Route<GroupRef & { entries: readonly SeenDelivery[] }, { count: number }>
-  /** XCLAIM for a consumer that exists. Skips entries without a payload. Refused for a job queue. */
+  /** XCLAIM for a consumer that exists. Skips its own entries and those without a payload. Refused for a job queue. */
   '/api/hand-over': Route<GroupRef & { to: Name; entries: readonly SeenDelivery[] }, { count: number }>
   /** One XREDRIVE, which moves up to 16 MiB. `letters` are the letters' own IDs. */
   '/api/redrive': Route<GroupRef & { count?: number; tenant?: Name; letters?: readonly EntryId[] }, { count: number }>
@@ -740,12 +774,13 @@ export interface PostRoutes {
   '/api/prefix-move': Route<PrefixGroupRef & { from: string }, Empty>
   '/api/prefix-destroy': Route<PrefixGroupRef, Empty>
   '/api/rewind': Route<RewindRequest, { lastDeliveredId: EntryId }>
-  '/api/trim': Route<TrimRequest, { count: number }>
+  /** Pass `rest` as `runs` to continue. */
+  '/api/trim': Route<TrimRequest, { count: number; rest?: readonly IdRun[] }>
   /** Options that are left out stay as they are, and null clears one. */
   '/api/stream-policy': Route<StreamRef & { policy: Partial<StreamPolicy> }, Empty>
   '/api/prefix-policy': Route<PrefixRef & { policy: Partial<PrefixOptions> }, Empty>
   '/api/group-policy': Route<GroupRef & { policy: Partial<GroupPolicy> }, Empty>
   '/api/tenant-limits': Route<TenantRef & { limits: Partial<TenantOptions> }, Empty>
-  /** The group drops the tenant's undelivered entries and, with `retries`, up to 10,000 that wait for a retry. */
-  '/api/tenant-purge': Route<TenantRef & { retries?: boolean }, { count: number }>
+  /** The group drops the tenant's undelivered entries and retries, as far as the preview has counted them. */
+  '/api/tenant-purge': Route<TenantRef & { bound: PurgeBound }, { count: number }>
 }

@@ -39,6 +39,11 @@ export interface ListedJob extends JobKey {
   readonly startedAtMs: number | null
 }
 
+export interface JobRow extends ListedJob {
+  /** A retry, or else a promotion, would change it. */
+  readonly isMovable: boolean
+}
+
 export interface JobFailure {
   readonly attempt: number
   readonly atMs: number

@@ -108,6 +108,8 @@ export interface Session {
   lastCommand: string
   noEvict: boolean
   noTouch: boolean
+  /** An operator's: the consumer for which it claims is neither seen nor active for that. */
+  actsForOthers?: boolean
   /** READONLY. */
   readsFromReplica?: boolean
   readonly usesTls?: boolean

@@ -48,6 +48,7 @@ export class ClientSession implements Session, ClientHandler {
   lastCommand = 'NULL'
   noEvict = false
   noTouch = false
+  actsForOthers = false
   readsFromReplica = false
   usesTls = false
   replyMode: 'on' | 'off' | 'skip-next' | 'skip' = 'on'

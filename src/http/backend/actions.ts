@@ -1,10 +1,12 @@
 // Which actions a user may take, and the routes that change data with one ordinary command.
 
 import { GROUP_OPTIONS, PREFIX_OPTIONS, STREAM_OPTIONS, TENANT_OPTIONS } from 'millrace-client/shared/policy-options'
-import { formatId, ID_MIN, previousId } from '../../base/stream-id.js'
+import { formatId, ID_MIN, isZeroId, previousId } from '../../base/stream-id.js'
+import type { StreamValue } from '../../types/stream/stream-api.js'
 import type { Action, Name, NewField, PrefixAction } from '../api.js'
 import { isMailboxStream } from '../health/mailbox-shards.js'
 import { HttpError } from '../http-error.js'
+import { isTimeId } from '../id-times.js'
 import { fromName } from '../names.js'
 import type { Handlers, RequestContext } from './context.js'
 import { mapOf } from './http-client.js'
@@ -84,10 +86,20 @@ function valueOf({ value, encoding = 'utf8' }: NewField): Buffer {
   return bytes
 }
 
+/** A generated ID would be above all that the stream's producer is going to use. @throws HttpError */
+function refuseGeneratedId({ client, reader }: RequestContext, db: number, key: string): void {
+  client.require(db, ['XADD', key, '*', '', ''])
+  const lastId = reader.peek(db, key, 'stream', (stream: StreamValue) => stream.lastId)
+  if (lastId === undefined || isZeroId(lastId) || isTimeId(formatId(lastId))) return
+  throw new HttpError('refused', `The IDs of this stream are not times. Give an ID above ${formatId(lastId)}.`)
+}
+
 export const actionHandlers = {
-  async '/api/add'({ client }, { db, stream, id = '*', fields }) {
+  async '/api/add'(ctx, { db, stream, id = '*', fields }) {
+    const { client } = ctx
     refuseMailboxStream(fromName(stream))
     const words = fields.flatMap(field => [fromName(field.name), valueOf(field)])
+    if (id === '*') refuseGeneratedId(ctx, db, fromName(stream))
     return { id: String((await client.run(db, ['XADD', fromName(stream), id, ...words]))[0]) }
   },
   '/api/ack': ({ client }, { db, stream, group, ids }) =>
@@ -148,11 +160,4 @@ export const actionHandlers = {
     await client.run(db, ['XTENANT', 'SET', ...names, ...changeArguments(TENANT_OPTIONS, limits)])
     return {}
   },
-  '/api/tenant-purge': ({ client }, { db, stream, group, tenant, retries }) =>
-    counting(client, db, [
-      'XTENANT',
-      'PURGE',
-      ...[stream, group, tenant].map(fromName),
-      ...(retries ? ['RETRIES'] : []),
-    ]),
 } satisfies Partial<Handlers>

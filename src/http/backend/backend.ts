@@ -23,6 +23,7 @@ import { letterHandlers } from './letter-routes.js'
 import { Logins } from './logins.js'
 import { mailboxHandlers } from './mailbox-routes.js'
 import { prefixHandlers } from './prefix-routes.js'
+import { purgeHandlers } from './purge-routes.js'
 import { queueHandlers } from './queue-routes.js'
 import { Sampler } from './sampler.js'
 import { healthOf, serverHandlers } from './server-routes.js'
@@ -41,6 +42,7 @@ const HANDLERS: Handlers = {
   ...queueHandlers,
   ...actionHandlers,
   ...groupHandlers,
+  ...purgeHandlers,
   ...trimHandlers,
 }
 

@@ -3,23 +3,17 @@
 
 import { compareIds, formatId, ID_MIN, previousId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
-import { deliveryOf, jobsOfGroup } from '../../types/queue/accessors.js'
-import { fieldOf } from '../../types/queue/delivery/entry-fields.js'
-import { tenantKey } from '../../types/queue/scheduler/route.js'
-import { TenantSurvey } from '../../types/queue/scheduler/tenant-survey.js'
-import { isUnread, reachOf } from '../../types/stream/groups/unread.js'
+import { jobsOfGroup } from '../../types/queue/accessors.js'
+import { reachOf } from '../../types/stream/groups/unread.js'
 import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
-import type { Affected, GroupRef, SeenDelivery } from '../api.js'
+import type { GroupRef, SeenDelivery } from '../api.js'
 import { openGroup } from '../health/observation.js'
-import type { Task } from '../health/stream-reader.js'
 import { HttpError } from '../http-error.js'
-import { sharedClockMs } from '../messages.js'
 import { fromName } from '../names.js'
-import { NOTHING } from '../spans.js'
 import { notFound, readStream } from './context.js'
 import type { Handlers, RequestContext } from './context.js'
-import { entryUpTo, idFrom } from './paging.js'
-import { entriesIn, positionIn, PREVIEW_MS } from './positions.js'
+import { idFrom } from './paging.js'
+import { entriesIn, positionIn } from './positions.js'
 
 function readGroup<T>(
   ctx: RequestContext,
@@ -56,38 +50,6 @@ function idleMsIfUnchanged(group: StreamGroup, seen: SeenDelivery, nowMs: number
   return seen.consumer !== null && row.ownerName === fromName(seen.consumer)
     ? Math.floor(row.idleMs(nowMs) / 2)
     : undefined
-}
-
-/** The survey counts them and knows the first. The last one is searched from the stream's end. */
-function* purgedEntries(stream: StreamValue, name: string, tenant: string, withRetries: boolean): Task<Affected> {
-  let survey: TenantSurvey | undefined
-  const resume = function* (): Task<StreamGroup> {
-    const group = (yield* openGroup(stream, name)) ?? notFound('group')
-    const delivery = deliveryOf(group)
-    if (delivery?.policy.fairBy === undefined) throw new HttpError('refused', 'The group has no tenants.')
-    if (survey?.delivery !== delivery) survey = new TenantSurvey(group, tenantKey(tenant), 1)
-    return group
-  }
-  const untilMs = sharedClockMs() + PREVIEW_MS
-  for (yield* resume(); survey!.step(); yield* resume()) yield
-  const { undelivered, returning, firstUndeliveredId, returningIds, field } = survey!
-  const firstIds = [firstUndeliveredId, withRetries ? returningIds[0] : undefined].filter(id => id !== undefined)
-  const [first] = firstIds.sort(compareIds)
-  if (first === undefined) return NOTHING
-  const found = { count: undelivered + (withRetries ? returning : 0), firstId: formatId(first) }
-  const value = Buffer.from(tenant, 'latin1')
-  for (let end: StreamId | undefined = stream.lastId; ; yield) {
-    const group = yield* resume()
-    const entry = entryUpTo(stream, end)
-    if (entry === undefined || compareIds(entry.firstId, first) <= 0) return { ...found, lastId: found.firstId }
-    const id: StreamId = entry.firstId
-    const lastId = formatId(id)
-    if (sharedClockMs() > untilMs) return { ...found, lastId, note: 'The last entry may be an earlier one.' }
-    const row = group.pending(id)
-    const waits = row === undefined ? isUnread(group, id) : withRetries && row.owner === undefined
-    if (waits && fieldOf(entry, field!)?.equals(value) === true) return { ...found, lastId }
-    end = previousId(id)
-  }
 }
 
 export const groupHandlers = {
@@ -134,7 +96,10 @@ export const groupHandlers = {
         throw new HttpError('refused', 'The workers of a job queue take no jobs from others. Release the jobs instead.')
       }
       if (group.consumer(fromName(to)) === undefined) notFound('consumer')
-      return entries.map(seen => idleMsIfUnchanged(group, seen, reader.nowMs()))
+      const isOwn = ({ consumer }: SeenDelivery): boolean => consumer !== null && fromName(consumer) === fromName(to)
+      // A claim by the owner would only make the entry look fresh.
+      if (entries.every(isOwn)) throw new HttpError('refused', 'That consumer is the present owner. Choose another.')
+      return entries.map(seen => (isOwn(seen) ? undefined : idleMsIfUnchanged(group, seen, reader.nowMs())))
     })
     let count = 0
     for (const [i, idleMs] of idleTimes.entries()) {
@@ -142,11 +107,5 @@ export const groupHandlers = {
         count += (await client.run(input.db, [...command, idleMs, entries[i].id, 'JUSTID'])).length
     }
     return { count }
-  },
-
-  '/api/tenant-purge-preview'(ctx, { db, stream, group, tenant, retries = false }) {
-    const [key, name, value] = [stream, group, tenant].map(fromName)
-    ctx.client.require(db, ['XTENANT', 'GET', key, name, value])
-    return readStream(ctx, db, key, opened => purgedEntries(opened, name, value, retries))
   },
 } satisfies Partial<Handlers>

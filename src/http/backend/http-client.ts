@@ -118,7 +118,7 @@ export class HttpClient {
   #identify(session: ClientSession, db: number): ClientSession {
     session.name = 'http'
     session.account = this.user
-    session.authenticated = session.noTouch = session.readsFromReplica = true
+    session.authenticated = session.noTouch = session.readsFromReplica = session.actsForOthers = true
     session.databaseIndex = db
     return session
   }

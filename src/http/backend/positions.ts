@@ -20,15 +20,24 @@ export function hasTimeIds({ length, firstId, lastId }: StreamValue): boolean {
   return (length > 0 ? [firstId, lastId] : [lastId]).every(id => isZeroId(id) || isTimeId(formatId(id)))
 }
 
-/** @param text an ID or Unix ms @throws HttpError for a time in a stream whose IDs are not times */
+/** Such as 20270108 or 202701081200, which are valid IDs too. */
+const COMPACT_DATE = /^(19|20)\d\d(0[1-9]|1[0-2])(0[1-9]|[12]\d|3[01])(\d{4}|\d{6})?$/
+
+/** @param text an ID or Unix ms @throws HttpError for what may be meant as a time, and is none in this stream */
 export function positionIn(stream: StreamValue, text: string): StreamId {
-  if (!text.includes('-') && isTimeId(text) && !hasTimeIds(stream)) {
-    throw new HttpError(
-      'refused',
-      `The IDs of this stream are not times. Give a full ID, such as ${formatId(stream.lastId)}.`,
-    )
+  const [id, last] = [idFrom(text), formatId(stream.lastId)]
+  const refuse = (message: string): never => {
+    throw new HttpError('refused', message)
   }
-  return idFrom(text)
+  if (hasTimeIds(stream)) {
+    const isTime = isZeroId(id) || isZeroId(stream.lastId) || (isTimeId(text) && !COMPACT_DATE.test(text))
+    return isTime
+      ? id
+      : refuse(`That is no ID of this stream. Give one such as ${last}, or a time as YYYY-MM-DD HH:MM.`)
+  }
+  if (!text.includes('-') && (isTimeId(text) || COMPACT_DATE.test(text)))
+    refuse(`The IDs of this stream are not times. Give a full ID, such as ${last}.`)
+  return compareIds(id, stream.lastId) <= 0 ? id : refuse(`The IDs of this stream are not times, and end at ${last}.`)
 }
 
 /** The entries from `first` to `last`, both included. */

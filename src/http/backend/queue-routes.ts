@@ -10,12 +10,13 @@ import { bytesToName, fromName, toName, utf8Bytes } from '../names.js'
 import { HttpError } from '../http-error.js'
 import { stepwise } from '../health/stream-reader.js'
 import type { Cause, JobFilter, ListedJob, QueueHistory } from '../queue-api.js'
-import { joinSpans, NOTHING, spanOf } from '../spans.js'
+import { spanOf } from '../spans.js'
 import type { RawReply } from '../replies.js'
 import { allowedActions } from './actions.js'
 import { notFound, PAGE_ITEMS, readStream, stuckMsOf } from './context.js'
 import type { Handlers, RequestContext } from './context.js'
 import { listedJobOf } from './job-replies.js'
+import { markMovable } from './movable-jobs.js'
 import { consumersOf } from './stream-routes.js'
 
 /** One request goes on with a scan for this long. */
@@ -109,14 +110,16 @@ export const queueHandlers = {
     const items: ListedJob[] = []
     const take = (jobs: RawReply[]): number => items.push(...jobs.map(listedJobOf))
     const options = (): Words | undefined => (items.length < count ? ['COUNT', count - items.length] : undefined)
-    return { items, next: await runSteps(ctx, 'XJOBSCAN', input, take, options) }
+    const next = await runSteps(ctx, 'XJOBSCAN', input, take, options)
+    return { items: await markMovable(ctx, input, items), next }
   },
 
-  async '/api/queue-span'(ctx, input) {
-    let span = NOTHING
-    const take = (jobs: RawReply[]): unknown => (span = joinSpans(span, spanOf(jobs.map(job => listedJobOf(job).job))))
+  async '/api/queue-span'(ctx, { change = 'remove', ...input }) {
+    const listed: ListedJob[] = []
+    const take = (jobs: RawReply[]): number => listed.push(...jobs.map(listedJobOf))
     const next = await runSteps(ctx, 'XJOBSCAN', input, take, () => ['COUNT', JOBS_PER_STEP])
-    return { ...span, next }
+    const taken = change === 'remove' ? listed : (await markMovable(ctx, input, listed)).filter(job => job.isMovable)
+    return { ...spanOf(taken.map(({ job }) => job)), left: listed.length - taken.length, next }
   },
 
   async '/api/queue-tally'(ctx, input) {

@@ -46,10 +46,11 @@ const jobs = { ...stream, state: { enum: JOB_STATES } }
 const jobFilter = { tenant: name, name, error: name, cause: name, since: whole, until: whole }
 const change = { enum: ['retry', 'promote', 'remove'] }
 const deliveries = list(object({ id, consumer: { ...name, nullable: true }, deliveries: { type: 'number' } }), 200)
-const trim = object(stream, { maxLen: whole, minId: id, lastId: id, ackedOnly: flag })
+const trim = { maxLen: whole, minId: id, ackedOnly: flag }
+const runs = list({ ...list(id, 2), minItems: 2 }, 10_000)
 const drop = { enum: ['acked', 'any'] }
 const rewind = object({ ...group, from: id })
-const purge = object(tenant, { retries: flag })
+const bound = object({ lastId: id, atMs: whole, withDelayed: flag, retries: { ...list(id, 10_000), minItems: 0 } })
 const paging = { cursor: id, count: integer(1, 200) }
 
 const OPTION_SCHEMAS: Record<OptionKind, Schema> = {
@@ -98,11 +99,11 @@ export const GET_SCHEMAS: Record<keyof GetRoutes, Schema> = {
   '/api/queue-cursor': object(jobs),
   '/api/queue-jobs': object(jobs, { ...jobFilter, ...paging, cursor: name }),
   '/api/queue-tally': object(jobs, { ...jobFilter, cursor: name }),
-  '/api/queue-span': object(jobs, { ...jobFilter, cursor: name }),
-  '/api/trim-preview': trim,
+  '/api/queue-span': object(jobs, { ...jobFilter, cursor: name, change }),
+  '/api/trim-preview': object(stream, trim),
   '/api/retention-preview': object(stream, { maxLen: whole, maxBytes: whole, maxAgeMs: whole, drop }),
   '/api/rewind-preview': rewind,
-  '/api/tenant-purge-preview': purge,
+  '/api/tenant-purge-preview': object(tenant, { retries: flag }),
   '/api/scheduled': object(stream, paging),
   '/api/schedules': object(stream, { ...paging, cursor: name, from: name }),
   '/api/group': object(group),
@@ -138,12 +139,12 @@ export const POST_SCHEMAS: Record<keyof PostRoutes, Schema> = {
   '/api/prefix-move': object({ ...prefixGroup, from: position }),
   '/api/prefix-destroy': object(prefixGroup),
   '/api/rewind': rewind,
-  '/api/trim': trim,
+  '/api/trim': object(stream, { ...trim, runs }),
   '/api/stream-policy': object({ ...stream, policy: policy(STREAM_OPTIONS) }),
   '/api/prefix-policy': object({ db: whole, prefix: name, policy: policy(PREFIX_OPTIONS) }),
   '/api/group-policy': object({ ...group, policy: policy(GROUP_OPTIONS) }),
   '/api/tenant-limits': object({ ...tenant, limits: policy(TENANT_OPTIONS) }),
-  '/api/tenant-purge': purge,
+  '/api/tenant-purge': object({ ...tenant, bound }),
 }
 
 /** In a user's words, since links and forms lead to it. */

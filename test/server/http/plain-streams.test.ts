@@ -22,11 +22,18 @@ const idsIn = async (key: string) => (await redis.xrange(key, '-', '+')).map(([i
 const fill = (key: string, length: number) =>
   redis.eval(`for i = 1, ARGV[1] do redis.call('XADD', KEYS[1], i, 'n', i) end`, 1, key, length)
 
+async function trimRuns(request: TrimRequest, runs: TrimRequest['runs']): Promise<number> {
+  if (!runs?.length) return 0
+  const { count, rest } = await http.post('/api/trim', { ...request, runs })
+  return count + (await trimRuns(request, rest))
+}
+
 /** Returns the preview, and what the trim then deletes in the same form. */
 async function trim(request: TrimRequest) {
-  const { note: _note, ...preview } = await http.get('/api/trim-preview', request)
+  const { count, firstId, lastId, runs } = await http.get('/api/trim-preview', request)
+  const preview = { count, firstId, lastId }
   const before = await idsIn(request.stream)
-  await http.post('/api/trim', request)
+  await trimRuns(request, runs)
   const kept = new Set(await idsIn(request.stream))
   const gone = before.filter(id => !kept.has(id))
   return [preview, { count: gone.length, firstId: gone.at(0) ?? null, lastId: gone.at(-1) ?? null }]
@@ -39,6 +46,12 @@ t.test('a time names no place in a stream whose IDs are not times', async t => {
   await run('XADD packed 281474976710657-0 a 1', 'XGROUP CREATE packed g $', 'XADD timed * a 1')
   await t.rejects(http.post('/api/trim', { ...stream, minId: LAST_MONTH }), /^409.*not times/)
   await t.rejects(http.post('/api/rewind', { ...group, stream: 'packed', from: LAST_MONTH }), /^409.*not times/)
+  for (const minId of ['20270108', '2027-01', '1799564487', '20270108-1200']) {
+    await t.rejects(http.get('/api/trim-preview', { ...stream, minId }), /^409.*not times/, minId)
+    await t.rejects(http.get('/api/trim-preview', { db: 0, stream: 'timed', minId }), /^409.*no ID of this/, minId)
+  }
+  await t.rejects(http.post('/api/trim', { db: 0, stream: 'packed', minId: '20270108' }), /^409.*full ID/)
+  await t.rejects(http.post('/api/add', { ...stream, fields: [{ name: 'a', value: '' }] }), /^409.*above 5-0/)
   t.has(await http.get('/api/stream', stream), { length: 5, hasTimeIds: false })
   t.same(await http.post('/api/trim', { db: 0, stream: 'timed', minId: LAST_MONTH }), { count: 0 })
 })
@@ -52,7 +65,7 @@ t.test("a mailbox's log is never trimmed past its owner", async t => {
   await service.own()
   for (const id of 'cde') await service.send(id)
   t.match(await http.get('/api/trim-preview', { ...log, maxLen: 0 }), { note: /its owner has not copied/ })
-  for (const limit of [{ minId: '99-0' }, { maxLen: 0 }]) {
+  for (const limit of [{ minId: '5-0' }, { maxLen: 0 }]) {
     const [preview, gone] = await trim({ ...log, ...limit })
     t.same([preview, await idsIn(log.stream)], [gone, ['3-0', '4-0', '5-0']])
   }
@@ -105,9 +118,10 @@ t.test('a trim by length keeps the newest entries, and stops where its preview d
   await fill('s', 100)
   await run('XGROUP CREATE s g 0', 'XREADGROUP GROUP g ann COUNT 10 STREAMS s >', 'XGROUP SETID s g $')
   const request = { ...stream, maxLen: 10, ackedOnly: true }
-  t.match(await http.get('/api/trim-preview', request), { count: 80, firstId: '11-0', lastId: '90-0', note: /Earlier/ })
-  await run('XADD s 101 n 1', 'XGROUP SETID s g $')
-  t.same(await http.post('/api/trim', { ...request, lastId: '90-0' }), { count: 80 })
+  const preview = await http.get('/api/trim-preview', request)
+  t.has(preview, { count: 80, firstId: '11-0', lastId: '90-0', holders: { groups: [{ group: 'g', pending: 10 }] } })
+  await run('XADD s 101 n 1', 'XGROUP SETID s g $', 'XACK s g 1 5')
+  t.equal(await trimRuns(request, preview.runs), 80)
   t.same((await idsIn('s')).slice(9, 11), ['10-0', '91-0'])
   await run('XADD s 18446744073709551615-18446744073709551615 n 1')
   t.same(await http.post('/api/trim', { ...stream, maxLen: 0 }), { count: 22 }, 'up to the highest ID')
@@ -174,6 +188,7 @@ t.test('a release and a hand-over leave alone what was claimed since', async t =
   t.same(await http.post('/api/release', { ...group, entries: entries.slice(0, 3) }), { count: 1 })
   t.same(await owners(), ['bob', 'ann', null, 'ann', 'ann'])
   await t.rejects(http.post('/api/hand-over', { ...group, to: 'typo', entries }), /^404.*consumer/)
+  await t.rejects(http.post('/api/hand-over', { ...group, to: 'ann', entries }), /^409.*present owner/)
   t.same(await http.post('/api/hand-over', { ...group, to: 'eve', entries }), { count: 1 })
   t.same(await http.post('/api/hand-over', { ...group, to: 'eve', entries: [(await seen())[2]] }), { count: 1 })
   t.same(await owners(), ['bob', 'ann', 'eve', 'eve', 'ann'])

@@ -236,7 +236,7 @@ t.test('every route needs a login, its command and its key', async t => {
     '/api/prefix-policy': { policy: { maxTotalBytes: 1 } },
     '/api/tenant': { tenant: 'a' },
     '/api/tenant-limits': { tenant: 'a', limits: { pauseMs: 1 } },
-    '/api/tenant-purge': { tenant: 'a' },
+    '/api/tenant-purge': { tenant: 'a', bound: { lastId: '0-0', atMs: 0, retries: [], withDelayed: false } },
     '/api/stream-policy': { policy: { maxLen: 0 } },
     '/api/group-policy': { policy: { maxDeliver: 1 } },
   }

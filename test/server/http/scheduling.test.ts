@@ -57,7 +57,8 @@ t.test('one tenant is found, paused and purged, under a binary name', async t =>
   await http.post('/api/tenant-limits', { ...tenant, limits: { pauseMs: HOUR_MS, maxPending: 2 } })
   const found = await http.get('/api/tenant', tenant)
   t.hasStrict(found, { backlog: 3, inFlight: 0, limitedBy: 'pause', limits: { maxPending: 2, rate: null } })
-  t.strictSame(await http.post('/api/tenant-purge', tenant), { count: 3 })
+  const { bound } = await http.get('/api/tenant-purge-preview', tenant)
+  t.strictSame(await http.post('/api/tenant-purge', { ...tenant, bound }), { count: 3 })
   t.equal((await detail()).lag, 2)
 })
 
@@ -119,11 +120,16 @@ t.test("a purge's preview names the entries that the purge then takes", async t 
   await run('XREADGROUP GROUP g ann COUNT 1 STREAMS other >', `XNACK other g FAIL IDS 1 ${ids[0]}`)
   const target = { ...group, stream: 'other', tenant: 'x' }
   const preview = (retries: boolean) => http.get('/api/tenant-purge-preview', { ...target, retries })
-  t.same(await preview(false), { count: 3, firstId: ids[1], lastId: ids[4] })
-  t.same(await preview(true), { count: 4, firstId: ids[0], lastId: ids[4] })
-  t.same(await http.post('/api/tenant-purge', target), { count: 3 })
-  t.same(await preview(true), { count: 1, firstId: ids[0], lastId: ids[0] })
-  t.same(await preview(false), { count: 0, firstId: null, lastId: null })
+  const [plain, withRetries] = [await preview(false), await preview(true)]
+  t.has(plain, { count: 3, firstId: ids[1], lastId: ids[4] })
+  t.has(withRetries, { count: 4, firstId: ids[0], lastId: ids[4] })
+  const later = [await run('XADD other * tenant x'), await run('XADD other * tenant x')]
+  t.same(await http.post('/api/tenant-purge', { ...target, bound: plain.bound }), { count: 3 })
+  t.has(await preview(false), { count: 2, firstId: later[0], lastId: later[1] })
+  await run('XREADGROUP GROUP g ann STREAMS other >', `XNACK other g FAIL IDS 1 ${later[0]}`)
+  t.same(await http.post('/api/tenant-purge', { ...target, bound: withRetries.bound }), { count: 1 })
+  t.has(await preview(true), { count: 1, firstId: later[0], lastId: later[0] }, 'a later retry stays')
+  t.has(await preview(false), { count: 0, firstId: null, lastId: null })
 })
 
 t.test('a rewind cannot skip entries that wait for their turn', async t => {

@@ -7,7 +7,7 @@ import { writeFields } from '../../shared/reply-fields.js'
 import { fieldsOfOption, optionsIn, PURGED_RETRIES_MAX, TENANT_OPTIONS } from 'millrace-client/shared/policy-options'
 import type { GroupLimit, TenantOptions } from 'millrace-client/shared/policy-options'
 import { ReplyError, replyErrors } from '../../../base/errors.js'
-import { ageOfId } from '../../../base/stream-id.js'
+import { ageOfId, compareIds, idKey } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { deliveryOf } from '../../../types/queue/accessors.js'
 import { Allowance } from '../../../types/queue/scheduler/allowance.js'
@@ -17,6 +17,7 @@ import { TenantSurvey } from '../../../types/queue/scheduler/tenant-survey.js'
 import type { StreamValue } from '../../../types/stream/stream-api.js'
 import { defineContainer } from '../../shared/container.js'
 import { helpRow } from '../../shared/help.js'
+import { takeId, takeInRange } from '../../stream/arguments.js'
 import { groupAt } from '../../stream/lookup.js'
 import type { FoundGroup, KeyedGroup } from '../../stream/target.js'
 import type { Args } from '../../table/args.js'
@@ -35,6 +36,22 @@ import { ifPossible, policyGroup } from '../policy/policies.js'
 const NEEDS_FAIRBY = 'ERR XTENANT needs a group with FAIRBY'
 /** Twice as many entries are listed as are purged, since readers may take some between the survey's steps. */
 const RETRIES_LISTED = 2 * PURGED_RETRIES_MAX
+
+/** What a purge takes. A caller that has counted the entries narrows it to those. */
+interface PurgeScope {
+  readonly withRetries: boolean
+  /** The last undelivered entry that may go. */
+  readonly upToId: StreamId | undefined
+  /** The only retries that may go, by idKey(). */
+  readonly retryIds: ReadonlySet<string> | undefined
+}
+
+function takeScope(a: Args): PurgeScope {
+  const withRetries = a.take('RETRIES')
+  const length = withRetries && a.take('IDS') ? takeInRange(a, 'numids', 1, PURGED_RETRIES_MAX) : 0
+  const retryIds = length === 0 ? undefined : new Set(Array.from({ length }, () => idKey(takeId(a))))
+  return { withRetries, retryIds, upToId: a.take('UPTO') ? takeId(a) : undefined }
+}
 
 function parseName(a: Args) {
   return { key: a.key(), group: a.text(), value: takeName(a, 'XTENANT') }
@@ -59,7 +76,7 @@ function isAbsent(ctx: CommandContext, key: string, group: string): boolean {
  */
 function* survey(
   find: () => KeyedGroup | undefined,
-  { value, listedMax = 0 }: { readonly value: string; readonly listedMax?: number },
+  { value, listedMax = 0, upToId }: { readonly value: string; readonly listedMax?: number; readonly upToId?: StreamId },
   finish: (target: KeyedGroup, figures: TenantSurvey) => boolean,
 ): Steps {
   let figures: TenantSurvey | undefined
@@ -71,7 +88,7 @@ function* survey(
     const { stream, group } = target
     const delivery = deliveryOf(group)!
     if (figures?.delivery !== delivery || figures.field !== delivery.policy.fairBy) {
-      figures = new TenantSurvey(group, tenantKey(value), listedMax)
+      figures = new TenantSurvey(group, tenantKey(value), listedMax, upToId)
       pinned?.unpin()
       pinned = stream.object
       pinned?.pin()
@@ -191,14 +208,18 @@ const get = defineQueueCommand({
  * The listed entries that still wait for a retry. Undefined if the survey must be repeated: unlisted entries remain,
  * but a reply below PURGED_RETRIES_MAX would tell the client that none do.
  */
-function retriesToPurge({ delivery: { scheduler }, returningIds, returning }: TenantSurvey): StreamId[] | undefined {
+function retriesToPurge(
+  { delivery: { scheduler }, returningIds, returning }: TenantSurvey,
+  { retryIds }: PurgeScope,
+): StreamId[] | undefined {
   const ids: StreamId[] = []
   for (const id of returningIds) {
+    if (retryIds?.has(idKey(id)) === false) continue
     const queue = scheduler.holdOf(id)?.queue
     if (queue === undefined || queue === Queue.Dead || scheduler.isSetAside(id)) continue
     if (ids.push(id) === PURGED_RETRIES_MAX) return ids
   }
-  return returning > returningIds.length ? undefined : ids
+  return retryIds === undefined && returning > returningIds.length ? undefined : ids
 }
 
 /** Returns how many entries it has ended, or undefined if the survey must be repeated. */
@@ -206,14 +227,16 @@ function purgeTenant(
   ctx: CommandContext,
   target: KeyedGroup,
   figures: TenantSurvey,
-  withRetries: boolean,
+  scope: PurgeScope,
 ): number | undefined {
-  const retries = withRetries ? retriesToPurge(figures) : []
+  const retries = scope.withRetries ? retriesToPurge(figures, scope) : []
   if (retries === undefined) return undefined
   const { undelivered, firstUndeliveredId } = figures
   if (firstUndeliveredId === undefined && retries.length === 0) return 0
   if (figures.delivery.scheduler.purges.isByFormerField) throw new ReplyError(PURGE_RUNS)
-  const purged = { key: figures.key, lastId: target.stream.lastId }
+  const { lastId } = target.stream
+  const { upToId = lastId } = scope
+  const purged = { key: figures.key, lastId: compareIds(upToId, lastId) < 0 ? upToId : lastId }
   PolicyOutcome.record(ctx, target, outcome => {
     if (firstUndeliveredId !== undefined) outcome.purge(purged, firstUndeliveredId, figures.field)
     for (const id of retries) outcome.ack(id)
@@ -242,18 +265,18 @@ const purge = defineQueueCommand({
   keys: keysAt(['RW', 'update'], 2),
   summary: "Counts a tenant's undelivered entries, and optionally its retries, as done. Replies with their number.",
   complexity: 'As XTENANT GET; beyond a few thousand, the entries leave the index in the background',
-  syntax: 'key group tenant [RETRIES]',
+  syntax: 'key group tenant [RETRIES [IDS numids:integer id [id ...]]] [UPTO last-id]',
   parse(a) {
-    const options = { ...parseName(a), withRetries: a.take('RETRIES') }
+    const options = { ...parseName(a), scope: takeScope(a) }
     a.end()
     return options
   },
-  *run(ctx, { key, group, value, withRetries }) {
+  *run(ctx, { key, group, value, scope }) {
     let purged: number | undefined = 0
     yield* survey(
       () => (isAbsent(ctx, key, group) ? undefined : { key, ...withTenants(policyGroup(ctx, key, group)) }),
-      { value, listedMax: withRetries ? RETRIES_LISTED : 0 },
-      (target, figures) => (purged = purgeTenant(ctx, target, figures, withRetries)) !== undefined,
+      { value, listedMax: scope.withRetries ? RETRIES_LISTED : 0, upToId: scope.upToId },
+      (target, figures) => (purged = purgeTenant(ctx, target, figures, scope)) !== undefined,
     )
     for (let left = purged ? INDEXED_AT_ONCE : 0; left > 0; left -= STEP_ENTRIES) {
       if (!(yield* step(() => removePurged(ctx, key, group)))) break
@@ -264,7 +287,10 @@ const purge = defineQueueCommand({
 
 const help = helpRow('xtenant', 'stream', [
   ['GET <key> <group> <tenant>', 'The unfinished entries and the limits of the tenant.'],
-  ['PURGE <key> <group> <tenant> [RETRIES]', 'Counts its undelivered entries, and optionally its retries, as done.'],
+  [
+    'PURGE <key> <group> <tenant> [RETRIES [IDS <numids> <id> ...]] [UPTO <id>]',
+    'Counts its undelivered entries, and optionally its retries, as done.',
+  ],
   [
     'SET <key> <group> <tenant> [PAUSE <ms>] [RATE <n> <ms>] [MAXPENDING <n>] [MAXBACKLOG <n>] [WEIGHT <n>]',
     'Gives it limits of its own. NONE clears one.',

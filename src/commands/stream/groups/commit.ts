@@ -21,7 +21,7 @@ export function commit(ctx: CommandContext, plan: DeliveryPlan): void {
   try {
     const { consumer, created } = group.ensureConsumer(recipient.consumer, ctx.nowMs)
     if (created) ctx.notify('t', 'xgroup-createconsumer', key)
-    noteSeen(ctx, consumer)
+    if (ctx.session.actsForOthers !== true) noteSeen(ctx, consumer)
     ctx.keyspace.rows.misses.disarm()
     if (created && !(plan.impliesConsumer && (outcome !== undefined || plan.unread > 0)))
       ctx.effect('XGROUP', 'CREATECONSUMER', key, recipient.group, recipient.consumer)
@@ -62,7 +62,7 @@ function commitClaims(ctx: CommandContext, plan: DeliveryPlan, consumer: GroupCo
     group.ack(id)
     outcome.removed(id)
   }
-  const isActive = claims.length > 0 && !plan.isHistory
+  const isActive = claims.length > 0 && !plan.isHistory && ctx.session.actsForOthers !== true
   if (isActive) consumer.setActive(ctx.nowMs)
   // Those who wait for idle entries may find some earlier than they thought.
   if (claims.length > 0 && claimedMs < ctx.nowMs) ctx.wake(key)

@@ -37,11 +37,15 @@ export class TenantSurvey {
   #held = 0
   #work = 0
 
-  /** @param key of a tenant */
+  /**
+   * @param key of a tenant
+   * @param upToId later entries do not count as undelivered
+   */
   constructor(
     private readonly group: StreamGroup,
     readonly key: string,
     private readonly listedMax = 0,
+    private readonly upToId: StreamId = ID_MAX,
   ) {
     this.delivery = deliveryOf(group)!
     this.field = this.delivery.policy.fairBy
@@ -63,19 +67,33 @@ export class TenantSurvey {
       row => this.#countPending(row),
     )
     const purgedId = purges.lastOf(key)
-    let start = purgedId === undefined ? ID_MIN : nextId(purgedId)
+    const unpurged = purgedId === undefined ? ID_MIN : nextId(purgedId)
+    let start = unpurged
     if ((delivery.reindexFrom ?? backlog.unroutedFrom ?? purgedId) === undefined && backlog.staleCount === 0) {
       const indexed = Math.max(tenants.get(key).waiting - this.#held, 0)
       this.undelivered += indexed
       start = nextId(plainRun.lastId)
       if (indexed > 0) yield* this.#findFirstIndexed()
     }
-    if (start === undefined) return
-    yield* this.#scan(
-      start,
-      from => this.#unreadFrom(from),
-      entry => this.#countUnread(entry),
-    )
+    if (start !== undefined) {
+      yield* this.#scan(
+        start,
+        from => this.#unreadFrom(from),
+        entry => this.#countUnread(entry),
+      )
+    }
+    if (unpurged !== undefined && compareIds(this.upToId, group.stream.lastId) < 0) yield* this.#leaveOutLater(unpurged)
+  }
+
+  /** The entries after `upToId` are few, whereas the scheduler's count spares a look at all the others. */
+  *#leaveOutLater(unpurged: StreamId): Steps {
+    const [after, { lastId }] = [nextId(this.upToId)!, this.group.stream]
+    const leaveOut = (entry: RoutedEntry): boolean => {
+      if (compareIds(entry.id, lastId) > 0) return false
+      if (this.#isOwnUnread(entry)) this.undelivered = Math.max(this.undelivered - 1, 0)
+      return true
+    }
+    yield* this.#scan(compareIds(after, unpurged) > 0 ? after : unpurged, from => this.#unreadFrom(from), leaveOut)
   }
 
   *#findFirstIndexed(): Steps {
@@ -135,7 +153,7 @@ export class TenantSurvey {
       this.#held++
       if (!scheduler.isSetAside(id)) {
         if (this.returning++ < this.listedMax) this.returningIds.push(id)
-      } else if (scheduler.purges.covers(this.key, id)) return
+      } else if (scheduler.purges.covers(this.key, id) || compareIds(id, this.upToId) > 0) return
       else {
         this.undelivered++
         this.#noteUndelivered(id)
@@ -144,11 +162,15 @@ export class TenantSurvey {
     this.oldestId = earlier(this.oldestId, id)
   }
 
-  #countUnread({ id, route }: RoutedEntry): void {
-    // After XGROUP SETID, an entry that is not indexed yet may be pending.
-    if (!this.#isOwn(id, route, true) || (route === '' && this.group.pending(id) !== undefined)) return
+  #countUnread(entry: RoutedEntry): void {
+    if (!this.#isOwnUnread(entry)) return
     this.undelivered++
-    this.#noteUndelivered(id)
+    this.#noteUndelivered(entry.id)
+  }
+
+  #isOwnUnread({ id, route }: RoutedEntry): boolean {
+    // After XGROUP SETID, an entry that is not indexed yet may be pending.
+    return this.#isOwn(id, route, true) && (route !== '' || this.group.pending(id) === undefined)
   }
 
   /** @param waits FILTER applies to it */
@@ -164,6 +186,7 @@ export class TenantSurvey {
   }
 
   #noteUndelivered(id: StreamId): void {
+    if (compareIds(id, this.upToId) > 0) return
     this.firstUndeliveredId = earlier(this.firstUndeliveredId, id)
     this.oldestId = earlier(this.oldestId, id)
   }
