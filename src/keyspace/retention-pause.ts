@@ -19,6 +19,8 @@ export function markRetentionPaused(dir: string): void {
 }
 
 export class RetentionPause {
+  /** The data was restored before this start, even if retention has resumed since. */
+  readonly beganPaused: boolean
   #isPaused: boolean
   readonly #dir: string
   readonly #log: Log
@@ -26,7 +28,7 @@ export class RetentionPause {
   constructor(dir: string, log: Log) {
     this.#dir = dir
     this.#log = log
-    this.#isPaused = existsSync(join(dir, FILE_NAME))
+    this.#isPaused = this.beganPaused = existsSync(join(dir, FILE_NAME))
     if (this.#isPaused) log.warning(RETENTION_PAUSED)
   }
 

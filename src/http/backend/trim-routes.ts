@@ -7,7 +7,8 @@ import type { StreamId } from '../../base/stream-id.js'
 import { queuesOf } from '../../commands/queue/queues-of.js'
 import { excessEntries } from '../../types/queue/policy/retention.js'
 import type { StreamSettings } from '../../types/queue/policy/stream-policy.js'
-import { finishedAtLeast, hasManyGroups, lowestReach } from '../../types/stream/groups/many-groups.js'
+import { finishedAtLeast, hasManyGroups, isAmong, lowestReach } from '../../types/stream/groups/many-groups.js'
+import type { Among } from '../../types/stream/groups/many-groups.js'
 import { findNeeded, ReferenceSearch } from '../../types/stream/groups/reference-search.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import type { Affected, IdRun, TrimPreview, TrimRequest } from '../api.js'
@@ -65,15 +66,16 @@ function finishedFrom(
   from: StreamId,
   last: StreamId,
   search: ReferenceSearch,
+  among: Among,
 ): { spans: Affected[]; next?: StreamId } {
   if (!search.advance(stream)) return { spans: [], next: from }
-  const end = lower(lowestReach(stream), last)
+  const end = lower(lowestReach(stream, among), last)
   if (compareIds(from, end) > 0) return { spans: [] }
   const earlier = search.idsIn(stream)
   const isResumed = earlier !== undefined && compareIds(from, earlier[0]) <= 0
-  const start = isResumed ? earlier[0] : lower(firstSuspect(stream, from, end), end)
+  const start = isResumed ? earlier[0] : lower(firstSuspect(stream, from, end, among), end)
   const ids = isResumed ? earlier : stream.idsIn(start, end, IDS_PER_STEP)
-  const isNeeded = findNeeded(stream, ids, search)
+  const isNeeded = findNeeded(stream, ids, search, undefined, among)
   if (isNeeded === undefined) return { spans: [], next: from }
   const each = ids.map((id, i) => (isNeeded[i] ? NOTHING : spanOf([formatId(id)])))
   const front = entriesIn(stream, previousId(start), from)
@@ -84,19 +86,20 @@ function finishedFrom(
 }
 
 /** No group needs an entry from `from` up to before it. */
-function firstSuspect(stream: StreamValue, from: StreamId, end: StreamId): StreamId {
+function firstSuspect(stream: StreamValue, from: StreamId, end: StreamId, among: Among): StreamId {
   if (hasManyGroups(stream)) {
-    const finished = finishedAtLeast(stream)
+    const finished = finishedAtLeast(stream, among)
     return finished === 0 ? from : higher(from, stream.idAtRank(finished - 1))
   }
   const suspects = stream.groups().flatMap(group => {
+    if (!isAmong(among, group)) return []
     const [pending] = group.pendingRange(from, end)
     return [pending?.id, group.isIndexed ? higher(from, group.lastDeliveredId) : undefined]
   })
   return suspects.filter(id => id !== undefined).reduce(lower, end)
 }
 
-function* finishedUpTo(stream: StreamValue, last: StreamId): Task<TrimPreview> {
+function* finishedUpTo(stream: StreamValue, last: StreamId, among: Among): Task<TrimPreview> {
   const untilMs = sharedClockMs() + PREVIEW_MS
   using search = new ReferenceSearch()
   const runs: [first: string, last: string][] = []
@@ -105,7 +108,7 @@ function* finishedUpTo(stream: StreamValue, last: StreamId): Task<TrimPreview> {
     if (sharedClockMs() > untilMs || runs.length >= RUNS_MAX)
       return { ...found, runs, note: 'The search stopped early, so a further trim may find more.' }
     const start: StreamId = from
-    const { spans, next } = yield* stepwise(stream, () => finishedFrom(stream, start, last, search))
+    const { spans, next } = yield* stepwise(stream, () => finishedFrom(stream, start, last, search, among))
     for (const span of spans) {
       if (span.count > 0) runs.push([isInRun ? runs.pop()![0] : span.firstId!, span.lastId!])
       ;[found, isInRun] = [joinSpans(found, span), span.count > 0]
@@ -167,7 +170,7 @@ export const trimHandlers = {
       const { last, note } = boundOf(ctx, stream, input)
       const effects = yield* effectsOf(ctx, { key, stream }, last, { unfinished: ackedOnly, letters: ackedOnly })
       if (effects.letters?.areSpared === true) return { ...NOTHING, runs: [], letters: effects.letters }
-      return { note, ...effects, ...(ackedOnly ? yield* finishedUpTo(stream, last) : allUpTo(stream, last)) }
+      return { note, ...effects, ...(ackedOnly ? yield* finishedUpTo(stream, last, 'all') : allUpTo(stream, last)) }
     })
   },
 
@@ -181,7 +184,8 @@ export const trimHandlers = {
       const limits = { maxlen: maxLen ?? base.maxlen, maxbytes: maxBytes ?? base.maxbytes, maxage, drop }
       const last = lastOf(stream, excessEntries(stream, limits, reader.nowMs() - (maxage ?? Infinity)))
       const effects = yield* effectsOf(ctx, { key, stream }, last, { unfinished: drop !== 'any', letters: false })
-      const { runs: _runs, ...affected } = drop === 'any' ? allUpTo(stream, last) : yield* finishedUpTo(stream, last)
+      const { runs: _runs, ...affected } =
+        drop === 'any' ? allUpTo(stream, last) : yield* finishedUpTo(stream, last, 'holding')
       return { ...effects, ...affected }
     })
   },

@@ -38,6 +38,8 @@ export interface PackedExtension<Group> {
   observer(group: Group): GroupExtension | undefined
   /** As GroupExtension.isIndexed, mostly without opening that. */
   isIndexed(group: Group): boolean
+  /** As GroupExtension.holdsBack, without opening that. */
+  holdsBack(name: string): boolean
   onGroupDestroyed(name: string): void
 }
 
@@ -55,6 +57,8 @@ export interface GroupExtension extends PelObserver, UnreadEntries, Redelivery {
   readonly isScheduling: boolean
   /** Whether it may limit a part of its backlog. Reads nothing. */
   readonly limitsTenants: boolean
+  /** Whether retention spares what the group has not finished, and MAXBACKLOG counts it. Reads nothing. */
+  readonly holdsBack: boolean
   onConsumerCreated(nowMs: number): void
   /** The last delivered ID was set. */
   rewind(): void

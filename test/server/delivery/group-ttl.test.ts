@@ -3,6 +3,7 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { queuesOf } from '../../../src/commands/queue/queues-of.js'
+import { markRetentionPaused } from '../../../src/keyspace/retention-pause.js'
 import { SLOW } from '../../support/slow.js'
 import { assertPrefixesRight } from '../prefix/invariants.js'
 import { PrefixFixture } from '../prefix/prefix-fixture.js'
@@ -179,6 +180,20 @@ t.test('the time begins again after RESTORE, and after a pause of retention', as
   t.equal(await groupsOf(f, 'copy'), 'g')
   passDays(f, 2)
   t.equal(await groupsOf(f, 'copy'), '')
+})
+
+t.test('the time begins again in a restored backup, however soon retention resumes', SLOW, async t => {
+  const f = await started(t)
+  passDays(f, 6)
+  await f.close(true)
+  markRetentionPaused(f.dir)
+  f.clock.advance(1000)
+  await f.open()
+  await f.run('RETENTION RESUME')
+  passDays(f, 6.75)
+  t.equal(await groupsOf(f), 'g')
+  passDays(f, 0.5)
+  t.equal(await groupsOf(f), '')
 })
 
 t.test('a job queue is spared', async t => {

@@ -98,6 +98,9 @@ t.test('a retention limit deletes what its preview shows', async t => {
   await fill('p:s', 9)
   await check('p:s', {}, 8)
   await run('XPREFIXDEL p:')
+  await fill('replayed', 9)
+  await run('XGROUP CREATE replayed g 0', 'XCFGSET replayed GROUP g HOLD NO')
+  await check('replayed', { maxLen: 4 }, 5)
 })
 
 t.test('sizes and rankings leave out the streams that the user may not read', async t => {

@@ -6,7 +6,7 @@ import { pairsOf } from '../../../client/src/common/replies.js'
 import { SLOW } from '../../support/slow.js'
 import { caughtUp, startNode, until } from '../replication/harness.js'
 import { assertPrefixesRight } from './invariants.js'
-import { PrefixFixture } from './prefix-fixture.js'
+import { PrefixFixture, textOf } from './prefix-fixture.js'
 
 /** A larger database is adopted in the background after a transaction. */
 const FILLER = `MSET ${Array.from({ length: 1001 }, (_, i) => `filler${i} 1`).join(' ')}`
@@ -137,6 +137,15 @@ t.test('a rewind waits for a purge of a tenant', SLOW, async t => {
   await f.run('XPREFIXSETID h: g 9998')
   await f.replay()
   t.equal(await f.read(), 'h:a=9999,10000')
+})
+
+t.test('in a small database, a transaction and a script see the change at once', async t => {
+  const f = await started(t, 'packed')
+  await f.run('XPREFIXSET h: GROUP g START $')
+  const script = "redis.call('XPREFIXSETID', 'h:', 'g', 2) return redis.call('XREADPREFIX', 'h:', 'g', 'ann')"
+  t.equal(textOf(await f.client.eval(script, 0)), 'h:b=b5')
+  t.same(await f.run('MULTI; XPREFIXDEL h: GROUP g DESTROY; XINFO GROUPS h:b; EXEC'), [1, []])
+  await f.replay()
 })
 
 t.test('bad arguments change nothing', async t => {

@@ -22,6 +22,7 @@ import { destroyGroup } from '../../stream/groups/lifecycle.js'
 import type { KeyedGroup } from '../../stream/target.js'
 import type { CommandContext } from '../../table/context.js'
 import { PolicyOutcome } from '../delivery/policy-outcome.js'
+import { queuesOf } from '../queues-of.js'
 import { changeState, EFFECT_FRAMING_BYTES } from './policies.js'
 import { pausedUntilMs, postponedUntilMs } from './postponement.js'
 
@@ -103,7 +104,7 @@ function visitGroups(round: Round, each: (visit: (group: StreamGroup) => void) =
   return true
 }
 
-/** @param isPaused a restored backup does not know who has used its groups since, so their time begins again */
+/** A restored backup does not know who has used its groups since, so their time begins again */
 function advanceClock({ ctx, key, stream }: Round, isPaused: boolean): GroupClock {
   const { nowMs, server, keyspace } = ctx
   const { workerTime, steps } = server.timers!
@@ -111,8 +112,10 @@ function advanceClock({ ctx, key, stream }: Round, isPaused: boolean): GroupCloc
   const takeovers = [server.replication.promotedAtMs, keyspace.scope?.acquiredAtMs ?? 0]
   const starts = [before.atMs || nowMs, ...takeovers.filter(ms => ms <= nowMs + STEP_MS)]
   const servedMs = workerTime.servedSince(Math.max(...starts.map(ms => steps.timeline.translate(ms))), nowMs)
-  const readingMs = before.readingMs + (isPaused ? 1 : servedMs)
-  const clock = { readingMs, validFromMs: isPaused ? readingMs : before.validFromMs, atMs: nowMs }
+  const isRestored = queuesOf(keyspace).retentionPause?.beganPaused === true && before.atMs < workerTime.servingSinceMs
+  const beginsAgain = isPaused || isRestored
+  const readingMs = before.readingMs + (beginsAgain ? 1 : servedMs)
+  const clock = { readingMs, validFromMs: beginsAgain ? readingMs : before.validFromMs, atMs: nowMs }
   changeState(ctx, key, ['GROUPCLOCK', readingMs, clock.validFromMs, nowMs], () => setGroupClock(stream, clock))
   return clock
 }

@@ -12,8 +12,7 @@ import { exceedsLimitsAtMs, excessEntries } from './retention.js'
  */
 export function heldBytesOf(stream: StreamValue, group: StreamGroup, nowMs: number): number {
   const limits = limitsOf(stream)
-  if (limits === undefined || limits.drop === 'any' || !group.holdsBack || stream.length === 0 || !group.holdsBack)
-    return 0
+  if (limits === undefined || limits.drop === 'any' || !group.holdsBack || stream.length === 0) return 0
   const lag = group.lag()
   if (lag + group.pendingCount === 0 || exceedsLimitsAtMs(stream, limits) > nowMs) return 0
   const [maxage, maxlen, maxbytes] = [limits.maxage, limits.maxlen, limits.maxbytes].map(limit => limit || undefined)

@@ -36,6 +36,7 @@ export interface StreamSettings {
   readonly maxbacklog?: number
   readonly fsync?: 'always'
   readonly idlettl?: number
+  readonly groupttl?: number
   /** 'lz4' is the default. */
   readonly compression?: Compression
 }
