@@ -153,7 +153,7 @@ export function GroupPolicyCard({ group }: { group: GroupDetail }): ReactNode {
       title="Delivery policy"
       target={group}
       rows={group.policy && policyRows(GROUP_OPTIONS, group.policy)}
-      warning="Changes also apply to entries that are already pending. Retention deletes at once what the group no longer holds."
+      warning="Changes also apply to pending entries. Retention deletes at once what the group no longer holds."
       save={policy => post('/api/group-policy', { ...groupRef(group), policy })}
     />
   )
