@@ -22,6 +22,7 @@ import '../../support/slow-setup.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unpack } from './archive.js'
 import { ARRIVAL_AGE_MS } from './arrival-workload.js'
+import { TOTAL_ENTRIES } from './total-workload.js'
 import { chunkValuesOf } from './chunk-workload.js'
 import { compressedAdds } from './compression-workload.js'
 import { addIdempotent, setDate } from './copy-workload.js'
@@ -365,6 +366,21 @@ for (let version = FIRST; version <= LAST; version++) {
         t.notMatch(String(await f.client.dumpBuffer(`${key}:brief`)), 'sha256/128:', 'no ID of the expired producer')
         t.same(await f.run(`XREADGROUP GROUP g c STREAMS ${key} 1`), [[key, [['2-0', null]]]])
         t.same(await f.run(`XACK ${key} g 1 2; XREADGROUP GROUP g c STREAMS ${key} >`), [[key, [['1-0', ['k', 'a']]]]])
+      }
+    })
+  }
+
+  if (version >= 19) {
+    t.test(`version ${version}: the total of a prefix opens from the store and the journal`, async t => {
+      const f = new TimerFixture(t, defaults, {})
+      f.dir = copyOf(t, 'totals')
+      await f.open()
+      const { held, paged } = TOTAL_ENTRIES
+      for (const prefix of ['stored', 'journaled']) {
+        t.match(String(await f.run(`XPREFIXGET ${prefix}:`)), `total-bytes,${100 * (held + paged)},`)
+        await f.run(`XGROUP DESTROY ${prefix}:held g`)
+        for (let i = 0; i < 3; i++) f.pass(100)
+        t.same([await f.run(`XLEN ${prefix}:held`), await f.run(`XLEN ${prefix}:paged`)], [held - 2, paged], prefix)
       }
     })
   }

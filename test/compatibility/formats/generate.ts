@@ -27,6 +27,7 @@ import { PREFIXES, writePrefix } from './prefix-workload.js'
 import { writeGroups } from './group-workload.js'
 import { writeReplays } from './replay-workload.js'
 import { writeTenants } from './tenant-workload.js'
+import { writeTotal } from './total-workload.js'
 import { run, stateOf, streamOf, writeRound } from './workload.js'
 
 const main = process.env.MILLRACE_MAIN
@@ -163,6 +164,12 @@ await session('arrivals', async client => {
   await writeArrivals(client, 'stored')
   await client.save()
   await writeArrivals(client, 'journaled')
+})
+
+await session('totals', async client => {
+  await writeTotal(client, 'stored')
+  await client.save()
+  await writeTotal(client, 'journaled')
 })
 
 await session('copies', async client => {
