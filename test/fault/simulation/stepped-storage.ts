@@ -9,6 +9,7 @@ import { sealValue } from '../../../src/storage/lmdb/row-checksum.js'
 import type { Environment } from '../../../src/storage/lmdb/environment.js'
 import { PageReturner } from '../../../src/storage/lmdb/page-returner.js'
 import type { ReturnReply, ReturnRequest } from '../../../src/storage/lmdb/page-returner.js'
+import { PageWriter } from '../../../src/storage/lmdb/page-writer.js'
 import { RunIndex } from '../../../src/storage/deltas/run-index.js'
 import { Table } from '../../../src/storage/row.js'
 import { reclaimSome } from '../../../src/storage/lmdb/pending-deletions.js'
@@ -24,6 +25,7 @@ export class SteppedStorage implements CheckpointSink {
   phase: Phase = 'idle'
   readonly environment: Environment
   readonly returner: PageReturner
+  #pages: PageWriter | undefined
   #batches: Batch[] = []
   #sliceAllowed = false
   #reclaimed = NOTHING
@@ -93,11 +95,12 @@ export class SteppedStorage implements CheckpointSink {
     root.transactionSync(() => {
       const runs = new RunIndex(this.environment)
       for (const batch of this.#batches) {
-        readBatch(batch, (table, key, value) => {
+        readBatch(batch, (table, key, value, compression) => {
           if (table === Table.Deltas) return runs.write(key, value)
           if (value === undefined) return void tables[table].removeSync(key)
           sealValue(table, key, value)
-          tables[table].putSync(key, value)
+          if (table === Table.Pages) (this.#pages ??= new PageWriter(this.environment)).put(key, value, compression)
+          else tables[table].putSync(key, value)
         })
       }
       runs.finish()

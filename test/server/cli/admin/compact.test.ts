@@ -7,6 +7,8 @@ import { checkTool } from '../../../../src/cli/admin/check.js'
 import { compactTool } from '../../../../src/cli/admin/compact.js'
 import { Environment } from '../../../../src/storage/lmdb/environment.js'
 import { Proof, proofOf } from '../../../../src/storage/lmdb/row-checksum.js'
+import { decompressed } from '../../../../src/storage/lmdb/stored-page.js'
+import { Table } from '../../../../src/storage/row.js'
 import { DATA_FORMAT_VERSION } from '../../../../src/storage/data-directory.js'
 import { unpack } from '../../../compatibility/formats/archive.js'
 import { isSealed, pagesOf, zero } from '../../../support/lmdb-layout.js'
@@ -73,7 +75,10 @@ t.test(
     const protection = async () => {
       const environment = new Environment(join(dir, 'store'), 'read')
       const proofs = environment.tables.flatMap((rows, table) =>
-        Array.from(environment.keys(table), key => proofOf(table, key, rows.getBinary(key)!)),
+        Array.from(environment.keys(table), key => {
+          const stored = rows.getBinary(key)!
+          return proofOf(table, key, table === Table.Pages ? decompressed(stored) : stored)
+        }),
       )
       await environment.close()
       const file = readFileSync(join(dir, 'store/data.mdb'))
