@@ -1,7 +1,7 @@
 // Modal dialogs, and the confirmation that every action goes through. A dialog keeps the data that it was opened
 // with, so polling cannot change what the user confirms.
 
-import { useEffect, useLayoutEffect, useRef } from 'react'
+import { useEffect, useId, useLayoutEffect, useRef } from 'react'
 import type { ReactNode } from 'react'
 import type { Action, PrefixRef, StreamRef } from '../../src/http/api.js'
 import { refreshAll } from '../lib/query.js'
@@ -127,16 +127,21 @@ interface ActionButtonProps {
 
 export function ActionButton(props: ActionButtonProps): ReactNode {
   const { action, on, label, name, dialog, primary, unavailable } = props
-  const obstacle = on.allowed.includes(action) ? unavailable || undefined : 'You are not permitted to do this here'
+  const refusal = on.allowed.length === 0 ? 'No write access' : 'Your user may not do this'
+  const obstacle = on.allowed.includes(action) ? unavailable || undefined : refusal
+  const id = useId()
   return (
-    <button
-      className={primary && !obstacle ? 'primary' : undefined}
-      disabled={obstacle !== undefined}
-      title={obstacle}
-      aria-label={name}
-      onClick={() => openDialog(dialog)}
-    >
-      {label}
-    </button>
+    <span className="action">
+      <button
+        className={primary && !obstacle ? 'primary' : undefined}
+        disabled={obstacle !== undefined}
+        aria-label={name}
+        aria-describedby={obstacle && id}
+        onClick={() => openDialog(dialog)}
+      >
+        {label}
+      </button>
+      {obstacle && <small id={id}>{obstacle}</small>}
+    </span>
   )
 }

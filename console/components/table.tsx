@@ -1,10 +1,10 @@
 // Tables, and paging with the cursor in the URL.
 
-import { useState } from 'react'
 import type { ReactNode } from 'react'
 import type { Page } from '../../src/http/api.js'
+import { notePrevious, previousOf } from '../lib/page-trail.js'
 import type { Query } from '../lib/query.js'
-import { setParams, useRoute } from '../lib/route.js'
+import { route, setParams, useRoute } from '../lib/route.js'
 import { Loaded } from './status.js'
 
 export interface Column<T> {
@@ -52,20 +52,20 @@ export function Table<T>({ rows, columns, rowKey, empty }: TableProps<T> & { row
 
 interface PagedTableProps<T> extends TableProps<T> {
   readonly query: Query<Page<T>>
-  /** Shows only the buttons, which keep their memory of the earlier pages. */
+  /** Shows only the buttons. */
   readonly isBlank?: boolean
 }
 
 export function PagedTable<T>({ query, empty, isBlank, ...table }: PagedTableProps<T>): ReactNode {
-  const { cursor } = useRoute().params
-  // Cursors only lead forward, so each one remembers the page that it came from.
-  const [previous, setPrevious] = useState(new Map<string | undefined, string | undefined>())
+  const current = useRoute()
+  const { cursor } = current.params
+  const previous = previousOf(current)
   const next = query.data?.next ?? undefined
   const isFirst = cursor === undefined
   const note = next === undefined ? 'End of the list.' : 'No match so far. The next page searches further.'
   const forward = (): void => {
-    setPrevious(new Map(previous).set(next, cursor))
     setParams({ cursor: next, live: undefined })
+    notePrevious(route.get(), cursor)
   }
   return (
     <>
@@ -85,7 +85,7 @@ export function PagedTable<T>({ query, empty, isBlank, ...table }: PagedTablePro
           <button disabled={isFirst} onClick={() => setParams({})}>
             First page
           </button>
-          <button disabled={!previous.has(cursor)} onClick={() => setParams({ cursor: previous.get(cursor) })}>
+          <button disabled={previous === undefined} onClick={() => setParams({ cursor: previous ?? undefined })}>
             Previous
           </button>
           <button disabled={next === undefined} onClick={forward}>

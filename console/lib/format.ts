@@ -7,6 +7,8 @@ export const MISSING = '–'
 const whole = new Intl.NumberFormat('en')
 const short = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 })
 const UNIT_MS: Readonly<Record<string, number>> = { d: 86_400_000, h: 3_600_000, min: 60_000, s: 1000, ms: 1 }
+/** A pause without an end is stored as one of centuries. */
+const ENDLESS_MS = 3650 * UNIT_MS.d
 const JSON_INDENT_MAX = 20
 
 export const count = (value: number | null): string => (value === null ? MISSING : whole.format(value))
@@ -38,6 +40,15 @@ export function duration(ms: number | null): string {
 
 export const dueIn = (ms: number): string => (ms > 0 ? `in ${duration(ms)}` : 'now')
 
+export const isEndless = (pauseMs: number): boolean => pauseMs >= ENDLESS_MS
+export const pauseText = (ms: number): string =>
+  isEndless(ms) ? 'Paused until resumed' : `Paused for another ${duration(ms)}`
+
+/** Drops the commas that count() writes. Any other comma stays, and is refused: 1,5 may mean one and a half. */
+export function ungrouped(text: string): string {
+  return text.trim().replace(/^[1-9]\d{0,2}(,\d{3})+(?![\d,])/, digits => digits.replaceAll(',', ''))
+}
+
 /** The inverse of `parseDuration`. */
 export function exactDuration(ms: number): string {
   const unit = Object.keys(UNIT_MS).find(name => ms > 0 && ms % UNIT_MS[name] === 0) ?? 'ms'
@@ -46,7 +57,7 @@ export function exactDuration(ms: number): string {
 
 /** The unit is required, since a guess could set a retention limit that is a thousand times too short. */
 export function parseDuration(text: string): number {
-  const match = /^(\d+(?:\.\d+)?) *(ms|s|min|m|h|d)$/.exec(text.trim())
+  const match = /^(\d+(?:\.\d+)?) *(ms|s|min|m|h|d)$/.exec(ungrouped(text))
   const ms = match === null ? NaN : Math.round(Number(match[1]) * UNIT_MS[match[2] === 'm' ? 'min' : match[2]])
   if (!Number.isSafeInteger(ms))
     throw new Error('Enter a duration with a unit, such as 500 ms, 30 s, 5 min, 2 h or 7 d.')
@@ -54,8 +65,9 @@ export function parseDuration(text: string): number {
 }
 
 export function parseCount(text: string): number {
-  if (!/^\d+$/.test(text.trim()) || !Number.isSafeInteger(Number(text))) throw new Error('Enter a whole number.')
-  return Number(text)
+  const digits = ungrouped(text)
+  if (!/^\d+$/.test(digits) || !Number.isSafeInteger(Number(digits))) throw new Error('Enter a whole number.')
+  return Number(digits)
 }
 
 /** 'YYYY-MM-DD HH:MM:SS' in the browser's time zone. */
@@ -81,7 +93,7 @@ export const positionHint = (hasTimeIds: boolean): string => (hasTimeIds ? 'ID o
 
 /** An entry ID, Unix ms, or an ISO time that is local unless it names a zone. Returns an ID or Unix ms. */
 export function parsePosition(input: string, hasTimeIds = true): string {
-  const text = input.trim()
+  const text = ungrouped(input)
   if (/^\d+(-\d+)?$/.test(text)) return text
   if (!hasTimeIds) throw new Error('Enter an ID such as 100-0. The IDs of this stream are not times.')
   const [, day, time = '00:00'] = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d\S*))?$/.exec(text) ?? []

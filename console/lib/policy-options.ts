@@ -3,7 +3,7 @@
 import { optionsIn } from 'millrace-client/shared/policy-options'
 import type { GroupOptions, OptionKind, OptionTable, Rate } from 'millrace-client/shared/policy-options'
 import { parseSize } from '../../src/base/sizes.js'
-import { exactDuration, parseCount, parseDuration } from './format.js'
+import { exactDuration, isEndless, parseCount, parseDuration, ungrouped } from './format.js'
 
 interface Codec<T> {
   readonly example?: string
@@ -29,7 +29,7 @@ function unlisted(item: string): string {
 }
 
 function parseWeights(text: string): Map<string, number> {
-  const items = text === '' ? [] : text.split(',')
+  const items = text === '' ? [] : text.split(/,(?!\d{3} *(?:,|$))/)
   return new Map(
     items.map(item => {
       const [, tenant, weight] = /^(.*)=(.*)$/.exec(item) ?? []
@@ -43,8 +43,13 @@ const SIZE: Codec<number> = {
   example: '10mb',
   format: String,
   parse(text) {
-    const bytes = parseSize(text.trim().replace(/ +(?=[a-z])/i, ''))
-    if (bytes === undefined) throw new Error('Enter a number of bytes, or a size such as 10mb.')
+    // The console itself writes sizes such as 1.5 MiB.
+    const [, amount, unit] = /^(\d+(?:\.\d+)?) *([KMGT])iB$/i.exec(ungrouped(text)) ?? []
+    const bytes = unit
+      ? Math.round(Number(amount) * parseSize(`1${unit}b`)!)
+      : parseSize(ungrouped(text).replace(/ +(?=[a-z])/i, ''))
+    if (bytes === undefined || !Number.isSafeInteger(bytes))
+      throw new Error('Enter a number of bytes, or a size such as 10mb.')
     return bytes
   },
 }
@@ -114,6 +119,9 @@ export interface PolicyRow {
   readonly text: string
 }
 
+const UNTIL_RESUMED = 'Until resumed'
+const isOpenPause = (name: string, value: unknown): boolean => name === 'pauseMs' && isEndless(value as number)
+
 export function policyRows<Options>(table: OptionTable<Options>, policy: Options): PolicyRow[] {
   return optionsIn(table).map(([name, { keyword, kind, label, summary, choices }]) => {
     const { example, format } = CODECS[kind]
@@ -123,7 +131,7 @@ export function policyRows<Options>(table: OptionTable<Options>, policy: Options
       label,
       hint: `${keyword}: ${summary}${example === undefined ? '' : `, such as ${example}`}`,
       choices: choices && { '': 'Not set', ...choices },
-      text: policy[name] === null ? '' : format(policy[name]),
+      text: policy[name] === null ? '' : isOpenPause(name, policy[name]) ? UNTIL_RESUMED : format(policy[name]),
     }
   })
 }

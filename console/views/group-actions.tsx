@@ -1,7 +1,14 @@
 // The dialogs that acknowledge, release, hand over and rewind a group's entries.
 
 import type { ReactNode } from 'react'
-import type { Affected, GroupDetail, PendingEntry, RewindRequest, SeenDelivery } from '../../src/http/api.js'
+import type {
+  Affected,
+  GroupDetail,
+  PendingEntry,
+  PendingFilter,
+  RewindRequest,
+  SeenDelivery,
+} from '../../src/http/api.js'
 import { joinSpans, spanOf } from '../../src/http/spans.js'
 import { BulkDialog } from '../components/bulk-dialog.js'
 import { Confirm } from '../components/dialog.js'
@@ -11,6 +18,7 @@ import { Preview, PreviewDialog } from '../components/preview.js'
 import { get, groupRef, post } from '../lib/client.js'
 import { count, duration, entryCount, localTime, parsePosition, plural, positionText, timeOfId } from '../lib/format.js'
 import { useScan } from '../lib/scan.js'
+import { FilterText } from './pending-filter.js'
 
 const REWIND_DEFAULT_MS = 300_000
 
@@ -56,14 +64,14 @@ export function AckDialog(props: Selection): ReactNode {
   )
 }
 
-export function AckTrimmedDialog({ group, consumer }: { group: GroupDetail; consumer?: string }): ReactNode {
+export function AckTrimmedDialog({ group, filter }: { group: GroupDetail; filter: PendingFilter }): ReactNode {
   const target = groupRef(group)
   const scan = useScan(target, async function* () {
     const pages: string[][] = []
     let span = spanOf([])
     let cursor: string | undefined
     do {
-      const { items, next } = await get('/api/pending', { ...target, consumer, trimmedOnly: true, cursor, count: 200 })
+      const { items, next } = await get('/api/pending', { ...target, ...filter, trimmedOnly: true, cursor, count: 200 })
       if (items.length > 0) pages.push(idsOf(items))
       yield { pages, ...(span = joinSpans(span, spanOf(idsOf(items)))) }
       cursor = next ?? undefined
@@ -76,7 +84,7 @@ export function AckTrimmedDialog({ group, consumer }: { group: GroupDetail; cons
   return (
     <BulkDialog {...words} noun="trimmed entry" nouns="trimmed entries" {...{ target, scan, steps }} destructive>
       <p>Every pending entry without a payload will count as done. The other pending entries stay as they are.</p>
-      {consumer !== undefined && <pre>Only of the consumer {consumer}</pre>}
+      <FilterText filter={filter} />
     </BulkDialog>
   )
 }

@@ -5,7 +5,7 @@ import type { ReactNode } from 'react'
 import type { ConsumerInfo, GroupDetail, GroupRef } from '../../src/http/api.js'
 import { Breadcrumb } from '../components/breadcrumb.js'
 import { ActionButton } from '../components/dialog.js'
-import { SEVERITIES, SeverityBadge } from '../components/group-table.js'
+import { BlockingLink, SEVERITIES, SeverityBadge } from '../components/group-table.js'
 import { Card, Heading, NameLink, Stat, Tabs } from '../components/layout.js'
 import { Empty, Loaded, Notice, ReadOnlyBadge } from '../components/status.js'
 import { Table } from '../components/table.js'
@@ -24,7 +24,11 @@ import { Scheduled } from './scheduled.js'
 import { IndexingNotice, LimitNotice, Tenants } from './scheduling.js'
 
 const ago = (ms: number | null): string => (ms === null ? 'Never' : `${duration(ms)} ago`)
-const oldest = (ms: number | null): string => (ms === null ? 'none waiting' : `oldest ${duration(ms)}`)
+
+function pendingNote({ pending, oldestPendingMs }: GroupDetail): string {
+  if (oldestPendingMs !== null) return `oldest ${duration(oldestPendingMs)}`
+  return pending === 0 ? 'nothing in flight' : 'waiting for another delivery'
+}
 
 const RATE_WINDOW_MS = 60_000
 
@@ -94,6 +98,7 @@ function Details({ group }: { group: GroupDetail }): ReactNode {
           {otherReasons.map(text => (
             <p key={text}>{text}</p>
           ))}
+          <BlockingLink group={group} />
         </Notice>
       )}
       <LimitNotice group={group} />
@@ -102,9 +107,9 @@ function Details({ group }: { group: GroupDetail }): ReactNode {
         <Stat
           label="Unread (lag)"
           value={count(group.lag)}
-          note={group.lag > 0 ? <a href={unread}>{oldest(group.oldestUnreadMs)}</a> : 'up to date'}
+          note={group.lag > 0 ? <a href={unread}>oldest {duration(group.oldestUnreadMs)}</a> : 'up to date'}
         />
-        <Stat label="Pending" value={count(group.pending)} note={oldest(group.oldestPendingMs)} />
+        <Stat label="Pending" value={count(group.pending)} note={pendingNote(group)} />
         <Stat label="Longest wait" value={duration(group.oldestUnfinishedMs)} note="of an unfinished entry" />
         <CompletionRate group={group} />
         <Stat

@@ -2,7 +2,7 @@
 
 import type { ReactNode } from 'react'
 import type { MailboxShard } from '../../src/http/api.js'
-import { Reasons, SeverityBadge } from '../components/group-table.js'
+import { MoreInTrouble, Reasons, SeverityBadge } from '../components/group-table.js'
 import { Card, Heading, Name } from '../components/layout.js'
 import { Empty, Loaded, Notice } from '../components/status.js'
 import { Table } from '../components/table.js'
@@ -12,6 +12,7 @@ import { useGet } from '../lib/query.js'
 import { href, streamHref } from '../lib/route.js'
 
 const TROUBLED_MAX = 5
+const COUNTED_MAX = 200
 const NONE = <span className="muted">none</span>
 const UNKNOWN = <span className="muted">unknown</span>
 
@@ -63,13 +64,19 @@ const COLUMNS: readonly Column<MailboxShard>[] = [
 
 /** For the overview. Shows nothing while all shards are healthy, or if the user may see none. */
 export function TroubledMailboxes(): ReactNode {
-  const { shards = [] } = useGet('/api/mailboxes', { count: TROUBLED_MAX }).data ?? {}
+  const { shards = [], truncated } = useGet('/api/mailboxes', { count: COUNTED_MAX }).data ?? {}
   const troubled = shards.filter(({ severity }) => severity !== 'ok')
   const title = `Mailbox shards ${troubled.at(0)?.severity === 'unknown' ? 'of unknown health' : 'in trouble'}`
   return (
     troubled.length > 0 && (
       <Card title={title} tools={<a href={href('mailboxes')}>Show all</a>}>
-        <Table rows={troubled} columns={COLUMNS} rowKey={logHref} empty={null} />
+        <Table rows={troubled.slice(0, TROUBLED_MAX)} columns={COLUMNS} rowKey={logHref} empty={null} />
+        <MoreInTrouble
+          hidden={shards.slice(TROUBLED_MAX)}
+          truncated={truncated}
+          noun="shard"
+          href={href('mailboxes')}
+        />
       </Card>
     )
   )

@@ -4,7 +4,7 @@ import type { ReactNode } from 'react'
 import type { Overview } from '../../src/http/api.js'
 import { Chart } from '../components/chart.js'
 import type { ChartSpec } from '../components/chart.js'
-import { GroupTable, SEVERITIES } from '../components/group-table.js'
+import { GroupTable, MoreInTrouble, SEVERITIES } from '../components/group-table.js'
 import { ShardChoice } from '../components/host-shards.js'
 import { Card, Heading } from '../components/layout.js'
 import { PrefixTable } from '../components/prefix-table.js'
@@ -21,6 +21,8 @@ import { QueueTable } from './queues.js'
 const SAMPLES_MAX = 600
 const PREFIXES_MAX = 5
 const QUEUES_MAX = 25
+/** So many are loaded, to tell how many of those that are not shown are in trouble. */
+const COUNTED_MAX = 100
 
 const RATES: ChartSpec = {
   title: 'Commands',
@@ -107,11 +109,15 @@ function Charts({ samples, memoryBudgetBytes, diskQuotaBytes, diskAvailableBytes
 
 /** Shows nothing to a user who has no prefix group, or may not see any. */
 function PrefixGroups(): ReactNode {
-  const { queues = [], truncated } = useGet('/api/prefixes', { count: PREFIXES_MAX }).data ?? {}
+  const { queues = [], truncated } = useGet('/api/prefixes', { count: COUNTED_MAX }).data ?? {}
   return (
     queues.length > 0 && (
-      <Card title="Prefix groups" tools={truncated && <a href={href('prefixes')}>Show all</a>}>
-        <PrefixTable queues={queues} />
+      <Card
+        title="Prefix groups"
+        tools={(truncated || queues.length > PREFIXES_MAX) && <a href={href('prefixes')}>Show all</a>}
+      >
+        <PrefixTable queues={queues.slice(0, PREFIXES_MAX)} />
+        <MoreInTrouble hidden={queues.slice(PREFIXES_MAX)} truncated={truncated} noun="group" href={href('prefixes')} />
       </Card>
     )
   )
@@ -183,7 +189,7 @@ export function OverviewView({ hostShards }: { hostShards?: number }): ReactNode
   const query = useQuery<Overview>(['overview', shard], (_signal, previous) => loadOverview(shard, previous), 1000)
   const { data, error } = query
   const health = useStore(shardHealth).at(shard ?? 0) ?? data?.health
-  const { groups: queues = [], truncated } = useGet('/api/groups', { count: QUEUES_MAX, queues: true }).data ?? {}
+  const { groups: queues = [], truncated } = useGet('/api/groups', { count: COUNTED_MAX, queues: true }).data ?? {}
   return (
     <>
       <Heading title="Overview">
@@ -212,8 +218,12 @@ export function OverviewView({ hostShards }: { hostShards?: number }): ReactNode
       )}
       <TroubledMailboxes />
       {queues.length > 0 && (
-        <Card title="Job queues" tools={truncated && <a href={href('queues')}>Show all</a>}>
-          <QueueTable queues={queues} />
+        <Card
+          title="Job queues"
+          tools={(truncated || queues.length > QUEUES_MAX) && <a href={href('queues')}>Show all</a>}
+        >
+          <QueueTable queues={queues.slice(0, QUEUES_MAX)} />
+          <MoreInTrouble hidden={queues.slice(QUEUES_MAX)} truncated={truncated} noun="queue" href={href('queues')} />
         </Card>
       )}
       <PrefixGroups />

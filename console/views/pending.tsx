@@ -12,9 +12,10 @@ import type { Column } from '../components/table.js'
 import { get, groupRef } from '../lib/client.js'
 import { count, dueIn, duration, localTime } from '../lib/format.js'
 import { usePage } from '../lib/query.js'
-import { groupHref, jobHref, useRoute } from '../lib/route.js'
+import { jobHref } from '../lib/route.js'
 import { AckDialog, AckTrimmedDialog, HandOverDialog, ReleaseDialog } from './group-actions.js'
 import type { Selection } from './group-actions.js'
+import { isFiltered, PendingFilterForm, usePendingFilter } from './pending-filter.js'
 
 function Contents({ group, row }: { group: GroupDetail; row: PendingEntry }): ReactNode {
   return (
@@ -58,12 +59,14 @@ const stateColumns = (group: GroupDetail): Column<PendingEntry>[] => [
   { label: 'Deliveries', kind: 'number', cell: row => count(row.deliveries) },
   { label: 'Error and fields', kind: 'payload', cell: row => <Contents group={group} row={row} /> },
 ]
+const NO_SELECTION = 'Select entries first'
 const NONE_PENDING = (
   <Empty title="Nothing is pending">Entries appear here from their delivery until they are acknowledged.</Empty>
 )
 const NONE_TRIMMED = (
   <Empty title="No payload is missing">Entries appear here if they are trimmed or deleted while pending.</Empty>
 )
+const NO_MATCH = <Empty title="No entry matches">A consumer’s name must match exactly, and case matters.</Empty>
 const TRIMMED_ADVICE = (
   <Notice tone="neutral">
     These entries were deleted from the stream while pending. Acknowledge them to free their delivery state.
@@ -82,10 +85,7 @@ function SelectionButtons(selection: Selection): ReactNode {
           action="hand-over"
           label="Hand over"
           dialog={<HandOverDialog {...selection} rows={stored} />}
-          unavailable={
-            (group.consumerList.length === 0 && 'No consumer is known') ||
-            (stored.length === 0 && 'Select entries that have a payload')
-          }
+          unavailable={stored.length === 0 && (rows.length === 0 ? NO_SELECTION : 'These have no payload')}
         />
       )}
       <ActionButton
@@ -93,23 +93,23 @@ function SelectionButtons(selection: Selection): ReactNode {
         action="release"
         label="Release"
         dialog={<ReleaseDialog {...selection} rows={owned} />}
-        unavailable={owned.length === 0 && 'Select entries that have a consumer'}
+        unavailable={owned.length === 0 && (rows.length === 0 ? NO_SELECTION : 'These have no consumer')}
       />
       <ActionButton
         on={group}
         action="ack"
         label="Acknowledge"
         dialog={<AckDialog {...selection} />}
-        unavailable={rows.length === 0 && 'Select entries first'}
+        unavailable={rows.length === 0 && NO_SELECTION}
       />
     </>
   )
 }
 
 export function Pending({ group, trimmedOnly }: { group: GroupDetail; trimmedOnly?: boolean }): ReactNode {
-  const { consumer } = useRoute().params
+  const terms = usePendingFilter()
   const [checked, setChecked] = useState<readonly string[]>([])
-  const filter = { ...groupRef(group), consumer, trimmedOnly }
+  const filter = { ...groupRef(group), ...terms, trimmedOnly }
   const query = usePage(filter, paging => get('/api/pending', { ...filter, ...paging }))
   const visible = query.data?.items.map(row => row.id) ?? []
   const ids = visible.filter(id => checked.includes(id))
@@ -138,24 +138,20 @@ export function Pending({ group, trimmedOnly }: { group: GroupDetail; trimmedOnl
           on={group}
           action="ack"
           label="Acknowledge all"
-          dialog={<AckTrimmedDialog group={group} consumer={consumer} />}
+          dialog={<AckTrimmedDialog group={group} filter={terms} />}
         />
       )}
     </>
   )
   return (
     <Card title={trimmedOnly ? 'Pending entries without a payload' : 'Pending entries'} tools={tools}>
-      {consumer !== undefined && (
-        <Notice tone="neutral">
-          Only entries of <Name value={consumer} />. <a href={groupHref(group, { tab: 'pending' })}>Show all</a>
-        </Notice>
-      )}
+      <PendingFilterForm filter={terms} />
       {hasTrimmed && TRIMMED_ADVICE}
       <PagedTable
         query={query}
         columns={columns}
         rowKey={row => row.id}
-        empty={trimmedOnly ? NONE_TRIMMED : NONE_PENDING}
+        empty={isFiltered(terms) ? NO_MATCH : trimmedOnly ? NONE_TRIMMED : NONE_PENDING}
       />
     </Card>
   )

@@ -7,7 +7,7 @@ import { ActionButton } from '../components/dialog.js'
 import { GroupTable, SEVERITIES, SeverityBadge } from '../components/group-table.js'
 import { Card, Heading, Name, Stat } from '../components/layout.js'
 import { Empty, Loaded, Notice, ReadOnlyBadge } from '../components/status.js'
-import { capitalize, count, duration, plural } from '../lib/format.js'
+import { capitalize, count, duration, pauseText, plural } from '../lib/format.js'
 import { policyRows } from '../lib/policy-options.js'
 import { useGet } from '../lib/query.js'
 import { href, prefixHref } from '../lib/route.js'
@@ -59,9 +59,7 @@ function Queue({ queue }: { queue: PrefixQueueDetail }): ReactNode {
           ))}
         </Notice>
       )}
-      {queue.policy.pauseMs !== null && (
-        <Notice tone="neutral" title={`Paused for another ${duration(queue.policy.pauseMs)}`} />
-      )}
+      {queue.policy.pauseMs !== null && <Notice tone="neutral" title={pauseText(queue.policy.pauseMs)} />}
       <Figures queue={queue} />
       {keepsLetters(queue) && <PrefixLetters queue={queue} />}
       <Card title="Worst streams">

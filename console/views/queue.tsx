@@ -6,7 +6,7 @@ import { JOB_STATES } from 'millrace-client/shared/job-limits'
 import type { ConsumerInfo, QueueDetail, StreamRef } from '../../src/http/api.js'
 import { QueueBreadcrumb } from '../components/breadcrumb.js'
 import { ActionButton } from '../components/dialog.js'
-import { SeverityBadge } from '../components/group-table.js'
+import { BlockingLink, SeverityBadge } from '../components/group-table.js'
 import { HistoryChart } from '../components/history-chart.js'
 import { Card, Heading, Name, Tabs } from '../components/layout.js'
 import type { Tab } from '../components/layout.js'
@@ -79,12 +79,14 @@ function Details({ queue }: { queue: QueueDetail }): ReactNode {
   )
 }
 
-function Status({ queue: { severity, reasons, counts } }: { queue: QueueDetail }): ReactNode {
+function Status({ queue }: { queue: QueueDetail }): ReactNode {
+  const { severity, reasons, counts } = queue
   return (
     <>
       <SeverityBadge severity={severity} />
       {counts.isPaused && <Badge tone="warning">Paused</Badge>}
       <span>{capitalize(reasons.join('; '))}</span>
+      <BlockingLink group={queue} />
     </>
   )
 }

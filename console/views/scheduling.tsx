@@ -8,7 +8,7 @@ import { Badge, Empty, Loaded, Notice } from '../components/status.js'
 import { Table } from '../components/table.js'
 import type { Column } from '../components/table.js'
 import { groupRef } from '../lib/client.js'
-import { count, duration, entryCount, MISSING, timeOfId } from '../lib/format.js'
+import { count, duration, entryCount, MISSING, pauseText, timeOfId } from '../lib/format.js'
 import { policyRows } from '../lib/policy-options.js'
 import { useGet } from '../lib/query.js'
 import { groupHref, streamHref } from '../lib/route.js'
@@ -17,7 +17,7 @@ import { TenantFinder } from './tenant.js'
 export function LimitNotice({ group }: { group: GroupDetail }): ReactNode {
   const { policy, limitedBy } = group
   if (policy?.pauseMs) {
-    return <Notice tone="neutral" title={`Paused for another ${duration(policy.pauseMs)}`} />
+    return <Notice tone="neutral" title={pauseText(policy.pauseMs)} />
   }
   if (limitedBy === null) return null
   if (limitedBy === 'tenant-pause') return <Notice tone="neutral" title="The waiting tenants are paused" />

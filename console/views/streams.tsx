@@ -1,14 +1,15 @@
 // A database's streams, found by name or ranked by size.
 
 import type { ReactNode } from 'react'
-import type { StreamSummary } from '../../src/http/api.js'
+import type { StreamList, StreamSummary } from '../../src/http/api.js'
+import { mergeByName } from '../../src/http/name-order.js'
 import { Card, Heading, NameLink, Tabs } from '../components/layout.js'
 import { Empty, Notice } from '../components/status.js'
 import { PagedTable } from '../components/table.js'
 import type { Column } from '../components/table.js'
-import { get } from '../lib/client.js'
+import { get, PAGE_SIZE } from '../lib/client.js'
 import { bytes, count, timeOfId } from '../lib/format.js'
-import { useDebounced, usePage } from '../lib/query.js'
+import { ONCE, useDebounced, useQuery } from '../lib/query.js'
 import { href, setParams, streamHref, useRoute } from '../lib/route.js'
 import { Sizes } from './sizes.js'
 
@@ -31,9 +32,30 @@ const COLUMNS: readonly Column<StreamSummary>[] = [
   { label: 'Last entry', kind: 'number', cell: row => timeOfId(row.lastId) || row.lastId },
 ]
 
+type Listing = StreamList & { readonly isLong?: boolean }
+
+/** Takes the scan of a large database one request further, or else begins a new one. */
+async function loadListing(
+  input: { db: number; search?: string; cursor?: string },
+  previous?: Listing,
+): Promise<Listing> {
+  const part = await get('/api/streams', { ...input, scan: previous?.scan, count: PAGE_SIZE })
+  if (previous?.scan === undefined) return part
+  const absentShards = [...(previous.absentShards ?? []), ...(part.absentShards ?? [])]
+  return { ...mergeByName([previous, part], PAGE_SIZE, input.search), scan: part.scan, absentShards, isLong: true }
+}
+
 function ByName({ db }: { db: number }): ReactNode {
   const search = useDebounced(useRoute().params.search)
-  const query = usePage([db, search], paging => get('/api/streams', { db, search, ...paging }))
+  const input = { db, search, cursor: useRoute().params.cursor }
+  const query = useQuery<Listing>(
+    input,
+    (_signal, previous) => loadListing(input, previous),
+    listing => (listing?.scan !== undefined ? 0 : listing?.isLong ? ONCE : undefined),
+  )
+  const isPartial = query.data?.scan !== undefined
+  // The next page must not begin behind streams that this one has yet to find.
+  const shown = isPartial ? { ...query, data: { ...query.data!, next: null } } : query
   const empty = search ? (
     <Empty title="No stream matches">
       Search is case-sensitive. Try a part of the name, or a pattern such as <code>jobs:*</code>.
@@ -46,7 +68,8 @@ function ByName({ db }: { db: number }): ReactNode {
   )
   return (
     <Card title={`Database ${db}`}>
-      <PagedTable query={query} columns={COLUMNS} rowKey={row => row.stream} empty={empty} />
+      {isPartial && <Notice tone="neutral">Still going through the keys, so this page may lack some streams.</Notice>}
+      <PagedTable query={shown} columns={COLUMNS} rowKey={row => row.stream} empty={isPartial ? null : empty} />
     </Card>
   )
 }

@@ -12,7 +12,7 @@ import { Badge, Loaded } from '../components/status.js'
 import { Table } from '../components/table.js'
 import type { Column } from '../components/table.js'
 import { get, groupRef, post } from '../lib/client.js'
-import { count, duration, entryCount, plural } from '../lib/format.js'
+import { count, duration, entryCount, pauseText, plural } from '../lib/format.js'
 import { changeMatching, countMatching } from '../lib/matching-jobs.js'
 import type { CountedJobs, JobSelection } from '../lib/matching-jobs.js'
 import { policyRows } from '../lib/policy-options.js'
@@ -73,7 +73,7 @@ function PurgeDialog({ target, isQueue }: { target: TenantRef; isQueue: boolean 
 function ownLimits({ limits }: TenantDetail): string {
   const rows = policyRows(TENANT_OPTIONS, { ...limits, pauseMs: null }).filter(({ text }) => text !== '')
   const texts = rows.map(({ label, text }) => `${label} ${text}`)
-  return (limits.pauseMs ? [`Paused for another ${duration(limits.pauseMs)}`, ...texts] : texts).join(', ') || 'None'
+  return (limits.pauseMs ? [pauseText(limits.pauseMs), ...texts] : texts).join(', ') || 'None'
 }
 
 function Found({ group, tenant }: { group: GroupDetail; tenant: string }): ReactNode {

@@ -152,6 +152,8 @@ export interface GroupHealth extends GroupRef, GroupFigures {
   readonly severity: Severity
   /** Worst first, such as 'no consumer has read for 12 minutes'. Empty when the severity is 'ok'. */
   readonly reasons: readonly string[]
+  /** The pending entry that the reasons are about, if there is one. */
+  readonly blockingId?: EntryId
   readonly observedAtMs: number
   /** Only for the group that the stream's job records follow. */
   readonly queue?: QueueHealth
@@ -170,6 +172,8 @@ export interface QueueHealth {
 export interface QueueDetail extends GroupRef, QueueHealth {
   readonly nowMs: number
   readonly severity: Severity
+  /** As in GroupHealth. */
+  readonly blockingId?: EntryId
   /** Up to 200 consumers that are alive. It is null, as is `schedules`, if the user may not see them. */
   readonly workers: readonly ConsumerInfo[] | null
   readonly schedules: number | null
@@ -229,6 +233,11 @@ export interface StreamSizes extends StreamsTotal, Gathered {
 export interface Page<T> extends Gathered {
   readonly items: readonly T[]
   readonly next: string | null
+}
+
+/** Sorted by name. With `scan`, it covers only some keys: repeat the request with that, and merge by mergeByName(). */
+export interface StreamList extends Page<StreamSummary> {
+  readonly scan?: string
 }
 
 export interface Paging {
@@ -472,6 +481,15 @@ export interface PendingEntry {
   readonly job: Name | null
 }
 
+export interface PendingFilter {
+  readonly consumer?: Name
+  /** Leaves out the entries that have no consumer. */
+  readonly minIdleMs?: number
+  /** The first ID. */
+  readonly from?: EntryId
+  readonly trimmedOnly?: boolean
+}
+
 export interface JobSummary extends GroupRef {
   readonly job: Name
   readonly state: JobState
@@ -703,7 +721,7 @@ export interface GetRoutes {
   /** The default is its first group. */
   '/api/prefix': Route<PrefixRef & { group?: Name }, PrefixDetail>
   /** `search` is a substring, or a glob if it has `*`, `?` or `[`. An exact match comes first. */
-  '/api/streams': Route<{ db: number; search?: Name } & Paging, Page<StreamSummary>>
+  '/api/streams': Route<{ db: number; search?: Name; scan?: string } & Paging, StreamList>
   /** Covers the streams that begin with `prefix`, and that the user may see. */
   '/api/sizes': Route<{ db: number; prefix?: Name }, StreamSizes>
   '/api/stream': Route<StreamRef, StreamDetail>
@@ -737,7 +755,7 @@ export interface GetRoutes {
   '/api/tenants': Route<GroupRef & { by?: 'size' | 'age'; count?: number }, { tenants: readonly Tenant[] }>
   /** Needs FAIRBY. */
   '/api/tenant': Route<TenantRef, TenantDetail>
-  '/api/pending': Route<GroupRef & Paging & { consumer?: Name; trimmedOnly?: boolean }, Page<PendingEntry>>
+  '/api/pending': Route<GroupRef & Paging & PendingFilter, Page<PendingEntry>>
   /** Oldest first. Empty without a DEADLETTER policy. */
   '/api/dead-letters': Route<GroupRef & Paging & FieldSearch, SearchPage<DeadLetter>>
   /** Ordered by dead-letter stream, and oldest first within each stream. */

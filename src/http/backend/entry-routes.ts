@@ -112,10 +112,12 @@ export const entryHandlers = {
       return yield* paginate(input, cursor => {
         const group = stream.group(name) ?? notFound('group')
         const owner = ownerName === undefined ? undefined : group.consumer(ownerName)
-        const start = idAfter(cursor)
+        const start = cursor === undefined && input.from !== undefined ? idFrom(input.from) : idAfter(cursor)
         if (start === undefined || (ownerName !== undefined && owner === undefined)) return undefined
         const [row] = group.pendingRange(start, ID_MAX, owner)
         if (row === undefined) return undefined
+        if (row.idleMs(ctx.reader.nowMs()) < (input.minIdleMs ?? -1))
+          return { cursor: formatId(row.id), readBytes: 0, item: undefined }
         const entry = group.entry(row.id)
         const visit = { cursor: formatId(row.id), readBytes: entry?.bytesOf(1) ?? 0, item: undefined }
         if (entry !== undefined && input.trimmedOnly === true) return visit

@@ -77,7 +77,7 @@ export const queueHandlers = {
     return readStream(ctx, db, key, function* (stream) {
       const name = (jobsOf(stream) ?? notFound('queue')).group
       const { observation } = (yield* monitor.tracker.visitor.update({ db, key, stream }, name)) ?? notFound('group')
-      const { severity, queue = notFound('queue') } = describeGroup(observation, stuckMsOf(ctx))
+      const { severity, blockingId, queue = notFound('queue') } = describeGroup(observation, stuckMsOf(ctx))
       const waits = reader.executor.runner.blocked.waitsOn(db, key)
       const blocked = new Set(waits.map(wait => wait.reader?.group === name && toName(wait.reader.consumer)))
       const isLive = (one: ConsumerInfo): boolean =>
@@ -89,6 +89,7 @@ export const queueHandlers = {
         group: toName(name),
         nowMs: observation.atMs,
         severity,
+        blockingId,
         workers: client.may(['XINFO', 'CONSUMERS', key, name]) ? consumers.filter(isLive) : null,
         schedules: client.may(['XSCHEDULED', key]) ? policyOf(stream)!.scheduleNames.count : null,
         allowed: allowedActions(ctx, key, name),

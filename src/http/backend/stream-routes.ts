@@ -3,8 +3,17 @@
 import { GROUP_OPTIONS, STREAM_OPTIONS, TENANT_OPTIONS } from 'millrace-client/shared/policy-options'
 import { globMatch } from '../../base/glob.js'
 import { formatId, ID_MAX, ID_MIN } from '../../base/stream-id.js'
+import type { RecordRef } from '../../keyspace/key-records.js'
 import type { GroupConsumer, StreamGroup } from '../../types/stream/stream-api.js'
-import type { ConsumerInfo, GroupHealth, Page, SizedStream, StreamSizes, StreamSummary, TenantDetail } from '../api.js'
+import type {
+  ConsumerInfo,
+  GroupHealth,
+  SizedStream,
+  StreamList,
+  StreamSizes,
+  StreamSummary,
+  TenantDetail,
+} from '../api.js'
 import type { Diagnosis } from '../health/diagnosis.js'
 import { describeGroup, worstFirst } from '../health/diagnosis.js'
 import { VISITS_MAX } from '../health/observation.js'
@@ -15,6 +24,7 @@ import { stepwise } from '../health/stream-reader.js'
 import type { Task } from '../health/stream-reader.js'
 import { sharedClockMs } from '../messages.js'
 import type { Input } from '../messages.js'
+import { placeOf } from '../name-order.js'
 import { fromName, toName } from '../names.js'
 import { allowedActions } from './actions.js'
 import { notFound, PAGE_ITEMS, readStream, stuckMsOf } from './context.js'
@@ -23,9 +33,10 @@ import { readOptions, readPolicy, tenantOf } from './policies.js'
 import { hasTimeIds } from './positions.js'
 import { describeWorst } from './rankings.js'
 
-/** A search looks at this many keys, and at more while it has time. */
-const SEARCH_KEYS_MIN = 5000
-const SEARCH_MS = 100
+/** One request of a search looks at this many keys, and at more while it has time. */
+const SEARCH_KEYS_MIN = 20_000
+const SEARCH_MS = 500
+const KEYS_PER_STEP = 256
 /** Of groups or consumers. */
 const LISTED_MAX = 200
 /** More than a page shows, so that a host can add up those of its shards. */
@@ -46,40 +57,45 @@ function* summarize({ db, key, stream }: OpenStream, groupsMax: number): Task<St
   }
 }
 
-function* search(
-  { client, reader }: RequestContext,
-  input: Input<'/api/streams'>,
-  text: string,
-): Task<Page<StreamSummary>> {
-  const { db, count = PAGE_ITEMS } = input
+function* search({ client, reader }: RequestContext, input: Input<'/api/streams'>): Task<StreamList> {
+  const { db, cursor = '', count = PAGE_ITEMS } = input
+  const text = fromName(input.search ?? '')
   const isGlob = /[*?[]/.test(text)
-  const matches = (key: string): boolean => key.includes(text) || (isGlob && globMatch(text, key))
-  const isVisible = (key: string): boolean => client.may(['XINFO', 'STREAM', key])
-  const exact = input.cursor === undefined && reader.find(db, text) !== undefined && isVisible(text) ? [text] : []
-  const keys: string[] = []
+  /** The first keys after the cursor, by their places. One more than the page tells that another page follows. */
+  let first = new Map<string, string>()
+  let end: string | undefined
+  const settle = (): void => {
+    const places = [...first.keys()].sort().slice(0, count + 1)
+    first = new Map(places.map(place => [place, first.get(place)!]))
+    end = places.at(count)
+  }
+  const offer = (key: string): void => {
+    if (!key.includes(text) && !(isGlob && globMatch(text, key))) return
+    const place = placeOf(toName(key), input.search)
+    if (place <= cursor || (end !== undefined && place >= end)) return
+    if (reader.find(db, key) === undefined || !client.may(['XINFO', 'STREAM', key])) return
+    if (first.set(place, key).size > 2 * count) settle()
+  }
+  offer(text)
   const untilMs = sharedClockMs() + SEARCH_MS
-  let cursor = BigInt(input.cursor ?? 0)
-  let visits = 0
+  let [scan, visits] = [Number.parseInt(input.scan ?? '0'), 0]
   do {
-    const step = reader.keyspace.database(db).scanner.scanAll(cursor, Math.max(count - keys.length - exact.length, 1))
-    for (const { name, type } of step.entries) {
-      if (type === 'stream' && name !== text && matches(name) && isVisible(name)) keys.push(name)
-    }
-    cursor = step.cursor
-    visits += step.entries.length
+    const { generation } = reader.keyspace.database(db)
+    const refs: RecordRef[] = []
+    scan = generation.directory.scan(scan, KEYS_PER_STEP, refs)
+    for (const ref of refs) if (generation.isStream(ref)) offer(generation.directory.records.name(ref))
+    visits += refs.length
     yield
-  } while (
-    cursor !== 0n &&
-    exact.length + keys.length < count &&
-    (visits < SEARCH_KEYS_MIN || sharedClockMs() < untilMs)
-  )
+  } while (scan !== 0 && (visits < SEARCH_KEYS_MIN || sharedClockMs() < untilMs))
+  settle()
+  const page = [...first].slice(0, count)
   const items: StreamSummary[] = []
-  for (const key of exact.concat(keys.sort())) {
+  for (const [, key] of page) {
     const summary = yield* reader.openIfIntact(db, key, stream => summarize({ db, key, stream }, LISTED_MAX))
     if (summary !== undefined) items.push(summary)
     yield
   }
-  return { items, next: cursor === 0n ? null : String(cursor) }
+  return { items, next: end === undefined ? null : page.at(-1)![0], ...(scan !== 0 && { scan: String(scan) }) }
 }
 
 /** The worst that the index knows, and others up to the limit. */
@@ -145,7 +161,7 @@ export const streamHandlers = {
 
   '/api/streams'(ctx, input) {
     ctx.client.require(input.db, ['SCAN', 0])
-    return ctx.reader.run(search(ctx, input, fromName(input.search ?? '')))
+    return ctx.reader.run(search(ctx, input))
   },
 
   async '/api/stream'(ctx, input) {

@@ -1,6 +1,8 @@
 // Judges a consumer group by its figures, says why, and ranks groups by trouble.
 
 import type { GroupLimit } from 'millrace-client/shared/policy-options'
+import { formatId } from '../../base/stream-id.js'
+import type { StreamId } from '../../base/stream-id.js'
 import type { Distance, GroupHealth, Severity } from '../api.js'
 import { toName } from '../names.js'
 import type { Observation } from './observation.js'
@@ -11,6 +13,8 @@ interface Rule {
   reason(group: Observation): string
   /** The reason in the words of JobQueue, if they differ. */
   queueReason?(group: Observation): string
+  /** The pending entry that it is about. */
+  entry?(group: Observation): StreamId | undefined
 }
 
 export interface Rank {
@@ -59,7 +63,8 @@ const isOld: Rule['applies'] = (group, stuckMs) =>
 /** Retries, claims or an order key hide the wait from the other ages. */
 const isHeldUp: Rule['applies'] = (group, stuckMs) =>
   isOld(group, stuckMs) && !isBehind(group, stuckMs) && !isOverdue(group, stuckMs, null)
-const LONG_JOB: Pick<Rule, 'reason' | 'queueReason'> = {
+const LONG_JOB: Pick<Rule, 'reason' | 'queueReason' | 'entry'> = {
+  entry: group => group.oldestDeliveryId,
   reason: group => `an entry has been pending for ${duration(group.oldestPendingMs!)}`,
   queueReason: group => `a job has been running for ${duration(group.oldestPendingMs!)}`,
 }
@@ -145,6 +150,7 @@ const RULES: readonly Rule[] = [
   {
     severity: 'warning',
     applies: isHeldUp,
+    entry: group => group.firstPendingId,
     reason: group => `the oldest unfinished entry has waited ${duration(group.oldestUnfinishedMs!)}`,
   },
   {
@@ -161,6 +167,7 @@ const RULES: readonly Rule[] = [
   {
     severity: 'warning',
     applies: group => group.firstPendingDeliveries >= MANY_DELIVERIES,
+    entry: group => group.firstPendingId,
     reason: () => 'the first pending entry has failed repeatedly',
     queueReason: () => 'a job has failed repeatedly',
   },
@@ -260,12 +267,14 @@ export function displayOrder(a: Diagnosis, b: Diagnosis): number {
 
 export function describeGroup(group: Observation, stuckMs: number): GroupHealth {
   const rules = RULES.filter(rule => rule.applies(group, stuckMs))
+  const blockingId = rules.flatMap(rule => rule.entry?.(group) ?? []).at(0)
   return {
     db: group.db,
     stream: toName(group.key),
     group: toName(group.group),
     severity: rules[0]?.severity ?? 'ok',
     reasons: rules.map(rule => rule.reason(group)),
+    ...(blockingId && { blockingId: formatId(blockingId) }),
     limitedBy: group.limitedBy,
     lag: group.lag,
     pending: group.pending,

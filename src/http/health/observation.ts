@@ -3,6 +3,7 @@
 import type { GroupLimit } from 'millrace-client/shared/policy-options'
 import { unlessCorrupt } from '../../base/errors.js'
 import { compareIds, formatId, ID_MAX, ID_MIN, previousId } from '../../base/stream-id.js'
+import type { StreamId } from '../../base/stream-id.js'
 import { waitingLetters } from '../../commands/queue/delivery/letter-count.js'
 import { queuesOf } from '../../commands/queue/queues-of.js'
 import { PACKED } from '../../keyspace/key-entry.js'
@@ -74,6 +75,9 @@ export interface Observation extends GroupFigures, Activity, Ages {
    */
   readonly unreadAfterStartMs: number | null
   readonly firstPendingDeliveries: number
+  readonly firstPendingId: StreamId | undefined
+  /** The entry of `oldestPendingMs`. */
+  readonly oldestDeliveryId: StreamId | undefined
   readonly ackWaitMs: number
   readonly refusedLetters: number
   /** Entries that wait for another delivery. */
@@ -109,7 +113,8 @@ export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup
   const { policy = plain ?? {}, record, scheduler } = delivery ?? {}
   const lag = group.lag()
   const first = group.pendingCount === 0 ? undefined : group.pending(group.firstPendingId()!)
-  const ages = agesOf(stream, group, { atMs, lag, deliveredMs: oldestStartMs(group, scheduler?.starts) }, background)
+  const oldest = oldestStart(group, scheduler?.starts)
+  const ages = agesOf(stream, group, { atMs, lag, deliveredMs: oldest?.ms }, background)
   const { startedAtMs } = reader.executor.server
   const readMs = lastReadMs(reader, at, group, atMs)
   const deadLettered = record?.counter('dead-lettered') ?? 0
@@ -131,6 +136,8 @@ export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup
       ages.position !== '' && (readMs ?? Infinity) < startedAtMs ? atMs - ages.oldestUnreadMs! - startedAtMs : null,
     idleMs: ageAt(atMs, poolReadMs > 0 ? Math.max(poolReadMs, readMs ?? 0) : readMs),
     firstPendingDeliveries: Number(first?.deliveries ?? 0),
+    firstPendingId: first?.id,
+    oldestDeliveryId: oldest?.id,
     ackWaitMs: policy.ackWait ?? 0,
     limitedBy:
       lag > 0 && group.pendingCount >= (plain?.maxPending ?? Infinity) ? 'maxpending' : limitOf(delivery, atMs),
@@ -250,24 +257,29 @@ function observedSinceMs(previous: Observation | undefined, position: string, fi
   return previous?.position === position ? previous.atMs - (previous.oldestUnreadMs ?? 0) : firstSeenMs
 }
 
+interface Start {
+  readonly id: StreamId
+  readonly ms: number
+}
+
 /** A hung job is extended like any other, so its start counts. It soon has one of the lowest IDs in flight. */
-function oldestStartMs(group: StreamGroup, starts: Starts | undefined): number | undefined {
-  let oldestMs = oldestDeliveryMs(group)
+function oldestStart(group: StreamGroup, starts: Starts | undefined): Start | undefined {
+  let oldest = oldestDelivery(group)
   let visits = 0
   for (const id of starts?.ids() ?? []) {
     const row = group.pending(id)
     const startedMs = row && starts!.of(row)
-    if (startedMs !== undefined) oldestMs = Math.min(oldestMs ?? Infinity, startedMs)
+    if (startedMs !== undefined && startedMs < (oldest?.ms ?? Infinity)) oldest = { id, ms: startedMs }
     if (++visits === VISITS_MAX) break
   }
-  return oldestMs
+  return oldest
 }
 
-function oldestDeliveryMs(group: StreamGroup): number | undefined {
+function oldestDelivery(group: StreamGroup): Start | undefined {
   if (group.pendingCount === group.releasedCount) return undefined
   let visits = 0
-  for (const { owner, deliveredMs } of group.oldestUnheld(Number.MAX_SAFE_INTEGER)) {
-    if (owner !== undefined) return deliveredMs
+  for (const { id, owner, deliveredMs } of group.oldestUnheld(Number.MAX_SAFE_INTEGER)) {
+    if (owner !== undefined) return { id, ms: deliveredMs }
     if (++visits > VISITS_MAX) break
   }
   return undefined

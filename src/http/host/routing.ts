@@ -7,6 +7,7 @@ import type { MetricsSnapshot } from '../backend/server-routes.js'
 import { HttpError } from '../http-error.js'
 import { sharedClockMs } from '../messages.js'
 import type { Call, Calls, Input, Output } from '../messages.js'
+import { mergeByName } from '../name-order.js'
 import { fromName } from '../names.js'
 import {
   mergeClusterViews,
@@ -35,6 +36,9 @@ type Handlers = {
   [Route in keyof Calls]?: (shards: Shards, caller: Caller, input: Input<Route>) => Promise<Output<Route>>
 }
 
+/** The same for all shards, or for each its own. */
+type Inputs<Route extends keyof Calls> = Input<Route> | ((shard: ShardLink) => Input<Route>)
+
 const isAbsent = (error: unknown): boolean => ['unavailable', 'internal'].includes((error as HttpError).code)
 
 function impatient({ peer, deadlineMs }: Caller): Caller {
@@ -46,10 +50,14 @@ export async function gather<Route extends keyof Calls>(
   shards: Shards,
   route: Route,
   caller: Caller,
-  input: Input<Route>,
+  input: Inputs<Route>,
 ): Promise<Answer<Output<Route>>[]> {
+  const inputOf = (shard: ShardLink): Input<Route> => (typeof input === 'function' ? input(shard) : input)
   const results = await Promise.allSettled(
-    shards.map(async shard => ({ shard: shard.index, output: await shard.call(route, impatient(caller), input) })),
+    shards.map(async shard => ({
+      shard: shard.index,
+      output: await shard.call(route, impatient(caller), inputOf(shard)),
+    })),
   )
   const errors = results.flatMap(result => (result.status === 'rejected' ? [result.reason] : []))
   const failure = errors.find(error => !isAbsent(error)) ?? (errors.length === shards.length ? errors[0] : undefined)
@@ -62,7 +70,7 @@ async function gatherInto<Route extends keyof Calls, Merged>(
   shards: Shards,
   route: Route,
   caller: Caller,
-  input: Input<Route>,
+  input: Inputs<Route>,
   merge: (answers: Answer<Output<Route>>[]) => Merged,
 ): Promise<Merged & Gathered> {
   const asked = serving(shards)
@@ -112,7 +120,7 @@ function preferred(shards: Shards): ShardLink {
 }
 
 /** One page of a list that runs through `shards` in their order. */
-async function pageOf<Route extends '/api/streams' | '/api/jobs' | '/api/prefix-letters'>(
+async function pageOf<Route extends '/api/jobs' | '/api/prefix-letters'>(
   shards: Shards,
   route: Route,
   caller: Caller,
@@ -173,10 +181,18 @@ const HANDLERS: Handlers = {
 
   '/api/sizes': (shards, caller, input) => gatherInto(shards, '/api/sizes', caller, input, mergeSizes),
 
-  '/api/streams'(shards, caller, input) {
-    // An exact match comes first.
-    const first = ownerOf(serving(shards), input.search ?? '')
-    return pageOf([first, ...serving(shards).filter(shard => shard !== first)], '/api/streams', caller, input)
+  /** A host's `scan` has a position for each shard, which is 0 once that shard is done. */
+  '/api/streams'(shards, caller, { scan, ...input }) {
+    const positions = scan?.split(',')
+    const asked = shards.filter(({ index }) => positions === undefined || Number(positions[index]) > 0)
+    if (asked.length === 0) throw new HttpError('bad-request', 'The scan is not valid.')
+    const inputOf = ({ index }: ShardLink): Input<'/api/streams'> => ({ ...input, scan: positions?.[index] })
+    return gatherInto(asked, '/api/streams', caller, inputOf, answers => {
+      const next = shards.map(({ index }) => answers.find(({ shard }) => shard === index)?.output.scan ?? '0')
+      const parts = answers.map(({ output }) => output)
+      const page = mergeByName(parts, input.count ?? PAGE_ITEMS, input.search)
+      return next.every(position => position === '0') ? page : { ...page, scan: next.join() }
+    })
   },
 
   '/api/jobs': (shards, caller, input) => pageOf(serving(shards), '/api/jobs', caller, input),

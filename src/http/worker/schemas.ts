@@ -51,6 +51,8 @@ const runs = list({ ...list(id, 2), minItems: 2 }, 10_000)
 const drop = { enum: ['acked', 'any'] }
 const rewind = object({ ...group, from: id })
 const bound = object({ lastId: id, atMs: whole, withDelayed: flag, retries: { ...list(id, 10_000), minItems: 0 } })
+const longCursor = { ...text, maxLength: 4 * NAME_BYTES_MAX + 64 }
+const scan = { ...text, pattern: '^\\d{1,10}(,\\d{1,10}){0,99}$' }
 const paging = { cursor: id, count: integer(1, 200) }
 
 const OPTION_SCHEMAS: Record<OptionKind, Schema> = {
@@ -87,7 +89,7 @@ export const GET_SCHEMAS: Record<keyof GetRoutes, Schema> = {
   '/api/mailboxes': object({}, { count: integer(1, 1000) }),
   '/api/prefixes': object({}, { count: integer(1, 1000) }),
   '/api/prefix': object({ db: whole, prefix: name }, { group: name }),
-  '/api/streams': object({ db: whole }, { ...paging, cursor: { ...text, pattern: '^\\d{1,12}$' }, search: name }),
+  '/api/streams': object({ db: whole }, { ...paging, cursor: longCursor, search: name, scan }),
   '/api/sizes': object({ db: whole }, { prefix: name }),
   '/api/stream': object(stream),
   '/api/entries': object(stream, { ...paging, ...selection }),
@@ -109,12 +111,12 @@ export const GET_SCHEMAS: Record<keyof GetRoutes, Schema> = {
   '/api/group': object(group),
   '/api/tenants': object(group, { by: { enum: ['size', 'age'] }, count: integer(1, 100) }),
   '/api/tenant': object(tenant),
-  '/api/pending': object(group, { ...paging, consumer: name, trimmedOnly: flag }),
+  '/api/pending': object(group, { ...paging, consumer: name, minIdleMs: whole, from: id, trimmedOnly: flag }),
   '/api/dead-letters': object(group, { ...paging, ...fieldSearch }),
   '/api/prefix-letters': object(prefixGroup, {
     ...paging,
     ...fieldSearch,
-    cursor: { ...text, maxLength: 4 * NAME_BYTES_MAX + 64 },
+    cursor: longCursor,
   }),
 }
 

@@ -3,7 +3,8 @@
 import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { chromium } from 'playwright-core'
-import type { Browser, Page } from 'playwright-core'
+import type { Browser, Locator, Page } from 'playwright-core'
+import type { Test } from 'tap'
 
 export const CHROMIUM = (process.env.PATH ?? '')
   .split(delimiter)
@@ -44,4 +45,23 @@ export async function watchedPage(browser: Browser, origin: string): Promise<{ p
     if (!url.startsWith(`${origin}/`) && !url.startsWith('data:')) problems.push(`request: ${url}`)
   })
   return { page, problems }
+}
+
+/** The page is closed with the case, which fails if the page has misbehaved. */
+export async function visit(t: Test, browser: Browser, origin: string, path = '/') {
+  const { page, problems } = await watchedPage(browser, origin)
+  t.teardown(async () => {
+    await page.close()
+    if (problems.length > 0) throw new Error(problems.join('\n'))
+  })
+  const shown = (what: string | RegExp | Locator): Locator =>
+    (typeof what === 'string' || what instanceof RegExp ? page.getByText(what) : what).first()
+  return {
+    page,
+    dialog: page.getByRole('dialog'),
+    open: (view: string) => page.goto(`${path}#/${view}`),
+    button: (name: string) => page.getByRole('button', { name, exact: true }),
+    row: (index: number, hasText: string | RegExp) => page.locator('tbody tr').nth(index).filter({ hasText }),
+    sees: (what: string | RegExp | Locator) => t.resolves(shown(what).waitFor(), `shows ${what}`),
+  }
 }

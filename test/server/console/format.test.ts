@@ -27,6 +27,14 @@ t.test('durations and times survive a round trip', async t => {
   t.equal(parsePosition('2024-01-01T09:00+09:00'), String(Date.UTC(2024, 0, 1)))
 })
 
+t.test('numbers are taken as the console prints them', async t => {
+  t.same(
+    [parseCount(' 1,234,567 '), parseDuration('1,500 ms'), parsePosition('5,000', false)],
+    [1_234_567, 1500, '5000'],
+  )
+  for (const text of ['1,5', '12,34', '1,0000', '0,500', ',100']) t.throws(() => parseCount(text), /whole/)
+})
+
 t.test('ambiguous input is refused', async t => {
   for (const text of ['', '7', '-1 s', '1 month']) t.throws(() => parseDuration(text), /unit/)
   for (const text of ['', '1.5', '1e3', '9007199254740993']) t.throws(() => parseCount(text), /whole/)

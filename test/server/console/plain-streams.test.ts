@@ -10,9 +10,8 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { Cluster, Redis } from 'ioredis'
-import type { Browser, Locator, Page } from 'playwright-core'
+import type { Page } from 'playwright-core'
 import t from 'tap'
-import type { Test } from 'tap'
 import { DAY_S, millraceMailbox, systemClock } from '../../../client/src/mailbox/index.js'
 import { needsEtcd, startCluster } from '../../cluster/harness.js'
 import { TestHost } from '../../cluster/host/fixture.js'
@@ -22,28 +21,9 @@ import { tempDir } from '../../support/temp-dir.js'
 import { makeCertificates, NEEDS_OPENSSL } from '../../unit/net/tls/fixture.js'
 import { eventually, onFreePort, startHttp } from '../http/fixture.js'
 import { endJobs } from '../http/sample-queue.js'
-import { CHROMIUM, launchBrowser, watchedPage } from './browser.js'
+import { CHROMIUM, launchBrowser, visit } from './browser.js'
 
 const originOf = (port: number): string => `http://127.0.0.1:${port}`
-
-/** The page is closed with the case, which fails if the page has misbehaved. */
-async function visit(t: Test, browser: Browser, origin: string, path = '/') {
-  const { page, problems } = await watchedPage(browser, origin)
-  t.teardown(async () => {
-    await page.close()
-    if (problems.length > 0) throw new Error(problems.join('\n'))
-  })
-  const shown = (what: string | RegExp | Locator): Locator =>
-    (typeof what === 'string' || what instanceof RegExp ? page.getByText(what) : what).first()
-  return {
-    page,
-    dialog: page.getByRole('dialog'),
-    open: (view: string) => page.goto(`${path}#/${view}`),
-    button: (name: string) => page.getByRole('button', { name, exact: true }),
-    row: (index: number, hasText: string | RegExp) => page.locator('tbody tr').nth(index).filter({ hasText }),
-    sees: (what: string | RegExp | Locator) => t.resolves(shown(what).waitFor(), `shows ${what}`),
-  }
-}
 
 /** Presses Download, and returns the IDs in the file. */
 async function downloadedIds(page: Page): Promise<string[]> {
@@ -297,12 +277,40 @@ t.test('the console on plain streams', { skip: CHROMIUM === undefined && 'chromi
 
   await t.test("a host adds up its shards' streams", needsEtcd, async t => {
     const host = await TestHost.reserve(t)
-    await host.start(2, ['--http-port', String(host.httpPort)])
+    const files = tempDir(t)
+    await host.start(2, ['--http-port', String(host.httpPort), '--pidfile', `${files}/m.pid`])
     await host.withClient(seed)
     const view = await visit(t, browser, originOf(host.httpPort))
     await tour(view, 2)
     await view.open('mailboxes')
     await view.sees(/no owner has opened it here/i)
+
+    // `{b}` is on shard 0.
+    await host.withClient(async redis => {
+      for (const tag of 'ab') await endJobs(redis, `q:{${tag}}`, [{ id: `job-${tag}` }])
+    })
+    const { page, open, sees } = view
+    const pid = Number(readFileSync(`${files}/m-shard-0.pid`, 'latin1'))
+    const card = (shard: number) => page.getByRole('region', { name: `Shard ${shard}`, exact: true })
+    await open('cluster')
+    await sees(card(0).filter({ hasText: /0–8191.*Online/ }))
+    // A supervisor restarts a killed shard within moments, whereas a frozen one stays away.
+    process.kill(pid, 'SIGSTOP')
+    try {
+      await sees('Shard 0 is not ready')
+      t.notMatch(await page.locator('main').textContent(), /Serving/, 'the page agrees with its banner')
+      await sees(card(0).filter({ hasText: /Not answering|Offline/ }))
+      await sees(card(1).filter({ hasText: 'Online' }))
+      await open('jobs?id=job-b')
+      await sees('Shard 0 does not answer, and may have what you look for')
+      await open('')
+      await sees('A shard does not answer')
+      await sees(page.locator('tbody tr').filter({ hasText: /Healthy.*q:\{a\}/ }))
+    } finally {
+      process.kill(pid, 'SIGKILL')
+    }
+    await open('jobs?id=job-b')
+    await sees(page.getByRole('heading', { name: 'Data' }))
   })
 
   await t.test('a node of a cluster shows its own streams, and says where another is', needsEtcd, async t => {
