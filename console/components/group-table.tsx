@@ -60,7 +60,7 @@ export function Reasons({ reasons: [first, ...others] }: { reasons: readonly str
 
 export function BlockingLink({ group }: { group: GroupRef & { readonly blockingId?: string } }): ReactNode {
   const from = group.blockingId
-  return from !== undefined && <a href={groupHref(group, { tab: 'pending', from })}>Show the entry {from}</a>
+  return from !== undefined && <a href={groupHref(group, { tab: 'pending', from })}>Show the entry</a>
 }
 
 const COLUMNS: readonly Column<GroupHealth>[] = [

@@ -61,7 +61,7 @@ t.test('an operator in the console', { skip: CHROMIUM === undefined && 'chromium
 
     await fill('plain', 3)
     await run('XGROUP CREATE plain workers 0', 'XCFGSET plain GROUP workers MAXDELIVER 1 EXHAUSTED DISCARD')
-    await failAll(redis, 'plain')
+    for (let n = 0; n < 3; n++) await failAll(redis, 'plain')
     await show('group?stream=plain&group=workers', /Warning.*The last 3 entries were given up/)
   })
 
@@ -96,7 +96,7 @@ t.test('an operator in the console', { skip: CHROMIUM === undefined && 'chromium
     const ids = Array.from({ length: 300 }, (_, n) => n + 1).filter(n => n !== 280)
     await run(`XCLAIM s g bob 0 ${ids.join(' ')} JUSTID`)
     await show('group?stream=s&group=g', 'Stuck')
-    await page.getByRole('link', { name: 'Show the entry 280-0' }).click()
+    await page.getByRole('link', { name: 'Show the entry' }).click()
     await has(row(0, /^280-0/), 'ann')
     for (const [consumer, idle, text] of [
       ['bob', '', /^1-0/],
@@ -117,7 +117,7 @@ t.test('an operator in the console', { skip: CHROMIUM === undefined && 'chromium
     t.ok(await dialog.locator('.primary').isDisabled())
     await page.getByLabel('Or type its name').fill('silent')
     await confirm()
-    await has(page.getByRole('status'), 'Handed over 1 entry.')
+    await has(page.locator('.toast'), 'Handed over 1 entry.')
     const consumers = (await run('XINFO CONSUMERS s g')) as unknown[][]
     t.same(consumers.at(-1), ['name', 'silent', 'pending', 1, 'idle', 10 * MINUTE_MS, 'inactive', -1])
   })
@@ -158,7 +158,7 @@ t.test('an operator in the console', { skip: CHROMIUM === undefined && 'chromium
     await has(dialog, /2 entries.*First: 1-0.*Last: 3-0/)
     await run('XACK s slow 2 4')
     await confirm()
-    await has(page.getByRole('status'), 'Deleted 2 entries.')
+    await has(page.locator('.toast'), 'Deleted 2 entries.')
     t.same(
       (await redis.xrange('s', '-', '5')).map(([id]) => id),
       ['2-0', '4-0', '5-0'],
@@ -179,7 +179,7 @@ t.test('an operator in the console', { skip: CHROMIUM === undefined && 'chromium
     await run('XJOBPROMOTE q IDS 1 soon')
     await eventually(async () => (await redis.xlen('q')) === 3)
     await confirm()
-    await has(page.getByRole('status'), 'Purged 2 entries and 1 delayed job.')
+    await has(page.locator('.toast'), 'Purged 2 entries and 1 delayed job.')
     const listed = async (state: 'waiting' | 'scheduled'): Promise<string[]> =>
       (await http.get('/api/queue-jobs', { db: 0, stream: 'q', state })).items.map(({ job }) => job)
     t.same([await listed('waiting'), await listed('scheduled')], [['new'], ['other', 'new-later']])
@@ -193,7 +193,7 @@ t.test('an operator in the console', { skip: CHROMIUM === undefined && 'chromium
     await endJobs(redis, 'q', dying('gone', 4))
     await addJobs('q', ['retry'])
     await failAll(redis, 'q')
-    await run('XJOBADD q JOBS REUSE 0 1 job kept0')
+    await run('XJOBADD q JOBS REUSE 0 2 job kept0 tenant acme')
     await show('queue?stream=q&tab=dead', '7 dead jobs')
     await button('Select page').click()
     await button('Retry 7 selected').click()
@@ -203,12 +203,12 @@ t.test('an operator in the console', { skip: CHROMIUM === undefined && 'chromium
     await button('Retry all').click()
     await has(dialog, /^Retry 2 dead jobs.*leaves out 5 jobs/)
     await confirm()
-    await has(page.getByRole('status'), 'Retried 2 dead jobs.')
+    await has(page.locator('.toast'), 'Retried 2 dead jobs.')
     await show('queue?stream=q&tab=waiting', '4 waiting jobs')
     await button('Run all now').click()
     await has(dialog, /^Run 1 waiting job.*leaves out 3 jobs/)
     await confirm()
-    await has(page.getByRole('status'), 'Brought forward 1 waiting job.')
+    await has(page.locator('.toast'), 'Brought forward 1 waiting job.')
     t.has(await http.get('/api/queue-span', { db: 0, stream: 'q', state: 'waiting', change: 'promote' }), { count: 0 })
   })
 
@@ -224,7 +224,7 @@ t.test('an operator in the console', { skip: CHROMIUM === undefined && 'chromium
     await has(dialog, 'Give an ID above 1000-0')
     await dialog.getByLabel('ID').fill('1000-1')
     await confirm()
-    await has(page.getByRole('status'), 'Added entry 1000-1.')
+    await has(page.locator('.toast'), 'Added entry 1000-1.')
     t.equal(await run('XADD s 1001 n 1'), '1001-0')
     await button('Trim').click()
     await page.getByLabel('Trim by').selectOption('position')
