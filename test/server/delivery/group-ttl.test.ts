@@ -54,9 +54,9 @@ for (const form of ['packed', 'paged']) {
     passDays(f, 0.5)
     t.same([await groupsOf(f), await f.contents('s')], ['young', '3'])
     t.same(
-      lines.filter(line => line.startsWith('GROUPTTL')),
+      lines.filter(line => line.includes('GROUPTTL')),
       [
-        'GROUPTTL has destroyed the group "g" of the stream "s" in database 0, unused for 604800000 ms, ' +
+        'Destroyed the group "g" of the stream "s" in database 0, unused for its GROUPTTL of 604800000 ms, ' +
           'with 2 unread and 1 pending entries',
       ],
     )

@@ -126,7 +126,7 @@ function destroy({ ctx, key, stream }: Round, name: string, pending: number): vo
   destroyGroup(ctx, key, stream, name, () => ctx.effect('XGROUP', 'DESTROY', key, name))
   const [group, of] = [name, key].map(quotedName)
   ctx.server.log?.notice(
-    `GROUPTTL has destroyed the group ${group} of the stream ${of} in database ${ctx.db.index}, ` +
-      `unused for ${limitsOf(stream)!.groupttl} ms, with ${unread} unread and ${pending} pending entries`,
+    `Destroyed the group ${group} of the stream ${of} in database ${ctx.db.index}, ` +
+      `unused for its GROUPTTL of ${limitsOf(stream)!.groupttl} ms, with ${unread} unread and ${pending} pending entries`,
   )
 }
