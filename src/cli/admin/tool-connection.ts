@@ -133,6 +133,8 @@ export async function connectToolToAll(
     lazyConnect: true,
     clusterRetryStrategy: () => null,
     retryDelayOnFailover: 0,
+    // With the default of a second, a busy node would pass for one whose cluster cannot be reached.
+    slotsRefreshTimeout: CONNECT_TIMEOUT_MS,
     redisOptions: { username, password, tls, disableClientInfo: true },
   })
   cluster.on('error', () => undefined)

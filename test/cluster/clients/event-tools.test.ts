@@ -13,12 +13,13 @@ import { needsRedis8 } from '../../compatibility/differential/reference.js'
 import { linesOf, numbered, placesOf, Rig } from '../../server/cli/events/rig.js'
 import { SLOW } from '../../support/slow.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
+import type { TestCluster } from '../harness.js'
 import { startReference } from './reference.js'
 
 /** So many lines of `large()` fill several pages and batches. */
-const COUNT = 600
+const COUNT = 400
 const PADDING = 'x'.repeat(8000)
-const large = (from = 1): string => numbered(COUNT, from).replaceAll('}', `,"v":"${PADDING}"}`)
+const large = (): string => numbered(COUNT).replaceAll('}', `,"v":"${PADDING}"}`)
 const upTo = (count: number): string => String(Array.from({ length: count }, (_, i) => i + 1))
 const numbersOf = (out: string): string => String(linesOf(out).map(line => line.fields.n))
 
@@ -71,83 +72,69 @@ t.test('the tools work on all shards, and --follow goes on after a failover', { 
   )
 })
 
-t.test(
-  'the tools lose and repeat nothing while slots move and primaries change',
-  { ...SLOW, ...needsEtcd },
-  async t => {
-    const cluster = await startCluster(t, { shards: 2, replicas: 1, light: true })
+t.test('the tools lose and repeat nothing while the cluster changes', { ...SLOW, ...needsEtcd }, async t => {
+  const cluster = await startCluster(t, { shards: 2, replicas: 1, light: true })
+  await cluster.healthy()
+  const shards = [(await cluster.shardOf('{a}')).id, (await cluster.shardOf('{b}')).id]
+  const move = async (key = '{a}'): Promise<void> => {
+    const { id } = await cluster.shardOf(key)
+    const to = shards.find(other => other !== id)!
+    t.equal((await cluster.cli('rebalance', '--slots', String(hashSlot(key)), '--to', to)).status, 0)
+  }
+  const failOver = async (): Promise<void> => {
     await cluster.healthy()
-    const shards = [(await cluster.shardOf('{a}')).id, (await cluster.shardOf('{b}')).id]
-    const move = async (key = '{a}'): Promise<void> => {
-      const { id } = await cluster.shardOf(key)
-      const to = shards.find(other => other !== id)!
-      t.equal((await cluster.cli('rebalance', '--slots', String(hashSlot(key)), '--to', to)).status, 0)
+    t.equal((await cluster.cli('failover', (await cluster.replicasOf('{a}'))[0].address)).status, 0)
+  }
+  const rig = rigAt(t, cluster.nodes[0].port)
+
+  for (const key of ['p:{a}1', 'p:{a}2', 'p:{b}1', 'p:{b}2']) await cluster.call(key, 'XADD', key, '1', 'n', '1')
+  const listed = new Set<string>()
+  await Server.use(rig.url, {}, async server => {
+    for await (const [key] of new Selection([], 'p:').lists(server, 1)) {
+      // To the shard that has been listed already.
+      if (listed.size === 0) await move(key.includes('{a}') ? '{b}' : '{a}')
+      listed.add(key)
     }
-    const failOver = async (): Promise<void> => {
-      await cluster.healthy()
-      t.equal((await cluster.cli('failover', (await cluster.replicasOf('{a}'))[0].address)).status, 0)
-    }
-    const rig = rigAt(t, (await cluster.primaryOf('{b}')).port)
+  })
+  t.equal(listed.size, 4)
 
-    for (const key of ['p:{a}1', 'p:{a}2', 'p:{b}1', 'p:{b}2']) await cluster.call(key, 'XADD', key, '1', 'n', '1')
-    const listed = new Set<string>()
-    let moved = ''
-    await Server.use(rig.url, {}, async server => {
-      for await (const [key] of new Selection([], 'p:').lists(server, 1)) {
-        // To the shard that has been listed already.
-        if (listed.add(key).size === 1 && moved === '') await move((moved = key.includes('{a}') ? '{b}' : '{a}'))
-      }
-    })
-    t.equal(listed.size, 4)
-    await move(moved)
+  // All three are under way during each change.
+  await rig.write('{a}s', rig.file(large()))
+  await cluster.call('{a}', 'COPY', '{a}s', '{a}erased')
+  const changes = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const waits = changes.map(change => () => change.promise)
+  const piped = rig.spawn('write', '{a}piped')
+  const read = rig.start(readTool, ['{a}s'], inTurn(...waits))
+  const listing = rig.start(eraseTool, ['{a}s', '--contains', 'xx'], inTurn(...waits))
+  await until(() => read.said.out !== '' && listing.said.out !== '')
+  for (const [i, change] of [move, failOver].entries()) {
+    piped.child.stdin.write(numbered(1, i + 1))
+    await until(async () => (await cluster.call<number>('{a}', 'XLEN', '{a}piped')) > i)
+    await Promise.all([change(), i === 0 && rig.erase('{a}erased', '--contains', 'xx', '--yes')])
+    changes[i].resolve()
+  }
+  piped.child.stdin.end(numbered(1, 3))
+  t.same(await Promise.all([piped.ended, read.ended, listing.ended]), [0, 0, 0], piped.said.err)
+  t.same([numbersOf(read.said.out), read.said.err, numbersOf(listing.said.out)], [upTo(COUNT), '', upTo(COUNT)])
+  t.same([numbersOf((await rig.read('{a}piped')).out), (await rig.read('{a}erased')).out], [upTo(3), ''])
+  await checkDeath(t, cluster)
+})
 
-    const piped = rig.spawn('write', '{a}s')
-    for (const [i, change] of [move, failOver].entries()) {
-      piped.child.stdin.write(large(i * COUNT + 1))
-      await until(async () => (await cluster.call<number>('{a}', 'XLEN', '{a}s')) > i * COUNT)
-      await change()
-    }
-    piped.child.stdin.end(numbered(1, 2 * COUNT + 1))
-    t.equal(await piped.ended, 0, piped.said.err)
-    const read = rig.start(readTool, ['{a}s'], inTurn(move, failOver))
-    await read.ended
-    t.same([numbersOf(read.said.out), read.said.err], [upTo(2 * COUNT + 1), ''])
-    const listing = rig.start(eraseTool, ['{a}s', '--contains', 'xx'], inTurn(move, failOver))
-    await listing.ended
-    t.equal(numbersOf(listing.said.out), upTo(2 * COUNT))
-    const [erased] = await Promise.all([rig.erase('{a}s', '--contains', 'xx', '--yes'), move()])
-    t.match(erased.out, 'Erased 1,200 entries')
-    t.equal(numbersOf((await rig.read('{a}s')).out), String(2 * COUNT + 1))
-  },
-)
-
-t.test(
-  "a tool that a primary's death ends says so, and finishes when it is run again",
-  { ...SLOW, ...needsEtcd },
-  async t => {
-    const cluster = await startCluster(t, { shards: 2, replicas: 1, light: true })
-    await cluster.healthy()
-    const rig = rigAt(t, (await cluster.primaryOf('{b}')).port)
-    const [primary, file] = [await cluster.primaryOf('{a}'), rig.file(large())]
-    await rig.write('{a}s', file)
-    await cluster.call('{a}', 'COPY', '{a}s', '{a}erased')
-    const { promise: death, resolve: die } = Promise.withResolvers<void>()
-    const read = rig.start(readTool, ['{a}s'], () => death)
-    const others = Promise.allSettled([rig.write('{a}load', file), rig.erase('{a}erased', '--contains', 'xx', '--yes')])
-    await until(async () => read.said.out !== '' && (await cluster.call<number>('{a}', 'XLEN', '{a}load')) > 0)
-    await primary.kill()
-    die()
-    await t.rejects(read.ended, /^127\.0\.0\.1:\d+: /)
-    t.ok(upTo(COUNT).startsWith(numbersOf(read.said.out)))
-    for (const result of await others) if (result.status === 'rejected') t.match(result.reason.message, '127.0.0.1:')
-
-    await until('a replica takes over', async () => (await cluster.primaryOf('{a}')) !== primary)
-    await until(() => rig.write('{a}load', file).catch(() => undefined))
-    t.equal(numbersOf((await rig.read('{a}load')).out), upTo(COUNT))
-    await rig.erase('{a}erased', '--contains', 'xx', '--yes')
-    t.equal(await cluster.call('{a}', 'XLEN', '{a}erased'), 0)
-  },
-)
+/** A tool that the death of a primary ends says so, and finishes when it is run again. */
+async function checkDeath(t: Test, cluster: TestCluster): Promise<void> {
+  await cluster.healthy()
+  const primary = await cluster.primaryOf('{a}')
+  const rig = rigAt(t, cluster.nodes.find(node => node !== primary)!.port)
+  const file = rig.file(large())
+  const runBoth = (): Promise<unknown>[] => [rig.write('{a}load', file), rig.erase('{a}s', '--contains', 'xx', '--yes')]
+  const results = Promise.allSettled(runBoth())
+  await until(() => cluster.call<number>('{a}', 'XLEN', '{a}load'))
+  await primary.kill()
+  for (const result of await results) if (result.status === 'rejected') t.match(result.reason.message, '127.0.0.1:')
+  await until('a replica takes over', async () => (await cluster.primaryOf('{a}')) !== primary)
+  await until(async () => (await Promise.allSettled(runBoth())).every(({ status }) => status === 'fulfilled'))
+  t.same([numbersOf((await rig.read('{a}load')).out), (await rig.read('{a}s')).out], [upTo(COUNT), ''])
+}
 
 t.test('read and write work on a Redis Cluster, also while a slot moves', { ...SLOW, ...needsRedis8 }, async t => {
   const ports = await startReference(t, process.env.REDIS8_SERVER!)

@@ -1,6 +1,7 @@
 // `millrace read`: its order, ranges, filters, notices and --follow.
 
 import { execFile } from 'node:child_process'
+import { join } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
 import { jsonLines } from '../../../../src/base/json-lines.js'
@@ -15,6 +16,7 @@ import { startInProcess } from '../../../support/in-process.js'
 import { findRedisServer, startRedisServer } from '../../../support/redis-server.js'
 import { sized } from '../../../support/seeded.js'
 import { SLOW } from '../../../support/slow.js'
+import { ROOT } from '../../../support/sources.js'
 import { tempDir } from '../../../support/temp-dir.js'
 import { until } from '../../../support/until.js'
 import { linesOf, placesOf, Rig } from './rig.js'
@@ -182,7 +184,7 @@ t.test('--follow keeps the position of a stream with any name', async t => {
 t.test('the positions of many streams do not stay in memory', SLOW, async t => {
   const [count, padding] = [sized(40_000, 1_000_000), 'x'.repeat(900)]
   const script = `
-    import { Positions } from ${JSON.stringify(import.meta.resolve('../../../../src/cli/events/positions.ts'))}
+    import { Positions } from ${JSON.stringify(join(ROOT, 'src/cli/events/positions.ts'))}
     const positions = new Positions()
     const fill = (from, to) => {
       for (let i = from; i < to; i++) positions.set(String(i).padStart(9) + '${padding}', { head: 1n, added: i })
