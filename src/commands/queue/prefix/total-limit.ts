@@ -32,20 +32,27 @@ export function mayCut(keyspace: Keyspace, { totals }: PrefixSpace, nowMs: numbe
 
 /** A step in the selected database, of up to `max` streams. Reads block. */
 export function cutSome(ctx: CommandContext, max: number): void {
-  const { totals } = queuesOf(ctx.db).prefixes!
+  const { totals, adoption } = queuesOf(ctx.db).prefixes!
   const fraction = fractionOfSlots(ctx)
   const retries = Math.abs(ctx.nowMs - totals.retriedMs) >= UNREADABLE_RETRY_MS
   if (retries) totals.retriedMs = ctx.nowMs
   for (const total of totals.all) {
     total.fraction = fraction ?? total.fraction
     if (retries) total.unreadable.clear()
+    // A pass of adoption raises the sum without any write.
+    const isBehind = total.excess > 0 && fraction !== undefined && !adoption.needsPass
+    total.leastExcess = isBehind ? Math.min(total.leastExcess, total.excess) : Infinity
   }
   // What a longer prefix cuts counts for the shorter ones too.
   const exceeded = (): PrefixTotal | undefined =>
     totals.all.findLast(({ excess, ticketCount, unreadable }) => excess > 0 && ticketCount > unreadable.size)
   for (let left = max; left > 0; left--) {
     const total = fraction === undefined ? undefined : exceeded()
-    if (total === undefined) return void (totals.fittedMs = ctx.nowMs)
+    if (total === undefined) {
+      for (const one of totals.all) one.leastExcess = Infinity
+      totals.fittedMs = ctx.nowMs
+      return
+    }
     ctx.keyspace.rows.misses.blocking(() => cutOldest(ctx, total))
   }
 }
@@ -107,10 +114,11 @@ function planCut(total: PrefixTotal, stream: StreamValue, before: number, nextMs
   const needed = stream.countCovering(beyondBytes + excess)
   const inOrder = Math.max(countUpTo(nextMs), before + 1)
   if (inOrder >= needed) return needed
-  // The second bound lets cuts that fall behind catch up.
+  // Both bounds widen while writes outrun the cuts, which then catch up in larger batches.
+  const ofTime = Math.max(SLACK.OF_TIME, (excess - total.leastExcess) / (2 * (total.bytes - total.beyondBytes)))
   const ofLimit = total.limit * total.fraction * SLACK.OF_LIMIT - SLACK.SMALL_BYTES
   const slackBytes = Math.max(ofLimit, excess / (2 * total.ticketCount))
-  const inTime = countUpTo(nextMs + (total.newestMs - nextMs) * SLACK.OF_TIME)
+  const inTime = countUpTo(nextMs + (total.newestMs - nextMs) * ofTime)
   return Math.min(needed, Math.max(inOrder, Math.min(inTime, stream.countCovering(beyondBytes + slackBytes) - 1)))
 }
 

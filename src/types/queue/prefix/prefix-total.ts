@@ -29,6 +29,8 @@ export class PrefixTotal {
   beyondBytes = 0
   /** By how much the latest cut went below the limit, since it takes whole entries. */
   overshoot = 0
+  /** The lowest excess since the limit was last met or set. What lies above it has been written since. */
+  leastExcess = Infinity
   /** The latest time of an entry that the cuts have come across. */
   newestMs = 0
   /** The streams that the cuts pass over because of corruption, by ticket: their bytes, as far as those are known. */

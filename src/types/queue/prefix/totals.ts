@@ -33,6 +33,7 @@ export class Totals {
       const total =
         gone.get(prefix) ?? new PrefixTotal(owner, stored.at(i)?.[0] ?? owner.newNumber(), prefix, stored[i])
       total.limit = Number(settings[MAX_TOTAL_BYTES])
+      total.leastExcess = Infinity
       gone.delete(prefix)
       owner.totals.set(total.id, total)
       return total
