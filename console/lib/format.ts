@@ -1,6 +1,6 @@
 // Numbers, durations, times and payloads as text, and the parsers for what users type.
 
-import { isTimeId } from '../../src/http/id-times.js'
+import { isCompactDate, isTimeId } from '../../src/http/id-times.js'
 
 export const MISSING = '–'
 
@@ -94,7 +94,7 @@ export const positionHint = (hasTimeIds: boolean): string => (hasTimeIds ? 'ID o
 /** An entry ID, Unix ms, or an ISO time that is local unless it names a zone. Returns an ID or Unix ms. */
 export function parsePosition(input: string, hasTimeIds = true): string {
   const text = ungrouped(input)
-  if (/^\d+(-\d+)?$/.test(text)) return text
+  if (/^\d+(-\d+)?$/.test(text) && !isCompactDate(text)) return text
   if (!hasTimeIds) throw new Error('Enter an ID such as 100-0. The IDs of this stream are not times.')
   const [, day, time = '00:00'] = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d\S*))?$/.exec(text) ?? []
   const ms = Date.parse(`${day}T${time}`)

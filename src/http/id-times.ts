@@ -7,3 +7,8 @@ export function isTimeId(id: string): boolean {
   const ms = Number.parseInt(id)
   return ms >= TIME_MIN_MS && ms < TIME_MAX_MS
 }
+
+/** Such as 20270108 or 202701081200, which are valid IDs too. */
+export function isCompactDate(text: string): boolean {
+  return /^(19|20)\d\d(0[1-9]|1[0-2])(0[1-9]|[12]\d|3[01])(\d{4}|\d{6})?$/.test(text)
+}

@@ -5,7 +5,7 @@ import type { StreamId } from '../../base/stream-id.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import type { Affected } from '../api.js'
 import { HttpError } from '../http-error.js'
-import { isTimeId } from '../id-times.js'
+import { isCompactDate, isTimeId } from '../id-times.js'
 import { NOTHING } from '../spans.js'
 import { idFrom } from './paging.js'
 
@@ -20,9 +20,6 @@ export function hasTimeIds({ length, firstId, lastId }: StreamValue): boolean {
   return (length > 0 ? [firstId, lastId] : [lastId]).every(id => isZeroId(id) || isTimeId(formatId(id)))
 }
 
-/** Such as 20270108 or 202701081200, which are valid IDs too. */
-const COMPACT_DATE = /^(19|20)\d\d(0[1-9]|1[0-2])(0[1-9]|[12]\d|3[01])(\d{4}|\d{6})?$/
-
 /** @param text an ID or Unix ms @throws HttpError for what may be meant as a time, and is none in this stream */
 export function positionIn(stream: StreamValue, text: string): StreamId {
   const [id, last] = [idFrom(text), formatId(stream.lastId)]
@@ -30,12 +27,12 @@ export function positionIn(stream: StreamValue, text: string): StreamId {
     throw new HttpError('refused', message)
   }
   if (hasTimeIds(stream)) {
-    const isTime = isZeroId(id) || isZeroId(stream.lastId) || (isTimeId(text) && !COMPACT_DATE.test(text))
+    const isTime = isZeroId(id) || isZeroId(stream.lastId) || (isTimeId(text) && !isCompactDate(text))
     return isTime
       ? id
       : refuse(`That is no ID of this stream. Give one such as ${last}, or a time as YYYY-MM-DD HH:MM.`)
   }
-  if (!text.includes('-') && (isTimeId(text) || COMPACT_DATE.test(text)))
+  if (!text.includes('-') && (isTimeId(text) || isCompactDate(text)))
     refuse(`The IDs of this stream are not times. Give a full ID, such as ${last}.`)
   return compareIds(id, stream.lastId) <= 0 ? id : refuse(`The IDs of this stream are not times, and end at ${last}.`)
 }

@@ -38,7 +38,8 @@ t.test('numbers are taken as the console prints them', async t => {
 t.test('ambiguous input is refused', async t => {
   for (const text of ['', '7', '-1 s', '1 month']) t.throws(() => parseDuration(text), /unit/)
   for (const text of ['', '1.5', '1e3', '9007199254740993']) t.throws(() => parseCount(text), /whole/)
-  for (const text of ['', '1/2/2024', '2024-02-30', '2024-01-01 25:00']) t.throws(() => parsePosition(text), /Enter/)
+  for (const text of ['', '20270108', '1/2/2024', '2024-02-30', '2024-01-01 25:00'])
+    t.throws(() => parsePosition(text), /Enter/)
 })
 
 t.test('any ID, time and byte can be shown', async t => {
