@@ -133,7 +133,7 @@ const RULES: readonly Rule[] = [
     severity: 'warning',
     applies: (group, stuckMs) => isDying(group, stuckMs) && !isFailing(group, stuckMs),
     reason: ({ recentlyDied: died, recentlyDone: done }) =>
-      `${counted(died, 'job has', 'jobs have')} died in the last minutes, and ${counted(done, 'has', 'have')} succeeded`,
+      `${counted(died, 'job has', 'jobs have')} died lately, and ${counted(done, 'has', 'have')} succeeded`,
   },
   {
     severity: 'warning',

@@ -49,7 +49,7 @@ t.test('an operator in the console', { skip: CHROMIUM === undefined && 'chromium
     const rows = page.locator('tbody tr')
     await has(rows, /Warning.*discarded.*The last 6 attempts have failed/)
     await has(rows, /Warning.*expired.*The last 6 attempts have failed/)
-    await has(rows, /Warning.*mostly.*6 jobs have died in the last minutes, and 1 has succeeded/)
+    await has(rows, /Warning.*mostly.*6 jobs have died lately, and 1 has succeeded/)
     await has(rows, /Warning.*moved.*6 jobs are dead/)
     await has(rows, /Healthy.*fine/)
     await endJobs(
