@@ -137,7 +137,10 @@ function* totalsOf(
   return sizes
 }
 
-/** At most `count` queues, and as many streams and totals. @param patterns latin1 globs, of which a prefix must match one */
+/**
+ * At most `count` queues, and as many streams and totals.
+ * @param patterns latin1 globs, of which a prefix must match one
+ */
 export function* prefixSeries(ctx: RequestContext, tracker: GroupTracker, count: number, patterns?: readonly string[]) {
   const isWanted = (prefix: string): boolean => patterns?.some(pattern => globMatch(pattern, prefix)) ?? true
   const { queues, omitted } = yield* list(ctx, tracker, count, isWanted)
