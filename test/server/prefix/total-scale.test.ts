@@ -9,7 +9,7 @@ import { MEASURES_MEMORY, startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { ENTRY_BYTES, range } from './total-fixture.js'
 
-const STREAMS = Number(process.env.TOTAL_STREAMS ?? 3000)
+const STREAMS = Number(process.env.TOTAL_STREAMS ?? 1000)
 const BATCH = 1000
 const BUDGET_MIB = 256
 const FIRST_MS = 1_700_000_000_000

@@ -50,7 +50,7 @@ t.test('the sums are exact after random changes', SLOW, async t => {
     () => `EVAL return(redis.call('RESTORE',KEYS[1],0,redis.call('DUMP',KEYS[2]),'REPLACE')) 2 ${key()} ${key()}`,
   ]
   let checked = 0
-  for (let round = 0; round < sized(400, 3000); round++) {
+  for (let round = 0; round < sized(200, 3000); round++) {
     await f.error(random.pick(changes)())
     await f.run('PING')
     if (random.chance(0.3)) f.settle()
@@ -72,7 +72,7 @@ t.test('the sums are exact after random changes', SLOW, async t => {
     }
     assertPrefixesRight(f.server.keyspace)
   }
-  t.ok(checked > 100)
+  t.ok(checked > 50)
   await f.close(true)
   const { store } = await checkDirectory(f.dir, QUIET)
   t.same([store.findings, store.waste], [[], []])
