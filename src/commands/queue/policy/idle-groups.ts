@@ -127,6 +127,7 @@ function destroy({ ctx, key, stream }: Round, name: string, pending: number): vo
   const [group, of] = [name, key].map(quotedName)
   ctx.server.log?.notice(
     `Destroyed the group ${group} of the stream ${of} in database ${ctx.db.index}, ` +
-      `unused for its GROUPTTL of ${limitsOf(stream)!.groupttl} ms, with ${unread} unread and ${pending} pending entries`,
+      `unused for its GROUPTTL of ${limitsOf(stream)!.groupttl} ms, ` +
+      `with ${unread} unread and ${pending} pending entries`,
   )
 }
