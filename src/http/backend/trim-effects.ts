@@ -5,6 +5,8 @@ import type { StreamId } from '../../base/stream-id.js'
 import { takeHeader } from '../../commands/queue/delivery/letter-header.js'
 import { jobsOfGroup } from '../../types/queue/accessors.js'
 import { wordsOf } from '../../types/queue/delivery/entry-fields.js'
+import { isAmong } from '../../types/stream/groups/many-groups.js'
+import type { Among } from '../../types/stream/groups/many-groups.js'
 import { isUnread, needsAllAfter } from '../../types/stream/groups/unread.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import type { Holder, Holders, Name } from '../api.js'
@@ -61,13 +63,18 @@ function* holderOf(stream: StreamValue, name: string, last: StreamId, untilMs: n
 }
 
 /** The groups that have not finished some entry up to `last`. Undefined if there are none. */
-export function* holdersUpTo(stream: StreamValue, last: StreamId, areSpared: boolean): Task<Holders | undefined> {
+export function* holdersUpTo(
+  stream: StreamValue,
+  last: StreamId,
+  areSpared: boolean,
+  among: Among,
+): Task<Holders | undefined> {
   const untilMs = sharedClockMs() + SEARCH_MS
   const mostFirst = (a: Holder, b: Holder): number => b.unread + b.pending - a.unread - a.pending
   const all = yield* stepwise(stream, () => stream.eachGroupLazily())
   let [groups, total]: [Holder[], number] = [[], 0]
   for (let next = all.next(); next.done !== true && sharedClockMs() < untilMs; next = all.next()) {
-    const holder = yield* holderOf(stream, next.value.name, last, untilMs)
+    const holder = isAmong(among, next.value) ? yield* holderOf(stream, next.value.name, last, untilMs) : undefined
     if (holder !== undefined) [groups, total] = [[...groups, holder].sort(mostFirst).slice(0, NAMED_MAX), total + 1]
     yield
   }

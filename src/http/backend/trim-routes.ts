@@ -129,12 +129,13 @@ function* effectsOf(
   { key, stream }: { key: string; stream: StreamValue },
   last: StreamId,
   spares: { readonly unfinished: boolean; readonly letters: boolean },
+  among: Among = 'all',
 ): Task<Pick<Affected, 'holders' | 'letters'>> {
   const origins = yield* letterOrigins(stream)
   const seesGroups = client.may(['XINFO', 'GROUPS', key])
   return {
     letters: origins.length > 0 ? { origins, areSpared: spares.letters } : undefined,
-    holders: seesGroups ? yield* holdersUpTo(stream, last, spares.unfinished) : undefined,
+    holders: seesGroups ? yield* holdersUpTo(stream, last, spares.unfinished, among) : undefined,
   }
 }
 
@@ -183,7 +184,8 @@ export const trimHandlers = {
       const [maxage, drop] = [maxAgeMs ?? base.maxage, input.drop ?? base.drop]
       const limits = { maxlen: maxLen ?? base.maxlen, maxbytes: maxBytes ?? base.maxbytes, maxage, drop }
       const last = lastOf(stream, excessEntries(stream, limits, reader.nowMs() - (maxage ?? Infinity)))
-      const effects = yield* effectsOf(ctx, { key, stream }, last, { unfinished: drop !== 'any', letters: false })
+      const spares = { unfinished: drop !== 'any', letters: false }
+      const effects = yield* effectsOf(ctx, { key, stream }, last, spares, spares.unfinished ? 'holding' : 'all')
       const { runs: _runs, ...affected } =
         drop === 'any' ? allUpTo(stream, last) : yield* finishedUpTo(stream, last, 'holding')
       return { ...effects, ...affected }

@@ -42,27 +42,31 @@ const USES = [
 ]
 
 for (const form of ['packed', 'paged']) {
-  t.test(`an unused group of a ${form} stream is destroyed, logged, and no longer holds entries`, async t => {
-    const f = await started(t, form)
-    const lines: string[] = []
-    f.server.log.notice = line => void lines.push(line)
-    await f.run('XCFGSET s MAXLEN 1; XREADGROUP GROUP g ann COUNT 1 STREAMS s >')
-    t.equal((await f.config('s')).groupttl, 7 * DAY_MS)
-    passDays(f, 6.75)
-    await f.run('XPENDING s g; XCFGGET s GROUP g; XADD s 3 n 3; XGROUP CREATE s young $')
-    t.equal(await groupsOf(f), 'g young')
-    passDays(f, 0.5)
-    t.same([await groupsOf(f), await f.contents('s')], ['young', '3'])
-    t.same(
-      lines.filter(line => line.includes('GROUPTTL')),
-      [
-        'Destroyed the group "g" of the stream "s" in database 0, unused for its GROUPTTL of 604800000 ms, ' +
-          'with 2 unread and 1 pending entries',
-      ],
-    )
-    t.equal(f.isPacked('s'), form === 'packed')
-    await f.replay()
-  })
+  t.test(
+    `an unused group of a ${form} stream is destroyed, logged, and no longer holds entries`,
+    form === 'packed' ? {} : SLOW,
+    async t => {
+      const f = await started(t, form)
+      const lines: string[] = []
+      f.server.log.notice = line => void lines.push(line)
+      await f.run('XCFGSET s MAXLEN 1; XREADGROUP GROUP g ann COUNT 1 STREAMS s >')
+      t.equal((await f.config('s')).groupttl, 7 * DAY_MS)
+      passDays(f, 6.75)
+      await f.run('XPENDING s g; XCFGGET s GROUP g; XADD s 3 n 3; XGROUP CREATE s young $')
+      t.equal(await groupsOf(f), 'g young')
+      passDays(f, 0.5)
+      t.same([await groupsOf(f), await f.contents('s')], ['young', '3'])
+      t.same(
+        lines.filter(line => line.includes('GROUPTTL')),
+        [
+          'Destroyed the group "g" of the stream "s" in database 0, unused for its GROUPTTL of 604800000 ms, ' +
+            'with 2 unread and 1 pending entries',
+        ],
+      )
+      t.equal(f.isPacked('s'), form === 'packed')
+      await f.replay()
+    },
+  )
 
   t.test(`each kind of use keeps a group of a ${form} stream, also across a crash`, SLOW, async t => {
     const f = await PrefixFixture.start(t, form === 'paged' ? { packedMaxBytes: 0 } : {})
@@ -80,15 +84,19 @@ for (const form of ['packed', 'paged']) {
     t.same(await groups(), Array(keys.length).fill(''))
   })
 
-  t.test(`the read that takes the mark off a ${form} group gets its entries`, async t => {
-    const f = await started(t, form)
-    passDays(f, 1)
-    t.same(await f.run('XREADGROUP GROUP g ann COUNT 1 STREAMS s >'), [['s', [['1-0', ['n', '1']]]]])
-    passDays(f, 1)
-    t.same(await f.run('XAUTOCLAIM s g bob 0 0'), ['0-0', [['1-0', ['n', '1']]], []])
-  })
+  t.test(
+    `the read that takes the mark off a ${form} group gets its entries`,
+    form === 'packed' ? {} : SLOW,
+    async t => {
+      const f = await started(t, form)
+      passDays(f, 1)
+      t.same(await f.run('XREADGROUP GROUP g ann COUNT 1 STREAMS s >'), [['s', [['1-0', ['n', '1']]]]])
+      passDays(f, 1)
+      t.same(await f.run('XAUTOCLAIM s g bob 0 0'), ['0-0', [['1-0', ['n', '1']]], []])
+    },
+  )
 
-  t.test(`a ${form} stream under a prefix keeps the prefix's groups`, async t => {
+  t.test(`a ${form} stream under a prefix keeps the prefix's groups`, form === 'packed' ? {} : SLOW, async t => {
     const f = await PrefixFixture.start(t, form === 'paged' ? { packedMaxBytes: 0 } : {})
     await f.run('XPREFIXSET h: GROUP g; XPREFIXSET h: GROUPTTL 7d; XADD h:a 1 n 1; XGROUP CREATE h:a own 0')
     await f.run('XADD h:b 1 n 1')
@@ -112,20 +120,24 @@ for (const form of ['packed', 'paged']) {
     ['stream', 'XCFGSET s GROUPTTL'],
     ['prefix', 'XPREFIXSET s GROUPTTL'],
   ]) {
-    t.test(`time without the setting of the ${where} does not count in a ${form} stream`, async t => {
-      const f = await started(t, form)
-      await f.run(`XCFGSET s GROUPTTL NONE; ${set} 7d`)
-      passDays(f, 6)
-      await f.run(`${set} NONE; XREADGROUP GROUP g ann STREAMS s >`)
-      passDays(f, 30)
-      await f.run(`${set} 7d`)
-      passDays(f, 6)
-      t.equal(await groupsOf(f), 'g')
-      await f.run(`${set} 5d`)
-      passDays(f, 0.25)
-      t.equal(await groupsOf(f), '')
-      await f.replay()
-    })
+    t.test(
+      `time without the setting of the ${where} does not count in a ${form} stream`,
+      form === 'packed' ? {} : SLOW,
+      async t => {
+        const f = await started(t, form)
+        await f.run(`XCFGSET s GROUPTTL NONE; ${set} 7d`)
+        passDays(f, 6)
+        await f.run(`${set} NONE; XREADGROUP GROUP g ann STREAMS s >`)
+        passDays(f, 30)
+        await f.run(`${set} 7d`)
+        passDays(f, 6)
+        t.equal(await groupsOf(f), 'g')
+        await f.run(`${set} 5d`)
+        passDays(f, 0.25)
+        t.equal(await groupsOf(f), '')
+        await f.replay()
+      },
+    )
   }
 }
 

@@ -31,26 +31,30 @@ const pendingOf = async (f: PrefixFixture, group = 'replay'): Promise<unknown> =
   ((await f.run(`XPENDING s ${group}`)) as unknown[])[0]
 
 for (const form of ['packed', 'paged', 'crowded'] as const) {
-  t.test(`retention of a ${form} stream passes the group, and still waits for the others`, async t => {
-    const f = await started(t, form)
-    await f.run('XREADGROUP GROUP replay ann COUNT 3 STREAMS s >; XACK s replay 1; XCFGSET s MAXLEN 2')
-    f.pass(1000)
-    t.equal(await f.run('XLEN s'), 10)
-    await f.run('XREADGROUP GROUP billing bob COUNT 7 STREAMS s >; XACK s billing 1 2 4 5 7')
-    f.pass(1000)
-    t.equal(await f.contents('s'), '3 6 8 9 10')
-    t.same([await missedOf(f), await pendingOf(f), await missedOf(f, 'billing')], [4, 1, 0])
-    t.has(await f.config('s'), { trimmed: 5, 'dropped-unfinished': 0, 'slowest-group': 'billing', backlog: 5 })
-    await f.replay()
-    await f.run('XCFGSET s GROUP replay HOLD NONE; XACK s billing 3 6')
-    f.pass(1000)
-    t.equal(await f.contents('s'), '3 6 8 9 10', 'it holds again')
-    await f.run('XCFGSET s GROUP replay HOLD NO')
-    f.pass(1000)
-    t.same([await f.contents('s'), await missedOf(f), await pendingOf(f)], ['8 9 10', 6, 0])
-  })
+  t.test(
+    `retention of a ${form} stream passes the group, and still waits for the others`,
+    form === 'packed' ? {} : SLOW,
+    async t => {
+      const f = await started(t, form)
+      await f.run('XREADGROUP GROUP replay ann COUNT 3 STREAMS s >; XACK s replay 1; XCFGSET s MAXLEN 2')
+      f.pass(1000)
+      t.equal(await f.run('XLEN s'), 10)
+      await f.run('XREADGROUP GROUP billing bob COUNT 7 STREAMS s >; XACK s billing 1 2 4 5 7')
+      f.pass(1000)
+      t.equal(await f.contents('s'), '3 6 8 9 10')
+      t.same([await missedOf(f), await pendingOf(f), await missedOf(f, 'billing')], [4, 1, 0])
+      t.has(await f.config('s'), { trimmed: 5, 'dropped-unfinished': 0, 'slowest-group': 'billing', backlog: 5 })
+      await f.replay()
+      await f.run('XCFGSET s GROUP replay HOLD NONE; XACK s billing 3 6')
+      f.pass(1000)
+      t.equal(await f.contents('s'), '3 6 8 9 10', 'it holds again')
+      await f.run('XCFGSET s GROUP replay HOLD NO')
+      f.pass(1000)
+      t.same([await f.contents('s'), await missedOf(f), await pendingOf(f)], ['8 9 10', 6, 0])
+    },
+  )
 
-  t.test(`DROP ANY counts for the group in a ${form} stream too`, async t => {
+  t.test(`DROP ANY counts for the group in a ${form} stream too`, form === 'packed' ? {} : SLOW, async t => {
     const f = await started(t, form)
     await f.run(
       'XREADGROUP GROUP replay ann COUNT 2 STREAMS s >; XGROUP SETID s billing 5; XCFGSET s MAXLEN 3 DROP ANY',
@@ -60,7 +64,7 @@ for (const form of ['packed', 'paged', 'crowded'] as const) {
     await f.replay()
   })
 
-  t.test(`MAXBACKLOG of a ${form} stream leaves the group out`, async t => {
+  t.test(`MAXBACKLOG of a ${form} stream leaves the group out`, form === 'packed' ? {} : SLOW, async t => {
     const f = await started(t, form)
     await f.run('XGROUP SETID s billing 9; XCFGSET s MAXBACKLOG 3; XADD s 11 n 11; XCFGSET s GROUP replay HOLD YES')
     t.match(await f.error('XADD s 12 n 12'), /^BACKLOG group 'replay'/)
@@ -68,7 +72,7 @@ for (const form of ['packed', 'paged', 'crowded'] as const) {
     t.match(await f.error('XADD s 13 n 13'), /^BACKLOG group 'billing'/)
   })
 
-  t.test(`a prefix gives the option to ${form} streams, and takes it back`, async t => {
+  t.test(`a prefix gives the option to ${form} streams, and takes it back`, form === 'packed' ? {} : SLOW, async t => {
     const f = await started(t, form)
     await f.run(
       'XGROUP DESTROY s replay; XGROUP SETID s billing 10; XPREFIXSET s GROUP g HOLD NO; XPREFIXSET s MAXLEN 8',
@@ -86,7 +90,10 @@ for (const form of ['packed', 'paged', 'crowded'] as const) {
   })
 }
 
-for (const options of ['', 'ORDERBY t', 'FAIRBY t', 'FILTER t 1 a', 'ACKWAIT 2500 BACKOFF 1 2000']) {
+for (const options of sized(
+  ['FAIRBY t'],
+  ['', 'ORDERBY t', 'FAIRBY t', 'FILTER t 1 a', 'ACKWAIT 2500 BACKOFF 1 2000'],
+)) {
   t.test(`with '${options}', each entry is either acknowledged or missed`, SLOW, async t => {
     const random = seeded()
     for (const values of [{}, { packedMaxBytes: 0 }]) {

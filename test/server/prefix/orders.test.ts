@@ -25,39 +25,47 @@ async function started(t: Test, form: 'packed' | 'paged'): Promise<PrefixFixture
 }
 
 for (const form of ['packed', 'paged'] as const) {
-  t.test(`START places the group in the ${form} streams that exist, and in no later one`, async t => {
-    const f = await started(t, form)
-    await f.run('XADD h:own 1 n o1; XGROUP CREATE h:own g 0; XPREFIXSET h: GROUP g START $ ACKWAIT 9000')
-    await f.run('XPREFIXSET h: GROUP k MAXPENDING 5 START 1; XADD h:new 1 n n1; XADD h:a 3 n a3')
-    t.same(await Promise.all(['h:a', 'h:b', 'h:new', 'h:own', 'x'].map(key => groupsOf(f, key))), [
-      'g@2-0 k@1-0',
-      'g@5-0 k@1-0',
-      'g@0-0 k@0-0',
-      'g@0-0 k@1-0',
-      '',
-    ])
-    await f.run('XPREFIXSET h: GROUP g START $')
-    await f.replay()
-    t.equal(sorted(await f.read()), 'h:a=a3 h:new=n1 h:own=o1', 'a repeated START skips nothing')
-    assertPrefixesRight(f.server.keyspace)
-  })
+  t.test(
+    `START places the group in the ${form} streams that exist, and in no later one`,
+    form === 'packed' ? {} : SLOW,
+    async t => {
+      const f = await started(t, form)
+      await f.run('XADD h:own 1 n o1; XGROUP CREATE h:own g 0; XPREFIXSET h: GROUP g START $ ACKWAIT 9000')
+      await f.run('XPREFIXSET h: GROUP k MAXPENDING 5 START 1; XADD h:new 1 n n1; XADD h:a 3 n a3')
+      t.same(await Promise.all(['h:a', 'h:b', 'h:new', 'h:own', 'x'].map(key => groupsOf(f, key))), [
+        'g@2-0 k@1-0',
+        'g@5-0 k@1-0',
+        'g@0-0 k@0-0',
+        'g@0-0 k@1-0',
+        '',
+      ])
+      await f.run('XPREFIXSET h: GROUP g START $')
+      await f.replay()
+      t.equal(sorted(await f.read()), 'h:a=a3 h:new=n1 h:own=o1', 'a repeated START skips nothing')
+      assertPrefixesRight(f.server.keyspace)
+    },
+  )
 
-  t.test(`XPREFIXSETID moves the group in ${form} streams, and wakes its readers`, async t => {
-    const f = await started(t, form)
-    await f.run('XPREFIXSET h: GROUP g; XPREFIXSET h: GROUP k; XGROUP CREATE x g 1; XPREFIXSETID h: g $')
-    t.same(await f.totals(), [2, 0, 0, 0])
-    const pool = await f.block()
-    t.equal(await f.run('XPREFIXSETID h: g 2'), 'OK')
-    t.equal(await pool.reply, 'h:b=b5')
-    const single = await f.block('XREADGROUP GROUP g cy BLOCK 0 STREAMS h:a >')
-    await f.run('XPREFIXSETID h: g 1')
-    t.equal(await single.reply, 'h:a=a2')
-    t.same([await groupsOf(f, 'h:b'), await groupsOf(f, 'x')], ['g@1-0 k@0-0', 'g@1-0'])
-    await f.replay()
-    assertPrefixesRight(f.server.keyspace)
-  })
+  t.test(
+    `XPREFIXSETID moves the group in ${form} streams, and wakes its readers`,
+    form === 'packed' ? {} : SLOW,
+    async t => {
+      const f = await started(t, form)
+      await f.run('XPREFIXSET h: GROUP g; XPREFIXSET h: GROUP k; XGROUP CREATE x g 1; XPREFIXSETID h: g $')
+      t.same(await f.totals(), [2, 0, 0, 0])
+      const pool = await f.block()
+      t.equal(await f.run('XPREFIXSETID h: g 2'), 'OK')
+      t.equal(await pool.reply, 'h:b=b5')
+      const single = await f.block('XREADGROUP GROUP g cy BLOCK 0 STREAMS h:a >')
+      await f.run('XPREFIXSETID h: g 1')
+      t.equal(await single.reply, 'h:a=a2')
+      t.same([await groupsOf(f, 'h:b'), await groupsOf(f, 'x')], ['g@1-0 k@0-0', 'g@1-0'])
+      await f.replay()
+      assertPrefixesRight(f.server.keyspace)
+    },
+  )
 
-  t.test(`a rewind keeps ORDERBY in ${form} streams`, async t => {
+  t.test(`a rewind keeps ORDERBY in ${form} streams`, form === 'packed' ? {} : SLOW, async t => {
     const f = await PrefixFixture.start(t, form === 'paged' ? { packedMaxBytes: 0 } : {})
     await f.run('XPREFIXSET h: GROUP g ORDERBY o')
     await f.repeat(3, 'XADD h:a # n # o 17')
@@ -71,43 +79,51 @@ for (const form of ['packed', 'paged'] as const) {
     t.same(seen, ['h:a=1', 'h:a=2', 'h:a=3'])
   })
 
-  t.test(`DESTROY removes the group from ${form} streams, and refuses its readers`, async t => {
-    const f = await started(t, form)
-    await f.run('XPREFIXSET h: GROUP g; XPREFIXSET h:b GROUP g; XPREFIXSET h: GROUP k; XGROUP CREATE x g 0')
-    await f.read()
-    const readers = [await f.block(), await f.block('XREADGROUP GROUP g cy BLOCK 0 STREAMS h:a >')]
-    t.equal(await f.run('XPREFIXDEL h: GROUP g DESTROY'), 1)
-    for (const { reply } of readers) t.match(await reply, /^NOGROUP/)
-    const groups = (): Promise<string[]> => Promise.all(['h:a', 'h:b', 'x'].map(key => groupsOf(f, key)))
-    t.same(await groups(), ['k@0-0', 'g@5-0 k@0-0', 'g@0-0'], 'another prefix keeps its group')
-    await f.run('XPREFIXDEL h:; XPREFIXDEL h:b')
-    t.equal(await f.run('XPREFIXDEL h: GROUP k DESTROY'), 0)
-    t.same(await groups(), ['', 'g@5-0', 'g@0-0'], 'a group that XPREFIXDEL has left behind')
-    await f.run('XGROUP CREATE h:a k 1; XADD h:a 3 n a3')
-    await f.replay()
-    t.equal(await groupsOf(f, 'h:a'), 'k@1-0')
-  })
+  t.test(
+    `DESTROY removes the group from ${form} streams, and refuses its readers`,
+    form === 'packed' ? {} : SLOW,
+    async t => {
+      const f = await started(t, form)
+      await f.run('XPREFIXSET h: GROUP g; XPREFIXSET h:b GROUP g; XPREFIXSET h: GROUP k; XGROUP CREATE x g 0')
+      await f.read()
+      const readers = [await f.block(), await f.block('XREADGROUP GROUP g cy BLOCK 0 STREAMS h:a >')]
+      t.equal(await f.run('XPREFIXDEL h: GROUP g DESTROY'), 1)
+      for (const { reply } of readers) t.match(await reply, /^NOGROUP/)
+      const groups = (): Promise<string[]> => Promise.all(['h:a', 'h:b', 'x'].map(key => groupsOf(f, key)))
+      t.same(await groups(), ['k@0-0', 'g@5-0 k@0-0', 'g@0-0'], 'another prefix keeps its group')
+      await f.run('XPREFIXDEL h:; XPREFIXDEL h:b')
+      t.equal(await f.run('XPREFIXDEL h: GROUP k DESTROY'), 0)
+      t.same(await groups(), ['', 'g@5-0', 'g@0-0'], 'a group that XPREFIXDEL has left behind')
+      await f.run('XGROUP CREATE h:a k 1; XADD h:a 3 n a3')
+      await f.replay()
+      t.equal(await groupsOf(f, 'h:a'), 'k@1-0')
+    },
+  )
 
-  t.test(`a ${form} stream that is used before the pass goes through each order once`, async t => {
-    const f = await started(t, form)
-    await f.run(`${FILLER}; MULTI; XPREFIXSET h: GROUP g START $; EXEC; XADD h:a 3 n a3; XADD h:c 1 n c1`)
-    await f.run('RENAME h:b h:d; XADD h:d 6 n d6')
-    await f.replay()
-    f.pass(0)
-    t.equal(sorted(await f.read()), 'h:a=a3 h:c=c1 h:d=d6')
-    await f.run('XACK h:a g 3; MULTI; XPREFIXSETID h: g 1; EXEC; XREADGROUP GROUP g ann NOACK STREAMS h:a >; SAVE')
-    await f.replay()
-    f.pass(0)
-    t.same([await groupsOf(f, 'h:a'), await groupsOf(f, 'h:d')], ['g@3-0', 'g@1-0'])
-    await f.run('MULTI; XPREFIXDEL h: GROUP g DESTROY; EXEC')
-    t.match(await f.error('XGROUP CREATE h:a g 0'), /^TRYAGAIN/)
-    await f.run('MULTI; XPREFIXSET h: GROUP g START 5; EXEC; XREADGROUP GROUP g ann STREAMS h:d >')
-    await f.replay()
-    f.pass(0)
-    t.same(await Promise.all(['h:a', 'h:c', 'h:d'].map(key => groupsOf(f, key))), ['g@5-0', 'g@5-0', 'g@6-0'])
-    t.same(await f.totals(), [3, 0, 0, 1], 'the new group has none of the old pending entries')
-    assertPrefixesRight(f.server.keyspace)
-  })
+  t.test(
+    `a ${form} stream that is used before the pass goes through each order once`,
+    form === 'packed' ? {} : SLOW,
+    async t => {
+      const f = await started(t, form)
+      await f.run(`${FILLER}; MULTI; XPREFIXSET h: GROUP g START $; EXEC; XADD h:a 3 n a3; XADD h:c 1 n c1`)
+      await f.run('RENAME h:b h:d; XADD h:d 6 n d6')
+      await f.replay()
+      f.pass(0)
+      t.equal(sorted(await f.read()), 'h:a=a3 h:c=c1 h:d=d6')
+      await f.run('XACK h:a g 3; MULTI; XPREFIXSETID h: g 1; EXEC; XREADGROUP GROUP g ann NOACK STREAMS h:a >; SAVE')
+      await f.replay()
+      f.pass(0)
+      t.same([await groupsOf(f, 'h:a'), await groupsOf(f, 'h:d')], ['g@3-0', 'g@1-0'])
+      await f.run('MULTI; XPREFIXDEL h: GROUP g DESTROY; EXEC')
+      t.match(await f.error('XGROUP CREATE h:a g 0'), /^TRYAGAIN/)
+      await f.run('MULTI; XPREFIXSET h: GROUP g START 5; EXEC; XREADGROUP GROUP g ann STREAMS h:d >')
+      await f.replay()
+      f.pass(0)
+      t.same(await Promise.all(['h:a', 'h:c', 'h:d'].map(key => groupsOf(f, key))), ['g@5-0', 'g@5-0', 'g@6-0'])
+      t.same(await f.totals(), [3, 0, 0, 1], 'the new group has none of the old pending entries')
+      assertPrefixesRight(f.server.keyspace)
+    },
+  )
 }
 
 t.test('retention waits for a rewind that has not reached its stream', async t => {
@@ -164,7 +180,7 @@ t.test('bad arguments change nothing', async t => {
   t.same(await f.run('XPREFIXLIST'), [])
 })
 
-t.test('other clients are served while the command goes through many streams', async t => {
+t.test('other clients are served while the command goes through many streams', SLOW, async t => {
   const f = await PrefixFixture.start(t)
   await f.repeat(1500, 'XADD h:# 1 n 1')
   await f.run('XPREFIXSET h: GROUP g START $')
