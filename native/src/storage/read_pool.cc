@@ -17,6 +17,7 @@ namespace {
 constexpr size_t kStackBytes = 256 * 1024;
 // Short, because a thread that the main thread waits for runs after a slice of each other one. Needs Linux 6.12.
 constexpr uint64_t kSliceNs = 400'000;
+constexpr int32_t kNiceMax = 19;
 
 // The first version of what sched_setattr takes; the C library of Debian 12 does not declare it.
 struct SchedulingAttributes {
@@ -31,10 +32,11 @@ struct SchedulingAttributes {
 };
 
 // Gives the calling thread short time slices, and keeps it from preempting another when it wakes up.
-void UseBatchScheduling() {
+void UseBatchScheduling(ReadPool::Priority priority) {
   // A policy that the operator has chosen stays.
   if (sched_getscheduler(0) != SCHED_OTHER) return;
   SchedulingAttributes attributes = {.nice = getpriority(PRIO_PROCESS, 0)};
+  if (priority == ReadPool::Priority::kBackground) attributes.nice = kNiceMax;
   syscall(SYS_sched_setattr, 0, &attributes, 0);
 }
 
@@ -54,11 +56,12 @@ ReadJob* ReadPool::Queue::Pop() {
   return std::exchange(first, first->next);
 }
 
-ReadPool::ReadPool(RowFile& file, size_t threads_max, std::function<void()> on_done)
+ReadPool::ReadPool(RowFile& file, Priority priority, size_t threads_max, std::function<void()> on_done)
     : file_(file),
+      priority_(priority),
       threads_max_(threads_max),
       on_done_(std::move(on_done)),
-      spare_cores_(uv_available_parallelism() - 1) {}
+      spare_cores_(uv_available_parallelism() - (priority == Priority::kNormal ? 1 : 0)) {}
 
 ReadPool::~ReadPool() {
   {
@@ -131,7 +134,7 @@ bool ReadPool::StartThread() {
 void ReadPool::Work() {
   pthread_setname_np(pthread_self(), "millrace-read");
   // Otherwise each completed read would preempt the owner, which has to process it.
-  UseBatchScheduling();
+  UseBatchScheduling(priority_);
   Scratch scratch;
   WindowReader windows(file_, scratch, [this] { Wake(); });
   std::unique_lock lock(mutex_);

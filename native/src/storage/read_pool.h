@@ -36,8 +36,11 @@ struct ReadJob {
 
 class ReadPool {
  public:
+  // The threads of a background pool give way to all others.
+  enum class Priority { kNormal, kBackground };
+
   // `on_done` is called on any thread when jobs are there to be taken.
-  ReadPool(RowFile& file, size_t threads_max, std::function<void()> on_done);
+  ReadPool(RowFile& file, Priority priority, size_t threads_max, std::function<void()> on_done);
   // Waits for the jobs that have begun, and discards the others.
   ~ReadPool();
 
@@ -65,6 +68,7 @@ class ReadPool {
 
   const pthread_t owner_ = pthread_self();
   RowFile& file_;
+  const Priority priority_;
   const size_t threads_max_;
   const std::function<void()> on_done_;
   // So many windows are decoded at once without taking the owner's core.

@@ -33,6 +33,9 @@ struct WindowPlan {
   } pages[kWindowPagesMax];
 };
 
+// Most of them wait for the device at any time.
+constexpr size_t kSearchThreadsPerCore = 4;
+
 struct Binding {
   napi_env env;
   ControlBlock* control;
@@ -40,6 +43,8 @@ struct Binding {
   napi_ref callback = nullptr;
   std::unique_ptr<RowFile> file = nullptr;
   std::unique_ptr<ReadPool> pool = nullptr;
+  // A search keeps all cores busy, and must not delay the owner or other reads.
+  std::unique_ptr<ReadPool> search_pool = nullptr;
   Scratch scratch = {};
   std::unique_ptr<WindowReader> windows = nullptr;
   uv_async_t* signal = nullptr;
@@ -57,6 +62,7 @@ struct Binding {
   void Close() {
     cleanup.Cancel();
     pool.reset();
+    search_pool.reset();
     windows.reset();
     file.reset();
     uv_close(reinterpret_cast<uv_handle_t*>(signal),
@@ -90,26 +96,32 @@ bool ReadPlan(std::string_view key, Bytes target, std::string_view filter, Windo
   return query.TargetBytes() <= target.size() && reinterpret_cast<uintptr_t>(target.data()) % alignof(uint32_t) == 0;
 }
 
-void OnDone(uv_async_t* signal) {
-  auto* binding = static_cast<Binding*>(signal->data);
-  if (!binding->IsOpen()) return;
+void Complete(Binding* binding, ReadJob* jobs) {
   size_t count = 0;
-  for (ReadJob* next = binding->pool->TakeDone(); next != nullptr;) {
+  for (ReadJob* next = jobs; next != nullptr;) {
     const std::unique_ptr<ReadJob> job(std::exchange(next, next->next));
     // A callback may have closed it.
     if (!binding->IsOpen()) continue;
     CHECK(binding->in_flight > 0, "a job completes once");
     binding->control->completions[count++] = {static_cast<double>(job->id), static_cast<double>(job->result),
                                               static_cast<double>(job->took_ns) / 1000};
-    if (--binding->in_flight == 0) uv_unref(reinterpret_cast<uv_handle_t*>(signal));
+    if (--binding->in_flight == 0) uv_unref(reinterpret_cast<uv_handle_t*>(binding->signal));
     if (count < kCompletionsMax && next != nullptr) continue;
     CallFromLoop(binding->env, binding->callback, std::exchange(count, 0));
   }
 }
 
+void OnDone(uv_async_t* signal) {
+  auto* binding = static_cast<Binding*>(signal->data);
+  if (binding->IsOpen()) Complete(binding, binding->pool->TakeDone());
+  if (binding->IsOpen()) Complete(binding, binding->search_pool->TakeDone());
+}
+
 void OnPrepare(uv_prepare_t* waker) {
   uv_prepare_stop(waker);
-  static_cast<Binding*>(waker->data)->pool->Wake();
+  auto* binding = static_cast<Binding*>(waker->data);
+  binding->pool->Wake();
+  binding->search_pool->Wake();
 }
 
 // A handle, or -errno.
@@ -132,7 +144,10 @@ napi_value Open(napi_env env, uv_loop_t* loop, std::string path, size_t page_byt
   binding->file = std::move(file);
   binding->windows = std::make_unique<WindowReader>(*binding->file, binding->scratch, [] {});
   const auto on_done = [binding] { uv_async_send(binding->signal); };
-  binding->pool = std::make_unique<ReadPool>(*binding->file, threads_max, on_done);
+  binding->pool = std::make_unique<ReadPool>(*binding->file, ReadPool::Priority::kNormal, threads_max, on_done);
+  const size_t search_threads = std::min<size_t>(threads_max, kSearchThreadsPerCore * uv_available_parallelism());
+  binding->search_pool =
+      std::make_unique<ReadPool>(*binding->file, ReadPool::Priority::kBackground, search_threads, on_done);
   binding->control_ref = Keep(env, control.value);
   binding->callback = Keep(env, callback);
   binding->cleanup.Register(env, loop, [binding] { binding->Close(); });
@@ -168,7 +183,7 @@ int Submit(Binding* binding, std::string_view key, Bytes target, size_t kind, ui
   auto* job = new ReadJob{id, static_cast<ReadJob::Kind>(kind), std::string(query.key), query, std::move(window)};
   job->query.key = job->key;
   if (binding->in_flight++ == 0) uv_ref(reinterpret_cast<uv_handle_t*>(binding->signal));
-  binding->pool->Submit(job);
+  (filter.empty() ? binding->pool : binding->search_pool)->Submit(job);
   uv_prepare_start(binding->waker, OnPrepare);
   return 0;
 }
