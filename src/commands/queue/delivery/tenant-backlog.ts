@@ -57,7 +57,7 @@ export function surveyTenants(
       const use = usageOf(group, request, fields)
       if (use !== undefined) rooms.set(use.key, (rooms.get(use.key) ?? use.limit - use.backlog) - 1)
     }
-    return Math.min(...rooms.values())
+    return rooms.values().reduce((least, room) => Math.min(least, room), Infinity)
   }
   return (
     survey?.advance(stream as Stream, {
