@@ -14,6 +14,8 @@ import type { ReadSnapshot } from '../lmdb/read-snapshot.js'
 
 /** It fits the processor's cache, and a longer range gives several threads a window each. One page may exceed it. */
 export const WINDOW_BYTES = 256 * 1024
+/** The main thread seldom looks into the window of a search, so what counts is the cost of each job. */
+export const SEARCH_WINDOW_BYTES = 1024 * 1024
 
 export const enum WindowState {
   /** It waits for memory. */
@@ -102,10 +104,8 @@ export class Window {
   }
 
   /** Whether so much fits one window. */
-  static holds(pages: number, entries: number, bodyBytes: number): boolean {
-    return (
-      pages <= WINDOW_PAGES_MAX && entries * ENTRY_INDEX_BYTES + bodyBytes + 2 * WINDOW_MARGIN_BYTES <= WINDOW_BYTES
-    )
+  static holds(pages: number, entries: number, bodyBytes: number, bytesMax = WINDOW_BYTES): boolean {
+    return pages <= WINDOW_PAGES_MAX && entries * ENTRY_INDEX_BYTES + bodyBytes + 2 * WINDOW_MARGIN_BYTES <= bytesMax
   }
 
   /** The memory that it takes from the start of its read. */
@@ -142,8 +142,8 @@ export class Window {
   add(page: WindowPage): boolean {
     const { pages } = this
     const entries = this.#count + page.count
-    const markBytes = this.isSearched ? entries : 0
-    const fits = Window.holds(pages.length + 1, entries, this.bodyBytes + page.bodyBytes + markBytes)
+    const [markBytes, bytesMax] = this.isSearched ? [entries, SEARCH_WINDOW_BYTES] : [0, WINDOW_BYTES]
+    const fits = Window.holds(pages.length + 1, entries, this.bodyBytes + page.bodyBytes + markBytes, bytesMax)
     if (pages.length > 0 && (!fits || (page.source === undefined) !== (pages[0].source === undefined))) return false
     page.window = this
     page.firstEntry = this.#count

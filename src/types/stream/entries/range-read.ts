@@ -25,7 +25,7 @@ import { readOnFrom, searchOnFrom } from './read-ahead.js'
 /** The reader of a longer range is likely to go on. */
 const SHORT_BYTES_MAX = 64 * 1024
 /** A search may soon have its matches, so its steps are short until it reaches a window that was read ahead. */
-const SEARCH_BYTES = { FIRST: 192 * 1024, LATER: 1 << 20 } as const
+const SEARCH_BYTES = { FIRST: 192 * 1024, LATER: 2 << 20 } as const
 /** So many steps are searched ahead, which keeps the device and all cores busy. */
 const STEPS_AHEAD = Math.min(Math.max(availableParallelism() / 2, 2), 8)
 

@@ -9,7 +9,7 @@ import { Requests } from '../../../storage/cache/requests.js'
 import type { WirePage } from '../../../storage/pages/wire-page.js'
 import { coldWindowPage } from '../../../storage/btree/entry-pages.js'
 import type { EntryCursor, EntryTree } from '../../../storage/btree/entry-pages.js'
-import { WINDOW_BYTES } from '../../../storage/cache/window.js'
+import { SEARCH_WINDOW_BYTES, WINDOW_BYTES } from '../../../storage/cache/window.js'
 import type { WindowPage } from '../../../storage/cache/window.js'
 import type { RangeOrder } from './entry-reads.js'
 
@@ -64,12 +64,13 @@ export function searchOnFrom(
   const pages: WindowPage[] = []
   const isBackwards = order === 'backwards'
   const end = until === ID_MAX ? undefined : until
+  const jobBytes = Math.min(Math.max(aheadBytes / 2, WINDOW_BYTES), SEARCH_WINDOW_BYTES)
   for (let bytes = 0, newBytes = 0; isBackwards ? cursor.previous(until) : cursor.next(end);) {
     const { pageNo, bodyBytes } = cursor.page
     const known = windows.find(tree.treeId, pageNo)
     bytes += known === undefined ? bodyBytes : passWindow(cursor, known, isBackwards)
     // Less than a window is not worth a job.
-    if (bytes > aheadBytes + (pages.length === 0 ? 0 : WINDOW_BYTES)) break
+    if (bytes > aheadBytes + (pages.length === 0 ? 0 : jobBytes)) break
     if (known !== undefined || cursor.node?.resident !== undefined) continue
     if (!windows.hasRoomAhead((newBytes += bodyBytes))) break
     const page = coldWindowPage(tree, cursor.page)
