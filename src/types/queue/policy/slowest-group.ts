@@ -23,17 +23,12 @@ function backlogOf(group: StreamGroup): number {
   return group.holdsBack ? group.lag() + group.pendingCount : 0
 }
 
-/** Among many groups that change meanwhile, it is the slowest of them as each was in its turn. @throws PageMiss */
+/** Among many groups that change meanwhile, its backlog may be only an upper bound. @throws PageMiss */
 export function slowestGroup(stream: StreamValue, policy: StreamPolicy | undefined): SlowestGroup {
   if (stream.groupCount > LOADED_MAX) {
-    const { name } = searchSlowest(stream as Stream, policy)
+    const slowest = searchSlowest(stream as Stream, policy)
     if (policy !== undefined) policy.slowestAttempts = 0
-    // A miss would begin the search again.
-    return stream.rows.misses.blocking(() =>
-      name === undefined || stream.group(name) === undefined
-        ? NOBODY
-        : { name, backlog: backlogOf(stream.group(name)!) },
-    )
+    return slowest
   }
   let { name, backlog } = NOBODY
   for (const group of stream.groups()) {
