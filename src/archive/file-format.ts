@@ -5,6 +5,7 @@ import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
 import { basename } from 'node:path'
 import { promisify } from 'node:util'
 import { constants, zstdCompress, zstdDecompressSync } from 'node:zlib'
+import { assert } from '../base/assert.js'
 import { CorruptionError, UsageError } from '../base/errors.js'
 import type { ShardEvidence } from '../cluster/evidence/shard-evidence.js'
 import { crc32c } from '../native/crc32c.js'
@@ -63,6 +64,14 @@ export function encodeHeader(header: Omit<BaseHeader, 'format'> | Omit<SegmentHe
   return bytes
 }
 
+/** @param frame what zstd has made of the block's contents */
+export function encodeBlock(frame: Buffer): Buffer {
+  const block = Buffer.concat([Buffer.alloc(BLOCK.FRAME), frame])
+  block.writeUInt32LE(frame.length, BLOCK.LENGTH)
+  block.writeUInt32LE(crc32c(block, BLOCK.LENGTH, block.length), BLOCK.CRC)
+  return block
+}
+
 /** The bytes of a whole file. @param contents in pieces of up to BLOCK_BYTES, each valid until the next */
 export async function* encodeFile(
   header: Buffer,
@@ -70,10 +79,8 @@ export async function* encodeFile(
 ): AsyncGenerator<Buffer, void, undefined> {
   yield header
   for await (const piece of contents) {
-    const block = Buffer.concat([Buffer.alloc(BLOCK.FRAME), await compress(piece, ZSTD_OPTIONS)])
-    block.writeUInt32LE(block.length - BLOCK.FRAME, BLOCK.LENGTH)
-    block.writeUInt32LE(crc32c(block, BLOCK.LENGTH, block.length), BLOCK.CRC)
-    yield block
+    assert(piece.length <= BLOCK_BYTES, 'a piece fits one block')
+    yield encodeBlock(await compress(piece, ZSTD_OPTIONS))
   }
 }
 

@@ -2,8 +2,9 @@
 
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { zstdCompressSync } from 'node:zlib'
 import { readTimeline } from '../../../src/archive/catalog.js'
-import { encodeHeader } from '../../../src/archive/file-format.js'
+import { encodeBlock, encodeHeader } from '../../../src/archive/file-format.js'
 import type { ShardNote } from '../../../src/archive/file-format.js'
 import { baseName, segmentFileName, timelineName } from '../../../src/archive/names.js'
 import { outdatedFiles } from '../../../src/archive/retention.js'
@@ -180,7 +181,7 @@ export class ModelNode {
     const end = (this.#shipped += run.length) + 1
     const name = segmentFileName({ serial: ++this.#serial, first, end, minMs, maxMs, throughMs, primaryMs, kind })
     const header = encodeHeader({ name, epoch: this.journal[end - 2]?.epoch, address: '', shards: this.#shards })
-    const records = run.map((entry, i) => encodeRecord(first + i, entry))
+    const records = run.map((entry, i) => encodeBlock(zstdCompressSync(encodeRecord(first + i, entry))))
     writeFileSync(join(this.#world.archive, this.timeline, name), Buffer.concat([header, ...records]))
   }
 }

@@ -9,7 +9,7 @@ import type { Request } from '../../../src/resp/request.js'
 const sorted = (...lists: string[]): string[] => lists.join(' ').split(/\s+/).toSorted()
 const SETUP = 'xgroup|create xgroup|createconsumer xprefixset'
 const MOVES = 'lmove blmove rpoplpush brpoplpush lmovem blmovem zmove bzmove zmovemember'
-const DELIVERY = 'xreadgroup xreadprefix xclaim xautoclaim xextend xnack xmnack xgroup|setid'
+const DELIVERY = 'xreadgroup xreadprefix xclaim xautoclaim xextend xnack xmnack xgroup|setid xprefixsetid'
 const FREEING = `del delex delifeq unlink getdel flushall flushdb migrate function|delete function|flush hdel hgetdel
   spop srem lpop rpop lmpop blpop brpop blmpop lrem ltrim zpopmin zpopmax zmpop bzpopmin bzpopmax bzmpop zrem
   zremrangebylex zremrangebyrank zremrangebyscore xack xmack xackdel xjobdone xjobremove xdel xdelex xdelletters xtrim
