@@ -114,7 +114,9 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       XPREFIXSET $stream GROUP $group $routing|RATE,$many,$ms|RATE,NONE|PAUSE,$idle|FAIRBY,f,WEIGHT,$member,$count
       XPREFIXSET $prefix IDLETTL $ms|NONE; XREDRIVEPREFIX $prefix $group |COUNT,$count
       XCFGSET $stream GROUP $group PAUSE $idle; XREDRIVE $stream $group
-      XPREFIXDEL $prefix |GROUP,$group; XPREFIXLIST; 8x XADD $stream * f $member; 2x DEL $stream
+      XPREFIXSETID $prefix $group 0|$id; XPREFIXSET $prefix GROUP $group START,$id|HOLD,NO|HOLD,YES
+      XPREFIXSET $prefix MAXTOTALBYTES,5000|MAXTOTALBYTES,NONE|GROUPTTL,3s|COMPRESSION,ZSTD|COMPRESSION,NONE
+      XPREFIXDEL $prefix |GROUP,$group|GROUP,$group,DESTROY; XPREFIXLIST; 8x XADD $stream * f $member; 2x DEL $stream
       12x XREADPREFIX $stream $group $consumer COUNT $count|$many ||||NOACK|BLOCK,0|WITHDELIVERY`,
   },
   // Days pass through AHEAD. Other commands reach these keys too, which a mailbox must report and survive.
