@@ -1,4 +1,4 @@
-// The program that docs/guides/mailbox.md begins with can be run repeatedly, and the page names every export.
+// The program that docs/guides/mailbox.md begins with can be run repeatedly, and the reference names every export.
 
 import t from 'tap'
 import * as library from '../../src/mailbox/index.js'
@@ -18,8 +18,8 @@ t.test('the program of docs/guides/mailbox.md runs twice', SLOW, async t => {
   }
 })
 
-t.test('the page names every export', async t => {
-  const page = textOf('docs/guides/mailbox.md')
+t.test('the reference names every export', async t => {
+  const page = textOf('docs/reference/mailbox-api.md')
   t.same(
     Object.keys(library).filter(name => !new RegExp(`\\b${name}\\b`).test(page)),
     [],

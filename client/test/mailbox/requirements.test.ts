@@ -17,7 +17,7 @@ import { documentedRights } from '../../../test/support/restricted-client.js'
 import { serviceOf } from './contract/service.js'
 
 const node = await startNode(t)
-const RIGHTS = [...documentedRights('docs/guides/mailbox.md'), '+waitaof'].join(' ')
+const RIGHTS = [...documentedRights('docs/reference/mailbox-api.md'), '+waitaof'].join(' ')
 let serial = 0
 
 function open(t: Test, keyPrefix: string, backEnd = millraceMailbox, { port = node.port, username = 'default' } = {}) {

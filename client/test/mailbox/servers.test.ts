@@ -121,7 +121,7 @@ await onEachDeployment(t, 'mailboxes', async (t, deployment) => {
   }
   await t.test('the documented rights suffice', async t => {
     await deployment.onEveryNode('SCRIPT', 'FLUSH')
-    const rights = documentedRights('docs/guides/mailbox.md')
+    const rights = documentedRights('docs/reference/mailbox-api.md')
     const known = rights.filter(right => deployment.name.startsWith('millrace') || !/^\+mb|follow/.test(right))
     await useEverything(t, deployment, await restrictedClient(deployment, known), admin)
   })

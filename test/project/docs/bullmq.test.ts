@@ -11,7 +11,7 @@ import { ROOT } from '../../support/sources.js'
 import { startServer } from '../../support/start-server.js'
 import { startProgram } from './running-program.js'
 
-const PAGE = 'docs/guides/migration.md'
+const PAGE = 'docs/guides/bullmq.md'
 const at = (port: number) => ({ connection: { host: '127.0.0.1', port } })
 
 t.test('finished, waiting and delayed jobs move, also those added during the copy', SLOW, async t => {
@@ -19,7 +19,7 @@ t.test('finished, waiting and delayed jobs move, also those added during the cop
   t.teardown(() => redis.stop())
   const server = await startServer()
   t.teardown(async () => void (await server.stop()))
-  const [copy, compare, promote] = blocksOf(`${PAGE}#migrate-live`, 'sh')
+  const [copy, compare, promote] = blocksOf('docs/guides/migration.md#migrate-live', 'sh')
   const shell = async (script: string): Promise<string> => {
     const ported = script.replace(/\b63(79|80)\b/g, port => String(port === '6379' ? redis.port : server.port))
     const text = `millrace() { dist/millrace.js "$@"; }\n${ported}`

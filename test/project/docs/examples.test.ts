@@ -3,15 +3,18 @@
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import t from 'tap'
+import type { Test } from 'tap'
 import { blocksOf, runProgramOf } from '../../support/document-program.js'
 import { SLOW } from '../../support/slow.js'
 import { ROOT, textOf } from '../../support/sources.js'
 import { startServer } from '../../support/start-server.js'
 import { tempDir } from '../../support/temp-dir.js'
+import { until } from '../../support/until.js'
 
 const API = 'docs/reference/node-api.md'
 const JOB_COMMANDS = 'docs/reference/job-commands.md'
 const STREAMS = 'docs/guides/streams.md'
+const FOLLOWING = 'docs/guides/following.md'
 
 const server = await startServer()
 t.teardown(async () => void (await server.stop()))
@@ -52,17 +55,52 @@ t.test('the streams guide retries its second job, and gets it back from the dead
   t.match(redrive, /"orders:dead".*"bob".*\(integer\) 1\n.*"2-0".*\(integer\) 1\n$/s)
 })
 
-t.test('the commands of each guide on policies run in their order', async t => {
-  for (const page of ['retention', 'delivery', 'fair-delivery']) {
-    t.notMatch(redisCli(`DEL jobs\n${blocksOf(`docs/guides/${page}.md`, '').join('')}`), '(error)', page)
-  }
-  redisCli(`DEL jobs\n${blocksOf('docs/guides/fair-delivery.md', '')[0]}`)
-  t.match(redisCli('XREADGROUP GROUP workers ann STREAMS jobs >\n'), '"acme"')
+/** The output of each block of commands in a guide that works on the stream `jobs`. */
+function follow(test: Test, guide: string): string[] {
+  redisCli('DEL jobs jobs:dead\n')
+  const outputs = blocksOf(`docs/guides/${guide}.md`, '').map(redisCli)
+  test.notMatch(outputs.join(''), '(error)')
+  return outputs
+}
+
+t.test('the guide to retries gets its job back twice, and keeps a refund behind its charge', async t => {
+  const [, retry, letter, redrive, order] = follow(t, 'delivery')
+  t.match(retry, /"ann".*"ann".*1\) \(integer\) 1\n$/s)
+  t.match(letter, /"dead.error"\s+\d+\) "card declined"/)
+  t.match(redrive, /^\(integer\) 1\n.*"1-0".*\(integer\) 1\n$/s)
+  t.strictSame(order.match(/charge|refund|\(integer\) \d/g), [
+    'charge',
+    'charge',
+    '(integer) 2',
+    'refund',
+    '(integer) 1',
+  ])
+})
+
+t.test('the guide to fair delivery serves the quiet tenant, and purges the busy one', async t => {
+  const [turns, , tenants, purge] = follow(t, 'fair-delivery')
+  t.strictSame(turns.match(/acme|zed/g), ['acme', 'zed'])
+  t.match(tenants, /"acme".*"rate"\s+\d+\) \(integer\) 10\n/s)
+  t.match(purge, /\n\(integer\) 2\nOK\n$/)
+})
+
+t.test('the guide to schedules delivers its debounced job, and keeps one repeating schedule', async t => {
+  const [delay, debounce, repeat] = follow(t, 'schedules')
+  t.match(delay, '"remind"')
+  t.match(debounce, '"document"')
+  t.match(repeat, '"Europe/Berlin"')
+  t.notMatch(repeat, '"poll"')
+})
+
+t.test('the guide to retention removes only the finished job', async t => {
+  t.match(follow(t, 'retention').at(-1), /"slowest-group"\s+\d+\) "workers"/)
+  await until(() => redisCli('XLEN jobs\n') === '(integer) 1\n')
+  t.match(redisCli('XRANGE jobs - +\n'), '"2-0"')
 })
 
 t.test('the commands on prefix groups deliver their event', async t => {
-  const [transcript, overrides] = blocksOf('docs/guides/prefix-groups.md', '')
-  const output = redisCli(transcript.match(/(?<=^> ).*\n/gm)!.join('') + overrides)
+  const [transcript, ...later] = blocksOf('docs/guides/prefix-groups.md', '')
+  const output = redisCli(transcript.match(/(?<=^> ).*\n/gm)!.join('') + later.join(''))
   t.notMatch(output, '(error)')
   t.match(output, '"paid"')
 })
@@ -73,13 +111,13 @@ t.test('the repeated XADD on the streams page adds one entry', async t => {
 })
 
 t.test('the commands on following read the added entry', async t => {
-  const output = redisCli(blocksOf(`${STREAMS}#following-many-streams`, '')[0])
+  const output = redisCli(blocksOf(FOLLOWING, '')[0])
   t.match(output, /^\(integer\) 2\n.*"inbox:bob".*"hello"\s+3\) \(integer\) 0\n\(integer\) 1\n$/s)
 })
 
-t.test('the gateway of the streams guide prints its room', SLOW, async t => {
+t.test('the gateway of the guide to following prints its room', SLOW, async t => {
   redisCli('XADD room:7 1 text hello\nXADD room:7 2 text bye\n')
-  const { stdout } = await runProgramOf(`${STREAMS}#following-many-streams`, [`redis://127.0.0.1:${server.port}`])
+  const { stdout } = await runProgramOf(FOLLOWING, [`redis://127.0.0.1:${server.port}`])
   t.equal(stdout, '1-0 hello\n2-0 bye\n')
 })
 
