@@ -52,7 +52,6 @@ export interface Addon
   discardMemory(bytes: Buffer): void
   canMap(bytes: number): boolean
   probeFileMap(fd: number, bytes: number): number
-  fragmentBytes(path: Buffer): number
   reserveRoom(fd: number, offset: number, bytes: number): number
   punchHole(fd: number, offset: number, bytes: number): number
   seekData(fd: number, offset: number): number
@@ -70,7 +69,8 @@ export interface Addon
   shutDown(fd: number): number
   unsentInKernel(fd: number): number
   tryReceive(fd: number, bytes: Uint8Array): number
-  tryAccept(fd: number): number
+  listenTcp(ip: Buffer, port: number, backlog: number): number
+  listenUnix(path: Buffer, backlog: number): number
   socketPair(fds: Int32Array): number
   sendDatagram(address: Buffer, message: Buffer): number
   tuneSocket(fd: number, keepAliveS: number): void

@@ -4,8 +4,16 @@ import { addon } from './addon.js'
 
 /** Receives into `bytes`; returns how many, 0 at the end of the stream, or -errno (-EAGAIN, -11: no input). */
 export const tryReceive = addon.tryReceive
-/** Returns the descriptor of a new connection, or -errno (-EAGAIN, -11: none is pending). */
-export const tryAccept = addon.tryAccept
+
+/** Returns the descriptor of a listening socket, or -errno. An IPv6 address takes no IPv4 clients. */
+export function listenTcp(ip: string, port: number, backlog: number): number {
+  return addon.listenTcp(Buffer.from(ip), port, backlog)
+}
+
+/** Returns the descriptor of a listening socket, or -errno. Closing it leaves the file at `path`. */
+export function listenUnix(path: string, backlog: number): number {
+  return addon.listenUnix(Buffer.from(path), backlog)
+}
 
 /** Sets TCP_NODELAY, and keep-alive probes after `keepAliveS` idle seconds (0 for none). */
 export const tuneSocket = addon.tuneSocket

@@ -11,8 +11,9 @@ import { addon } from './addon.js'
 /** The addon's part. Handles are opaque; numbers below zero are -errno. */
 export interface ReactorAddon {
   reactorOpen(onEvents: (events: number) => void, input: Buffer, events: Int32Array): unknown
-  reactorDuplicate(fd: number): number
   reactorAdd(handle: unknown, fd: number): number
+  reactorAddListener(handle: unknown, fd: number): number
+  reactorAccept(handle: unknown, slot: number): number
   reactorWatch(handle: unknown, slot: number, watched: number): void
   reactorReceiveMore(handle: unknown): number
   reactorClose(handle: unknown, slot: number): void
@@ -32,6 +33,9 @@ export interface SocketHandler {
   writable(): void
 }
 
+/** Takes over the descriptor of a new connection. What it throws ends the process. */
+export type Acceptor = (fd: number) => void
+
 /** Called before and after the events of one iteration. */
 export interface TurnListener {
   turnBegins(): void
@@ -50,6 +54,8 @@ const EVENTS_MAX = 4096
 /** Layout of ReactorEvent in native/src/net/reactor.h, in 32-bit words. */
 const EVENT = { SLOT: 0, RESULT: 1, OFFSET: 2, WORDS: 3 } as const
 const WRITABLE = -(2 ** 31)
+/** Per event of a listening socket. Keeps a burst of new connections from making one iteration long. */
+const ACCEPTS_MAX = 16
 
 /**
  * Call right before a socket of Node's takes over `fd` on this thread. False if the kernel refuses to watch it, which
@@ -65,6 +71,8 @@ export class Reactor {
   readonly #input = Buffer.allocUnsafeSlow(INPUT_BYTES)
   readonly #events = new Int32Array(EVENTS_MAX * EVENT.WORDS)
   readonly #handlers: (SocketHandler | undefined)[] = []
+  /** By the slot of a listening socket. */
+  readonly #acceptors = new Map<number, Acceptor>()
   /** The events that are not dispatched yet: [#at, #count). */
   #at = 0
   #count = 0
@@ -77,11 +85,6 @@ export class Reactor {
     }
   }
 
-  /** A descriptor of the same socket, so that whoever has `fd` may close it. Negative: -errno. */
-  static duplicate(fd: number): number {
-    return addon.reactorDuplicate(fd)
-  }
-
   /**
    * Takes over the descriptor of a connected socket; returns its slot, or -errno, and then the descriptor is closed.
    * Nothing is watched for yet.
@@ -92,6 +95,21 @@ export class Reactor {
     return slot
   }
 
+  /**
+   * As add(), for a listening socket, whose connections are accepted from now on. While the process has no descriptor
+   * left, they are closed instead.
+   */
+  addListener(fd: number, acceptor: Acceptor): number {
+    const slot = addon.reactorAddListener(this.#handle, fd)
+    if (slot >= 0) this.#acceptors.set(slot, acceptor)
+    return slot
+  }
+
+  /** Accepts all waiting connections, without the event loop. */
+  acceptNow(): void {
+    for (const slot of this.#acceptors.keys()) this.#accept(slot, Infinity)
+  }
+
   /** `watched` is a sum of Watch. */
   watch(slot: number, watched: number): void {
     addon.reactorWatch(this.#handle, slot, watched)
@@ -100,6 +118,7 @@ export class Reactor {
   /** Closes the descriptor at once. */
   close(slot: number): void {
     this.#handlers[slot] = undefined
+    this.#acceptors.delete(slot)
     addon.reactorClose(this.#handle, slot)
   }
 
@@ -114,13 +133,27 @@ export class Reactor {
     while (this.#at < this.#count) {
       const at = this.#at++ * EVENT.WORDS
       const handler = this.#handlers[events[at + EVENT.SLOT]]
-      if (handler === undefined) continue
+      if (handler === undefined) {
+        this.#accept(events[at + EVENT.SLOT], ACCEPTS_MAX)
+        continue
+      }
       const result = events[at + EVENT.RESULT]
       const offset = events[at + EVENT.OFFSET]
       if (result > 0) handler.received(this.#input, offset, offset + result)
       else if (result === 0) handler.ended()
       else if (result === WRITABLE) handler.writable()
       else handler.broke(-result)
+    }
+  }
+
+  /** Does nothing if the slot was closed. */
+  #accept(slot: number, max: number): void {
+    const acceptor = this.#acceptors.get(slot)
+    if (acceptor === undefined) return
+    for (let count = 0; count < max; count++) {
+      const fd = addon.reactorAccept(this.#handle, slot)
+      if (fd < 0) return
+      acceptor(fd)
     }
   }
 

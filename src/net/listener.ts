@@ -5,13 +5,13 @@
 // (2) after close() nothing listens and no connection is open.
 
 import { execFileSync } from 'node:child_process'
-import { once } from 'node:events'
+import { lookup } from 'node:dns/promises'
 import { chmodSync, lstatSync, unlinkSync } from 'node:fs'
-import { createServer, type AddressInfo, type ListenOptions, type Server } from 'node:net'
+import { getSystemErrorMessage, getSystemErrorName } from 'node:util'
 import { UsageError } from '../base/errors.js'
 import type { ClientHandler, ParserLimits, Transport } from '../exec/clients/transport.js'
 import { Reactor, type TurnListener } from '../native/reactor.js'
-import { socketAddress, tryAccept, tuneSocket } from '../native/nonblocking-socket.js'
+import { listenTcp, listenUnix, socketAddress, tuneSocket } from '../native/nonblocking-socket.js'
 import { sendBuffers, shutDown } from '../native/socket-send.js'
 import { isLoopback, isMissingAddress, parseBindAddress } from './bind-address.js'
 import { closeSocket } from './close-socket.js'
@@ -55,14 +55,18 @@ export interface ConnectionPolicy {
   readonly parserLimits: ParserLimits
 }
 
+interface TcpSocket {
+  /** In the reactor. */
+  readonly slot: number
+  readonly port: number
+}
+
 const FULL = '-ERR max number of clients reached\r\n'
 const DENIED =
   '-DENIED This server is in protected mode and its default user has no password, so it talks to its own machine ' +
   'only. To be let in from elsewhere, set a password for the default user (CONFIG SET requirepass, or the option ' +
   'requirepass at start), or, if nobody else can reach this port, turn protected mode off (CONFIG SET protected-mode ' +
   'no, or the option --protected-mode no at start).\r\n'
-/** Keeps a burst of new connections from making one event-loop iteration long. */
-const ACCEPTS_PER_TURN = 16
 /** Handshakes beyond maxclients, so that those clients can be told why they are refused. */
 const EXTRA_HANDSHAKES = 16
 const SECOND_MS = 1000
@@ -82,10 +86,8 @@ export class Listener implements ConnectionHost {
   readonly #tls: TlsTerminator | undefined
   readonly #tlsClients = new Map<Connection, TlsClient>()
   readonly #places: Record<PortKind, TcpPlace>
-  readonly #tcp: Record<PortKind, Server[]> = { plain: [], tls: [] }
-  /** Asking a socket takes a system call. */
-  readonly #ports = new WeakMap<Server, number>()
-  #unix: Server | undefined
+  readonly #tcp: Record<PortKind, TcpSocket[]> = { plain: [], tls: [] }
+  #unixSlot: number | undefined
   #timer: NodeJS.Timeout | undefined
   #checkBuffer: Buffer | undefined
   #accepting = true
@@ -117,7 +119,7 @@ export class Listener implements ConnectionHost {
   }
 
   portOf(kind: PortKind): number {
-    return this.#ports.get(this.#tcp[kind][0]) ?? 0
+    return this.#tcp[kind][0]?.port ?? 0
   }
 
   get connectionCount(): number {
@@ -129,7 +131,7 @@ export class Listener implements ConnectionHost {
     try {
       await this.#listenTcp(this.#places.tls, 'tls')
       await this.#listenTcp(this.#places.plain, 'plain')
-      if (this.#options.unixPath !== '') await this.#listenUnix()
+      if (this.#options.unixPath !== '') this.#listenUnix()
     } catch (error) {
       await this.close()
       throw error
@@ -142,13 +144,15 @@ export class Listener implements ConnectionHost {
   async rebind(place: TcpPlace, kind: PortKind = 'plain'): Promise<void> {
     const before = this.#tcp[kind]
     const samePort = place.port !== undefined && before.length > 0 && place.port === this.portOf(kind)
+    // A client that waits in an old socket's backlog would be reset.
+    this.reactor.acceptNow()
     // On another port both can listen for a moment; on the same one the old sockets are in the way.
-    if (samePort) stopListening(before)
+    if (samePort) this.#stopListening(before)
     this.#tcp[kind] = []
     try {
       await this.#listenTcp(place, kind)
     } catch (error) {
-      stopListening(this.#tcp[kind])
+      this.#stopListening(this.#tcp[kind])
       this.#tcp[kind] = samePort ? [] : before
       if (samePort) await this.#listenTcp({ bind: this.#places[kind].bind, port: place.port }, kind)
       throw error
@@ -157,16 +161,15 @@ export class Listener implements ConnectionHost {
       if (!this.#accepting) this.stopAccepting()
     }
     this.#places[kind] = place
-    if (!samePort) stopListening(before)
+    if (!samePort) this.#stopListening(before)
   }
 
   /** Refuses new clients from now on; those inside stay. */
   stopAccepting(): void {
     this.#accepting = false
-    for (const servers of Object.values(this.#tcp)) stopListening(servers.splice(0))
+    for (const sockets of Object.values(this.#tcp)) this.#stopListening(sockets)
     this.#tls?.cancelHandshakes()
-    this.#unix?.close()
-    this.#unix = undefined
+    this.#stopListeningUnix()
     clearInterval(this.#timer)
   }
 
@@ -209,19 +212,9 @@ export class Listener implements ConnectionHost {
     this.#checkBuffer ??= Buffer.allocUnsafeSlow(CHECK_BYTES)
     // What the running turn has already received comes first.
     this.reactor.dispatch()
-    for (const server of this.#tcp.plain) this.#acceptNow(server, 'plain')
-    for (const server of this.#tcp.tls) this.#acceptNow(server, 'tls')
-    if (this.#unix !== undefined) this.#acceptNow(this.#unix, 'unix')
+    this.reactor.acceptNow()
     this.#tls?.poll()
     for (const connection of this.#connections) connection.receiveNow(this.#checkBuffer)
-  }
-
-  #acceptNow(server: Server, kind: PortKind | 'unix', max = Infinity): void {
-    for (let count = 0; count < max; count++) {
-      const fd = tryAccept(handleOf(server)?.fd ?? -1)
-      if (fd < 0) return
-      this.#admit(fd, kind)
-    }
   }
 
   async #listenTcp(place: TcpPlace, kind: PortKind): Promise<void> {
@@ -230,11 +223,12 @@ export class Listener implements ConnectionHost {
     let port = place.port
     for (const word of place.bind) {
       const { host, optional } = parseBindAddress(word)
-      const options = { host, port, backlog: this.#options.backlog, ipv6Only: true, exclusive: true }
       try {
-        const server = await this.#listenOn(options, kind)
-        this.#tcp[kind].push(server)
-        this.#ports.set(server, (server.address() as AddressInfo).port)
+        const { address } = await lookup(host)
+        if (!this.#accepting) return
+        const fd = listenTcp(address, port, this.#options.backlog)
+        const slot = this.#acceptFrom(fd, kind)
+        this.#tcp[kind].push({ slot, port: Number(socketAddress(fd, 'own').split(':').at(-1)) })
       } catch (error) {
         if (optional && isMissingAddress(error as NodeJS.ErrnoException)) continue
         throw listenFailure(`${host} port ${port}`, error)
@@ -245,12 +239,13 @@ export class Listener implements ConnectionHost {
       throw new UsageError(`none of the bind addresses can be used: ${place.bind.join(' ')}`)
   }
 
-  async #listenUnix(): Promise<void> {
+  #listenUnix(): void {
+    if (!this.#accepting) return
     const { unixPath, unixMode, unixGroup, backlog } = this.#options
     // A server that was killed leaves its socket behind. Anything else at that path is not ours to remove.
     if (lstatSync(unixPath, { throwIfNoEntry: false })?.isSocket()) unlinkSync(unixPath)
     try {
-      this.#unix = await this.#listenOn({ path: unixPath, backlog }, 'unix')
+      this.#unixSlot = this.#acceptFrom(listenUnix(unixPath, backlog), 'unix')
       // Node cannot look a group up by its name.
       if (unixGroup) execFileSync('chgrp', ['--', unixGroup, unixPath], { stdio: 'pipe' })
       if (unixMode !== 0) chmodSync(unixPath, unixMode)
@@ -259,20 +254,29 @@ export class Listener implements ConnectionHost {
     }
   }
 
-  /** Node binds and listens. Its stream around a new connection would cost more than all else, so it makes none. */
-  async #listenOn(options: ListenOptions, kind: PortKind | 'unix'): Promise<Server> {
-    const server = createServer().listen(options)
-    await once(server, 'listening')
-    handleOf(server)!.onconnection = (_status, first) => {
-      // Failing to accept (too many open files) must not end the process; the next client is tried again.
-      if (first === undefined) return
-      const fd = Reactor.duplicate(first.fd)
-      first.close()
-      if (fd >= 0) this.#admit(fd, kind)
-      // Node takes one in each turn of its loop.
-      this.#acceptNow(server, kind, ACCEPTS_PER_TURN)
+  /** Returns the socket's slot in the reactor. @param listening a descriptor, or -errno, which is thrown */
+  #acceptFrom(listening: number, kind: PortKind | 'unix'): number {
+    const slot = listening < 0 ? listening : this.reactor.addListener(listening, fd => this.#admit(fd, kind))
+    if (slot >= 0) return slot
+    const code = getSystemErrorName(slot)
+    throw Object.assign(new Error(`${code}: ${getSystemErrorMessage(slot)}`), { code })
+  }
+
+  /** Empties `sockets`, because a closed slot may go to a client. */
+  #stopListening(sockets: TcpSocket[]): void {
+    for (const { slot } of sockets.splice(0)) this.reactor.close(slot)
+  }
+
+  #stopListeningUnix(): void {
+    if (this.#unixSlot === undefined) return
+    try {
+      // Before the close, after which the path may belong to the next server.
+      unlinkSync(this.#options.unixPath)
+    } catch {
+      // The next start replaces a socket that is left behind.
     }
-    return server
+    this.reactor.close(this.#unixSlot)
+    this.#unixSlot = undefined
   }
 
   #admit(fd: number, kind: PortKind | 'unix'): void {
@@ -317,22 +321,8 @@ export class Listener implements ConnectionHost {
   }
 }
 
-/** What Node keeps behind a server that listens. */
-interface ListeningHandle {
-  readonly fd: number
-  onconnection(status: number, accepted: { readonly fd: number; close(): void } | undefined): void
-}
-
-function handleOf(server: Server): ListeningHandle | null {
-  return (server as unknown as { _handle: ListeningHandle | null })._handle
-}
-
 function ipOf(address: string): string {
   return address.startsWith('[') ? address.slice(1, address.indexOf(']')) : address.slice(0, address.indexOf(':'))
-}
-
-function stopListening(servers: readonly Server[]): void {
-  for (const server of servers) server.close()
 }
 
 function listenFailure(where: string, error: unknown): UsageError {

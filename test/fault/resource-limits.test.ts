@@ -1,11 +1,15 @@
 // Clients that push against the limits of the process get an error, and the server keeps serving.
 
+import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { TEXT_BYTES_MAX } from '../../src/exec/request-size.js'
 import { dataLimit } from '../support/data-limit.js'
 import { startInProcess } from '../support/in-process.js'
+import { reservePort } from '../support/ports.js'
 import { RespClient } from '../support/resp-client.js'
 import { SLOW } from '../support/slow.js'
 import { startServer, type StartOptions } from '../support/start-server.js'
@@ -23,13 +27,34 @@ async function start(t: Test, options: StartOptions = {}) {
     await server.kill9()
     await server.stop()
   })
-  const connect = async (): Promise<RespClient> => clients[clients.push(await RespClient.connect(server.port)) - 1]
+  const connect = async (path?: string): Promise<RespClient> =>
+    clients[clients.push(await RespClient.connect(server.port, { path })) - 1]
   const client = await connect()
   return { server, connect, client, run: (line: string) => client.text(...line.split(' ')) }
 }
 
 const ulimit = (flags: string): string[] => ['sh', '-c', `ulimit ${flags} && exec "$@"`, 'sh']
 const sha1 = (text: string): string => createHash('sha1').update(text).digest('hex')
+
+t.test('while no descriptor is left, new clients are closed and the others are served', SLOW, async t => {
+  const unixPath = join(tempDir(t), 'socket')
+  const { server, connect, run } = await start(t, { port: await reservePort(), args: ['--unixsocket', unixPath] })
+  // Afterwards the server's threads have opened their files.
+  t.equal(await run('SAVE'), OK)
+  const limit = (files: number): unknown => execFileSync('prlimit', [`--pid=${server.pid}`, `--nofile=${files}:`])
+  limit(Math.max(...readdirSync(`/proc/${server.pid}/fd`).map(Number)) + 1)
+  for (const path of [undefined, unixPath, undefined, unixPath]) {
+    // Clients fill the gaps between the open descriptors first.
+    const ping = async (): Promise<string> => (await connect(path)).text('PING')
+    const fill = async (): Promise<void> => {
+      while ((await ping()) === '+PONG\r\n');
+    }
+    await t.rejects(fill(), { message: 'connection closed' })
+  }
+  t.equal(await run('PING'), '+PONG\r\n')
+  limit(1024)
+  t.equal(await (await connect()).text('PING'), '+PONG\r\n')
+})
 
 t.test('more connections than descriptors', SLOW, async t => {
   const { server, connect, run } = await start(t, {

@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
+#include <uv.h>
 
 #include <algorithm>
 #include <cstring>
@@ -19,9 +20,36 @@ int64_t TryReceive(int fd, Bytes bytes) {
   return OrErrno(TEMP_FAILURE_RETRY(recv(fd, bytes.data(), bytes.size(), MSG_DONTWAIT)));
 }
 
-// The descriptor of a new connection, closed on exec and not blocking, or -errno (-EAGAIN: no connection is pending).
-int64_t TryAccept(int fd) {
-  return OrErrno(TEMP_FAILURE_RETRY(accept4(fd, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK)));
+// The descriptor of a listening socket, closed on exec and not blocking, or -errno.
+template <typename Address>
+int Listen(int family, const Address& address, int backlog) {
+  const int fd = socket(family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+  if (fd < 0) return -errno;
+  const int on = 1;
+  // A restart must not wait for the connections of the last run to time out.
+  if (family != AF_UNIX) setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
+  // Otherwise "::" would take the port of "0.0.0.0" too.
+  if (family == AF_INET6) setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on));
+  const auto* any = reinterpret_cast<const sockaddr*>(&address);
+  if (bind(fd, any, sizeof(address)) == 0 && listen(fd, backlog) == 0) return fd;
+  const int error = errno;
+  close(fd);
+  return -error;
+}
+
+int ListenTcp(std::string ip, int port, int backlog) {
+  if (sockaddr_in v4; uv_ip4_addr(ip.c_str(), port, &v4) == 0) return Listen(AF_INET, v4, backlog);
+  if (sockaddr_in6 v6; uv_ip6_addr(ip.c_str(), port, &v6) == 0) return Listen(AF_INET6, v6, backlog);
+  return -EINVAL;
+}
+
+int ListenUnix(Bytes path, int backlog) {
+  sockaddr_un address = {};
+  if (path.empty()) return -EINVAL;
+  if (path.size() > sizeof(address.sun_path)) return -ENAMETOOLONG;
+  address.sun_family = AF_UNIX;
+  std::memcpy(address.sun_path, path.data(), path.size());
+  return Listen(AF_UNIX, address, backlog);
 }
 
 // Sets TCP_NODELAY, and keep-alive probes after `keep_alive_s` idle seconds (0 for none).
@@ -94,7 +122,8 @@ int SendDatagram(Bytes address, Bytes message) {
   return result;
 }
 
-const Exports kExports = {{"tryReceive", Bind<TryReceive>}, {"tryAccept", Bind<TryAccept>},
+const Exports kExports = {{"tryReceive", Bind<TryReceive>}, {"listenTcp", Bind<ListenTcp>},
+                          {"listenUnix", Bind<ListenUnix>},
                           {"tuneSocket", Bind<TuneSocket>}, {"socketAddress", Bind<AddressText>},
                           {"socketPair", Bind<SocketPair>}, {"sendDatagram", Bind<SendDatagram>}};
 

@@ -1,5 +1,6 @@
 #include "net/reactor.h"
 
+#include <fcntl.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -7,6 +8,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <utility>
 
 #include "check.h"
 
@@ -32,6 +34,13 @@ int OptionOf(int fd, int name) {
   getsockopt(fd, SOL_SOCKET, name, &value, &length);
   return value;
 }
+
+int AcceptFrom(int listening_fd) {
+  const int fd = TEMP_FAILURE_RETRY(accept4(listening_fd, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
+  return fd < 0 ? -errno : fd;
+}
+
+int OpenSpare() { return open("/", O_PATH | O_CLOEXEC); }
 
 }  // namespace
 
@@ -84,6 +93,32 @@ int Reactor::Add(int fd) {
   return static_cast<int>(slot);
 }
 
+int Reactor::AddListener(int fd) {
+  const int slot = Add(fd);
+  if (slot < 0) return slot;
+  if (spare_fd_ < 0) spare_fd_ = OpenSpare();
+  sockets_[slot].is_listening = true;
+  listening_slots_.push_back(slot);
+  Watch(slot, kWatchRead);
+  const int refusal = sockets_[slot].refusal;
+  if (refusal == 0) return slot;
+  Close(slot);
+  return -refusal;
+}
+
+int Reactor::Accept(size_t slot) {
+  if (slot >= sockets_.size() || !sockets_[slot].is_listening) return -EBADF;
+  const int result = AcceptFrom(sockets_[slot].fd);
+  if ((result == -EMFILE || result == -ENFILE) && spare_fd_ >= 0) {
+    // A connection that stayed in the backlog would leave its client waiting, and wake the loop again and again.
+    close(std::exchange(spare_fd_, -1));
+    if (const int fd = AcceptFrom(sockets_[slot].fd); fd >= 0) close(fd);
+  }
+  // Another thread may take the number first, so each call tries again.
+  if (spare_fd_ < 0) spare_fd_ = OpenSpare();
+  return result;
+}
+
 void Reactor::Watch(size_t slot, int watched) {
   if (slot >= sockets_.size() || sockets_[slot].fd < 0 || sockets_[slot].watched == watched) return;
   Socket& socket = sockets_[slot];
@@ -106,7 +141,8 @@ void Reactor::Register(size_t slot, int operation) {
   epoll_event event = {};
   if ((socket.watched & kWatchRead) != 0) event.events |= EPOLLIN | EPOLLRDHUP;
   // Reads are edge-triggered, or the kernel would poll every socket in queue_ again in each iteration.
-  event.events |= (socket.watched & kWatchWrite) != 0 ? uint32_t{EPOLLOUT} : uint32_t{EPOLLET | EPOLLPRI};
+  if ((socket.watched & kWatchWrite) != 0) event.events |= EPOLLOUT;
+  else if (!socket.is_listening) event.events |= EPOLLET | EPOLLPRI;
   event.data.u64 = slot;
   if (epoll_ctl(epoll_fd_, operation, socket.fd, &event) != 0) Refuse(slot, errno);
 }
@@ -134,12 +170,14 @@ void Reactor::Close(size_t slot) {
   close(sockets_[slot].fd);
   sockets_[slot].fd = -1;
   sockets_[slot].refusal = 0;
+  if (std::exchange(sockets_[slot].is_listening, false)) std::erase(listening_slots_, slot);
   closed_slots_.push_back(slot);
 }
 
 void Reactor::Stop() {
   for (size_t slot = 0; slot < sockets_.size(); slot++) Close(slot);
   CHECK(watched_count_ == 0, "closed sockets are not watched");
+  if (spare_fd_ >= 0) close(spare_fd_);
   const auto closed = [](uv_handle_t* handle) {
     auto* reactor = static_cast<Reactor*>(handle->data);
     if (--reactor->handles_ > 0) return;
@@ -151,7 +189,7 @@ void Reactor::Stop() {
   uv_close(reinterpret_cast<uv_handle_t*>(&poll_), closed);
 }
 
-void Reactor::Poll() {
+bool Reactor::Poll() {
   epoll_event ready[kPolledMax];
   const int count = epoll_wait(epoll_fd_, ready, kPolledMax, 0);
   for (int i = 0; i < count && count_ < events_max_; i++) {
@@ -159,6 +197,10 @@ void Reactor::Poll() {
     const uint32_t events = ready[i].events;
     Socket& socket = sockets_[slot];
     if (socket.watched == 0) continue;
+    if (socket.is_listening) {
+      Report(slot, kAcceptable, 0);
+      continue;
+    }
     if ((events & EPOLLERR) != 0) {
       const int reason = OptionOf(socket.fd, SO_ERROR);
       Watch(slot, 0);
@@ -169,6 +211,7 @@ void Reactor::Poll() {
     if ((events & (EPOLLRDHUP | EPOLLHUP | EPOLLPRI)) != 0) socket.may_read_short = true;
     if ((events & (EPOLLIN | EPOLLHUP)) != 0) Enqueue(slot);
   }
+  return count < kPolledMax;
 }
 
 void Reactor::ReceiveQueued() {
@@ -221,7 +264,12 @@ size_t Reactor::ReceiveMore() {
 }
 
 void Reactor::RunIteration() {
-  if (ready_ && queue_.size() < kPolledMax) Poll();
+  if (ready_ && (queue_.size() >= kPolledMax || !Poll())) {
+    // Behind thousands of busy sockets a listening one would be reported so seldom that its backlog overflows.
+    for (const size_t slot : listening_slots_) {
+      if (count_ < events_max_) Report(slot, kAcceptable, 0);
+    }
+  }
   ready_ = false;
   ReceiveQueued();
   if (count_ == 0) return;

@@ -1,6 +1,7 @@
-// The sockets of all clients, on Node's event loop but without Node's streams. They are in an epoll set of their own,
-// which the loop watches as one descriptor. What arrives in one iteration of the loop is received into one buffer and
-// reported in one call; input that would make the iteration long waits for the next. See docs/internals/execution.md.
+// The listening sockets and those of all clients, on Node's event loop but without Node's streams. They are in an epoll
+// set of their own, which the loop watches as one descriptor. What arrives in one iteration of the loop is received
+// into one buffer and reported in one call; input that would make the iteration long waits for the next.
+// See docs/internals/execution.md.
 //
 // Invariants: (1) a slot is reused only in a later iteration, so events of a closed socket never reach its successor;
 // (2) a slot is in queue_ exactly while it is `queued`; (3) watched_count_ sockets are watched for something.
@@ -18,7 +19,7 @@ namespace millrace {
 // The layout of EVENT in src/native/reactor.ts.
 struct ReactorEvent {
   int32_t slot;
-  // Bytes received; 0 at the end of the stream; -errno; kWritable.
+  // Bytes received; 0 at the end of the stream; -errno; kWritable; kAcceptable.
   int32_t result;
   // Where the bytes lie in the buffer.
   int32_t offset;
@@ -26,6 +27,8 @@ struct ReactorEvent {
 static_assert(sizeof(ReactorEvent) == 3 * sizeof(int32_t));
 
 constexpr int32_t kWritable = INT32_MIN;
+// Connections may be waiting at a listening socket.
+constexpr int32_t kAcceptable = INT32_MIN + 1;
 constexpr int kWatchRead = 1;
 constexpr int kWatchWrite = 2;
 
@@ -48,6 +51,11 @@ class Reactor {
   int Start(uv_loop_t* loop);
   // Takes over a connected socket; returns its slot. On failure it closes the descriptor and returns -errno.
   int Add(int fd);
+  // As Add, for a listening socket, which is watched from now on.
+  int AddListener(int fd);
+  // The descriptor of a new connection, closed on exec and not blocking, or -errno (-EAGAIN: none is waiting).
+  // If the process has no descriptor left, one waiting connection is closed.
+  int Accept(size_t slot);
   // What to watch for: kWatchRead, kWatchWrite, both, or 0. If the kernel refuses, the socket is
   // watched no more and its next event is that error.
   void Watch(size_t slot, int watched);
@@ -63,6 +71,7 @@ class Reactor {
     // -1 in a slot that is free.
     int fd = -1;
     int watched = 0;
+    bool is_listening = false;
     // It waits in queue_ to be read.
     bool queued = false;
     // A short read does not mean that it is drained: the stream's end, or bytes after an urgent one, may remain.
@@ -77,7 +86,8 @@ class Reactor {
   void SetWatched(Socket& socket, int watched);
   void Refuse(size_t slot, int error);
   void Enqueue(size_t slot);
-  void Poll();
+  // False if more sockets may be ready.
+  bool Poll();
   void RunIteration();
   void ReceiveQueued();
   void Receive(size_t slot);
@@ -90,6 +100,8 @@ class Reactor {
   const Callback callback_;
   void* const context_;
   int epoll_fd_ = -1;
+  // Held so that it can be given up for a moment, when no other descriptor is left.
+  int spare_fd_ = -1;
   uv_poll_t poll_ = {};
   uv_check_t check_ = {};
   // Keeps the loop from sleeping while sockets wait in queue_.
@@ -106,6 +118,7 @@ class Reactor {
   // Slots of readable sockets, longest waiting first.
   std::deque<size_t> queue_;
   std::vector<Socket> sockets_;
+  std::vector<size_t> listening_slots_;
   std::vector<size_t> free_slots_;
   // They become free when the iteration ends.
   std::vector<size_t> closed_slots_;

@@ -1,7 +1,5 @@
 // Bindings of the reactor, for src/native/reactor.ts.
 
-#include <fcntl.h>
-
 #include "binding.h"
 #include "net/reactor.h"
 #include "runtime/loop_cleanup.h"
@@ -43,14 +41,16 @@ napi_value Open(napi_env env, uv_loop_t* loop, napi_value on_events, SharedBytes
   return result;
 }
 
-int64_t Duplicate(int fd) { return OrErrno(fcntl(fd, F_DUPFD_CLOEXEC, 0)); }
 int Add(ReactorHandle* handle, int fd) { return handle->reactor->Add(fd); }
+int AddListener(ReactorHandle* handle, int fd) { return handle->reactor->AddListener(fd); }
+int Accept(ReactorHandle* handle, size_t slot) { return handle->reactor->Accept(slot); }
 void Watch(ReactorHandle* handle, size_t slot, int watched) { handle->reactor->Watch(slot, watched); }
 size_t ReceiveMore(ReactorHandle* handle) { return handle->reactor->ReceiveMore(); }
 void Close(ReactorHandle* handle, size_t slot) { handle->reactor->Close(slot); }
 void Stop(ReactorHandle* handle) { handle->Stop(); }
 
-const Exports kExports = {{"reactorOpen", Bind<Open>}, {"reactorDuplicate", Bind<Duplicate>}, {"reactorAdd", Bind<Add>},
+const Exports kExports = {{"reactorOpen", Bind<Open>}, {"reactorAdd", Bind<Add>},
+                          {"reactorAddListener", Bind<AddListener>}, {"reactorAccept", Bind<Accept>},
                           {"reactorWatch", Bind<Watch>}, {"reactorReceiveMore", Bind<ReceiveMore>},
                           {"reactorClose", Bind<Close>}, {"reactorStop", Bind<Stop>},
                           {"reserveWatch", Bind<ReserveWatch>}};

@@ -62,14 +62,8 @@ napi_value DropFromCache(napi_env env, size_t fd) {
   return promise;
 }
 
-napi_value BytesToAlignment(napi_env env, Bytes bytes, size_t alignment) {
-  if (alignment == 0) return Refuse(env);
-  return Number(env, (alignment - reinterpret_cast<uintptr_t>(bytes.data()) % alignment) % alignment);
-}
-
 const Exports kExports = {{"startSweeper", Bind<StartSweeper, Refuse>}, {"stopSweeper", Bind<StopSweeper>},
-                          {"dropFromCache", Bind<DropFromCache, Refuse>},
-                          {"bytesToAlignment", Bind<BytesToAlignment, Refuse>}};
+                          {"dropFromCache", Bind<DropFromCache, Refuse>}};
 
 }  // namespace
 }  // namespace millrace

@@ -30,14 +30,6 @@ int64_t LockReaderTable(int fd) {
   return OrErrno(fcntl(fd, F_OFD_SETLK, &first_byte));
 }
 
-// Bytes of the unit in which the file system of `path` counts its blocks, or -errno. It is not the preferred transfer
-// size that Node reports as bsize: on virtiofs the two differ by a factor of 256.
-long FragmentBytes(std::string path) {
-  struct statfs volume;
-  if (statfs(path.c_str(), &volume) != 0) return -errno;
-  return volume.f_frsize > 0 ? volume.f_frsize : volume.f_bsize;
-}
-
 // Maps `bytes` of a file as LMDB does, and unmaps them.
 int ProbeFileMap(int fd, size_t bytes) {
   if (bytes == 0) return -EINVAL;
@@ -169,7 +161,7 @@ int64_t CommitBtrfs(int fd) {
 }
 
 const Exports kExports = {
-    {"lockFile", Bind<LockFile>}, {"lockReaderTable", Bind<LockReaderTable>}, {"fragmentBytes", Bind<FragmentBytes>},
+    {"lockFile", Bind<LockFile>}, {"lockReaderTable", Bind<LockReaderTable>},
     {"probeFileMap", Bind<ProbeFileMap>}, {"mapFile", Bind<MapFile, Undefined>}, {"reserveRoom", Bind<ReserveRoom>},
     {"punchHole", Bind<PunchHole>}, {"seekData", Bind<SeekData>}, {"beginWriteBack", Bind<BeginWriteBack>},
     {"disableCopyOnWrite", Bind<DisableCopyOnWrite>}, {"enableCopyOnWrite", Bind<EnableCopyOnWrite>},

@@ -29,8 +29,7 @@ export async function dropFile(path: string): Promise<void> {
  */
 export async function* readUncached(path: string, bytes: number, chunkBytes: number): AsyncGenerator<Buffer, void> {
   assert(chunkBytes % ALIGNMENT === 0, 'a chunk of direct I/O is aligned')
-  const room = Buffer.allocUnsafeSlow(chunkBytes + ALIGNMENT)
-  const buffer = room.subarray(addon.bytesToAlignment(room, ALIGNMENT)).subarray(0, chunkBytes)
+  const buffer = Buffer.allocUnsafeSlow(chunkBytes, ALIGNMENT)
   let at = 0
   for (const flags of [constants.O_RDONLY | constants.O_DIRECT, constants.O_RDONLY]) {
     try {

@@ -19,11 +19,10 @@ export interface Volume {
 export function volumeOf(path: string): Volume {
   // Asked first, so that a commit in between counts these bytes twice instead of never.
   const takenBytes = isOnBtrfs(path) ? addon.uncommittedBytes(Buffer.from(path)) : 0
-  const { blocks, bavail, bsize } = statfsSync(path)
+  const { blocks, bavail, frsize } = statfsSync(path)
   if (blocks === 0) return { totalBytes: Number.MAX_SAFE_INTEGER, freeBytes: Number.MAX_SAFE_INTEGER }
-  const fragmentBytes = addon.fragmentBytes(Buffer.from(path))
-  const unit = fragmentBytes > 0 ? fragmentBytes : bsize
-  return { totalBytes: blocks * unit, freeBytes: Math.max(bavail * unit - takenBytes, 0) }
+  // Blocks are counted in `frsize`. `bsize` is the preferred transfer size, which on virtiofs is 256 times as large.
+  return { totalBytes: blocks * frsize, freeBytes: Math.max(bavail * frsize - takenBytes, 0) }
 }
 
 /** Makes volumeOf() count the blocks that were just freed, which Btrfs would otherwise hide for up to 30 s. */

@@ -193,9 +193,7 @@ export class PageFile {
   #read(number: number, from: number, length: number): Buffer | undefined {
     const position = number * this.pageBytes + from
     if (number < META_PAGES || position + length > this.pageCount * this.pageBytes) return undefined
-    const room = Buffer.allocUnsafe(length + (this.isDirect ? DIRECT_ALIGNMENT : 0))
-    const start = this.isDirect ? addon.bytesToAlignment(room, DIRECT_ALIGNMENT) : 0
-    const bytes = room.subarray(start, start + length)
+    const bytes = this.isDirect ? Buffer.allocUnsafeSlow(length, DIRECT_ALIGNMENT) : Buffer.allocUnsafe(length)
     try {
       for (let done = 0, count = 0; done < length; done += count) {
         count = readSync(this.#fd, bytes, done, Math.min(length - done, 1 << 30), position + done)

@@ -5,12 +5,11 @@
 // page reaches it; (2) from reading the free list to the punch there is no commit, and the punch holds LMDB's write
 // lock; (3) the stored free list was checked against the trees, and every transaction since has allocated from it.
 
-import { fdatasyncSync, fstatSync, statSync } from 'node:fs'
+import { fdatasyncSync, fstatSync, statfsSync, statSync } from 'node:fs'
 import { assert } from '../../base/assert.js'
 import { hasCode, isOutOfSpace, withFile } from '../../base/durable-file.js'
 import { CorruptionError } from '../../base/errors.js'
 import type { IsOver } from '../../base/task.js'
-import { addon } from '../../native/addon.js'
 import { allocatedBytes, lacksHoles, nextData, punchHole, unallocatedBytes } from '../disk/holes.js'
 import { lmdb } from './binding.js'
 import type { Environment, ReadTransaction } from './environment.js'
@@ -161,7 +160,7 @@ export class PageReturner {
 
   #runsFrom(fd: number, from: number, { pageBytes, pageCount }: Meta, pages: PageSet): Run[] {
     // Punching part of a block would rewrite the block, whose other pages may be in use.
-    const unit = Math.max(Math.ceil(addon.fragmentBytes(Buffer.from(this.#environment.path)) / pageBytes), 1)
+    const unit = Math.max(Math.ceil(statfsSync(this.#environment.path).frsize / pageBytes), 1)
     const pagesMax = unit * Math.ceil(HOLE_BYTES_MAX / pageBytes / unit)
     const runs: Run[] = []
     while (runs.length < RUNS_PER_BATCH) {

@@ -1,18 +1,18 @@
-// Reads and accepts without the event loop. The peers are processes of their own: within one process a connect need not
-// have reached the kernel before the event loop runs again.
+// Socket calls without the event loop.
 
-import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
-import { connect, createServer, Socket } from 'node:net'
-import type { AddressInfo, Server } from 'node:net'
+import { closeSync, readFileSync } from 'node:fs'
+import { connect, createServer } from 'node:net'
+import type { AddressInfo, Socket } from 'node:net'
+import { getSystemErrorName } from 'node:util'
 import t from 'tap'
-import { tryAccept, tryReceive, socketAddress, tuneSocket } from '../../../src/native/nonblocking-socket.js'
+import { listenTcp, listenUnix, tryReceive, socketAddress, tuneSocket } from '../../../src/native/nonblocking-socket.js'
+import { socketPair } from '../../support/socket-pair.js'
 
 const EAGAIN = -11
 const WAITS_MAX = 15_000
 
-function descriptorOf(of: Server | Socket): number {
+function descriptorOf(of: Socket): number {
   return (of as unknown as { _handle: { fd: number } })._handle.fd
 }
 
@@ -27,44 +27,27 @@ function untilThere(ask: () => number): number {
   return EAGAIN
 }
 
-t.test('a connection is accepted and heard in one iteration of the event loop', async t => {
-  const accepted: Socket[] = []
-  const server = createServer(socket => void accepted.push(socket))
-  server.listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const listening = descriptorOf(server)
-  t.equal(tryAccept(listening), EAGAIN, 'nobody waits')
-  const { port } = server.address() as AddressInfo
-  const code = `const s = require('net').connect(${port}, '127.0.0.1', () => s.end('hello'))`
-  const peer = spawn(process.execPath, ['-e', code], { stdio: 'ignore' })
-  const gone = once(peer, 'exit')
-  // All of this iteration: the peer connects, writes and ends meanwhile.
-  const fd = untilThere(() => tryAccept(listening))
-  t.ok(fd > 0)
-  if (fd > 0) {
-    const bytes = Buffer.alloc(16)
-    t.equal(
-      untilThere(() => tryReceive(fd, bytes)),
-      5,
-    )
-    t.equal(bytes.toString('latin1', 0, 5), 'hello')
-    t.equal(
-      untilThere(() => tryReceive(fd, bytes)),
-      0,
-      'the end of the stream',
-    )
-    t.equal(accepted.length, 0, 'the event loop has not seen it')
-    t.equal(tryAccept(listening), EAGAIN, 'nobody else waits')
-    new Socket({ fd }).destroy()
-  }
-  server.close()
-  peer.kill('SIGKILL')
-  await gone
+t.test('input and its end are received in one iteration of the event loop', async t => {
+  const { far, fd } = await socketPair(t)
+  const bytes = Buffer.alloc(16)
+  const receive = (): number => tryReceive(fd, bytes)
+  t.equal(receive(), EAGAIN)
+  far.write('hello')
+  t.equal(bytes.toString('latin1', 0, untilThere(receive)), 'hello')
+  far.destroy()
+  t.equal(untilThere(receive), 0, 'the end of the stream')
+})
+
+t.test('an address that cannot be listened on is an error', async t => {
+  const fd = listenTcp('127.0.0.1', 0, 1)
+  const port = Number(socketAddress(fd, 'own').split(':')[1])
+  const results = [listenTcp('127.0.0.1', port, 1), listenTcp('name', 0, 1), listenUnix(`/${'x'.repeat(108)}`, 1)]
+  closeSync(fd)
+  t.same(results.map(getSystemErrorName), ['EADDRINUSE', 'EINVAL', 'ENAMETOOLONG'])
 })
 
 t.test('what is no socket is an error', async t => {
   t.ok(tryReceive(-1, Buffer.alloc(1)) < 0)
-  t.ok(tryAccept(-1) < 0)
 })
 
 t.test('a connection tells its addresses, and is probed once it was reported to', async t => {

@@ -1,7 +1,9 @@
 import { once } from 'node:events'
-import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
+import { closeSync } from 'node:fs'
+import { connect, type Socket } from 'node:net'
 import { setImmediate as iteration } from 'node:timers/promises'
 import t, { type Test } from 'tap'
+import { listenTcp, socketAddress } from '../../../src/native/nonblocking-socket.js'
 import { Reactor, Watch, type SocketHandler } from '../../../src/native/reactor.js'
 import { sendBuffers } from '../../../src/native/socket-send.js'
 
@@ -39,29 +41,36 @@ interface Pair {
 async function start(t: Test, ...names: string[]) {
   const heard: string[] = []
   const reactor = new Reactor({ turnBegins: () => void heard.push('('), turnEnds: () => void heard.push(')') })
-  const server = createServer({ pauseOnConnect: true }).listen(0, '127.0.0.1')
-  await once(server, 'listening')
+  const listening = listenTcp('127.0.0.1', 0, 511)
+  const port = Number(socketAddress(listening, 'own').split(':')[1])
+  const accepted: number[] = []
+  const listeningSlot = reactor.addListener(listening, fd => accepted.push(fd))
+  const dial = (): Socket => {
+    const peer = connect(port, '127.0.0.1').on('error', () => {})
+    t.teardown(() => peer.destroy())
+    return peer
+  }
+  const open = async (): Promise<{ peer: Socket; fd: number }> => {
+    const peer = dial()
+    await once(peer, 'connect')
+    while (accepted.length === 0) await iteration()
+    return { peer, fd: accepted.pop()! }
+  }
   const pairs: Pair[] = []
   for (const name of names) {
-    const peer = connect((server.address() as AddressInfo).port, '127.0.0.1')
-    const [accepted] = (await once(server, 'connection')) as [Socket]
-    const fd = Reactor.duplicate((accepted as unknown as { _handle: { fd: number } })._handle.fd)
-    accepted.destroy()
+    const { peer, fd } = await open()
     const user = new Recorder(name, heard)
     user.slot = reactor.add(fd, user)
-    t.equal(user.slot, pairs.length, 'slots are counted up')
+    t.equal(user.slot, pairs.length + 1, 'slots are counted up')
     pairs.push({ peer, fd, user })
   }
+  heard.length = 0
   t.teardown(async () => {
-    for (const { peer, user } of pairs) {
-      peer.destroy()
-      reactor.close(user.slot)
-    }
+    for (const fd of accepted) closeSync(fd)
     reactor.stop()
-    server.close()
     await iteration()
   })
-  return { heard, reactor, pairs }
+  return { heard, reactor, pairs, accepted, listeningSlot, dial, open }
 }
 
 /** Waits until something was heard; fails the test rather than wait for ever. */
@@ -142,25 +151,44 @@ t.test('a full socket is writable when the peer has read', async t => {
 })
 
 t.test('a slot is used again only in a later iteration', async t => {
-  const { reactor, pairs } = await start(t, 'a', 'b')
-  const [{ fd, user }] = pairs
-  const twin = Reactor.duplicate(fd)
+  const { reactor, pairs, open } = await start(t, 'a')
+  const [second, third] = [await open(), await open()]
+  const [{ user }] = pairs
   reactor.close(user.slot)
-  const other = new Recorder('other', [])
-  other.slot = reactor.add(twin, other)
-  t.equal(other.slot, 2)
+  t.equal(reactor.add(second.fd, user), user.slot + 1)
   await iteration()
   await iteration()
-  const third = reactor.add(Reactor.duplicate(pairs[1].fd), other)
-  t.equal(third, 0)
-  reactor.close(third)
-  reactor.close(other.slot)
+  t.equal(reactor.add(third.fd, user), user.slot)
+})
+
+t.test('a burst of connections is accepted over several iterations, and at once on request', async t => {
+  const { heard, reactor, accepted, dial } = await start(t)
+  const counts: number[] = []
+  heard.push = word => (word === ')' ? counts.push(accepted.length) : 0)
+  for (let i = 0; i < 50; i++) dial()
+  while (accepted.length < 50) await iteration()
+  t.ok(
+    counts.every((count, i) => count - (counts[i - 1] ?? 0) <= 16),
+    counts.join(),
+  )
+  const iterations = counts.length
+  for (let i = 0; i < 50; i++) dial()
+  // Node connects in the next tick, which comes before the event loop goes on.
+  await new Promise(resolve => process.nextTick(resolve))
+  while (accepted.length < 100) reactor.acceptNow()
+  t.equal(counts.length, iterations)
+})
+
+t.test('a listening socket that is closed refuses clients', async t => {
+  const { reactor, listeningSlot, dial } = await start(t)
+  reactor.close(listeningSlot)
+  await t.rejects(once(dial(), 'connect'), { code: 'ECONNREFUSED' })
 })
 
 t.test('what is no socket is refused', async t => {
   const { reactor } = await start(t)
   t.ok(reactor.add(1_000_000, new Recorder('none', [])) < 0)
-  t.ok(Reactor.duplicate(-1) < 0)
+  t.ok(reactor.addListener(1_000_000, () => t.fail()) < 0)
 })
 
 t.test('an iteration takes a bounded number of bytes, and whoever had to wait comes first in the next', async t => {
@@ -217,6 +245,16 @@ t.test('of many busy sockets an iteration is reported of some only, and all have
   for (const { user } of pairs) await until(t, heard, `${user.name} writable`)
   t.ok(heard.indexOf(')') < 200)
   t.equal(new Set(heard.filter(word => word.length > 1).slice(0, 400)).size, 400, 'none twice before each once')
+})
+
+t.test('a connection does not wait behind many busy sockets', async t => {
+  const { heard, reactor, pairs, accepted, dial } = await start(t, ...Array.from({ length: 400 }, (_, i) => String(i)))
+  for (const { user } of pairs) reactor.watch(user.slot, Watch.Write)
+  await until(t, heard, ')')
+  heard.length = 0
+  dial()
+  while (accepted.length === 0) await iteration()
+  t.same(heard.filter(word => word === '(').length, 1)
 })
 
 t.test('what had to wait is heard though nothing else wakes the loop, and so is an end behind the bytes', async t => {

@@ -1,4 +1,4 @@
-import { statSync, writeFileSync } from 'node:fs'
+import { existsSync, statSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
@@ -50,6 +50,28 @@ t.test('listens on every address with one port, and passes over optional ones th
   t.equal(await pings(listener.port, '127.0.0.2'), '+PONG\r\n')
 })
 
+t.test('listens on a host name, and again on a port whose connections it has just closed', async t => {
+  const [port, bind] = [await reservePort(), ['localhost']]
+  for (let round = 0; round < 2; round++) {
+    const { listener } = newListener(t, { port, bind })
+    await listener.listen()
+    const client = await RespClient.connect(port, { host: 'localhost' })
+    t.equal(await client.text('PING'), '+PONG\r\n')
+    await listener.close()
+    await client.closed()
+  }
+})
+
+t.test('a close during the lookup of an address leaves nothing listening', async t => {
+  const [port, unixPath] = [await reservePort(), join(tempDir(t), 'late.sock')]
+  const { listener } = newListener(t, { port, unixPath })
+  const listening = listener.listen()
+  await listener.close()
+  await listening
+  await t.rejects(RespClient.connect(port), { code: 'ECONNREFUSED' })
+  t.notOk(existsSync(unixPath))
+})
+
 t.test('an address that cannot be had is named, and nothing listens', async t => {
   const taken = createServer()
   await new Promise<void>(resolve => taken.listen(0, '127.0.0.2', resolve))
@@ -71,6 +93,8 @@ t.test('without a port there is no TCP', async t => {
   await listener.listen()
   t.equal(listener.port, 0)
   t.equal(await pings(0, undefined, unixPath), '+PONG\r\n')
+  await listener.close()
+  t.notOk(existsSync(unixPath), 'the socket is removed')
 })
 
 t.test('the Unix socket has its permissions, replaces a stale one and spares other files', async t => {
