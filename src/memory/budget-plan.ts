@@ -8,9 +8,10 @@ const MIB = 1 << 20
 const RUNTIME_BYTES = 96 * MIB
 /** The HTTP thread and the health index. */
 const HTTP_BYTES = 48 * MIB
-/** Shares of the rest, beside garbage. They seldom peak together; feedback lowers the first when they do. */
+/** Shares of the rest. They seldom peak together; feedback lowers the first when they do. */
 const DATA_SHARE = 0.5
 const TRANSACTION_SHARE = 0.27
+const GARBAGE_SHARE = 0.15
 /** What LMDB may keep for good: little enough for the budget to be lowered to a quarter at run time. */
 const RETAINED_SHARE = 0.1
 const RETAINED_BYTES_MIN = 100 * MIB
@@ -41,6 +42,8 @@ export interface BudgetPlan extends DirtyLimits {
   readonly cacheBytes: number
   /** Open values alone, which live on the JavaScript heap. */
   readonly openBytes: number
+  /** What the JavaScript heap may grow by between two full collections. */
+  readonly garbageBytes: number
 }
 
 export interface BudgetConditions {
@@ -81,6 +84,7 @@ export function planBudget(settings: BudgetSettings, conditions: BudgetCondition
     cacheBytes: pageCacheBytes || Math.floor(data * CACHE_SHARE),
     cacheTriggerBytes: pageCacheBytes || Math.max(data * CACHE_SHARE, CACHE_TRIGGER_BYTES_MIN),
     openBytes,
+    garbageBytes: Math.floor(usable * GARBAGE_SHARE * conditions.scale),
     pinnedBytes: Math.floor(Math.min(Math.max(data * PINNED_SHARE, explicitDirty), pinnedMax)),
     transactionBytes: Math.floor(Math.max(transaction, explicitDirty)),
     retainedBytes: Math.max(memoryBudget * RETAINED_SHARE, RETAINED_BYTES_MIN, explicitDirty),

@@ -4,6 +4,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { availableMemory } from '../base/process-limits.js'
 import { collectGarbage, collectInSteps } from '../runtime/collector.js'
+import { growthPercent, setHeapGrowth } from '../runtime/heap-growth.js'
 import { trimHeap } from '../runtime/heap-trim.js'
 import { anonymousBytes, heapLimitBytes, heapUsedBytes } from '../runtime/process-memory.js'
 import { ARENA_BYTES_MAX } from '../storage/packed/cell-arena.js'
@@ -28,6 +29,7 @@ const OVERFLOW_SHARE = 0.15
 /** Below this share of the budget, exempt memory is not worth a walk over the clients. */
 const EXEMPT_ABOVE = 0.75
 const EXEMPT_PAUSE_MS = 100
+const GROWTH_PAUSE_MS = 100
 /** Child processes together may take this share of the budget. */
 export const CHILD_SHARE = 0.5
 
@@ -54,6 +56,7 @@ export class MemoryBudget {
   /** A budget that the machine cannot provide must not take all the room from the key directory. */
   readonly #reservableBytes = availableMemory() / 2
   #sampleAtMs = 0
+  #growthAtMs = 0
   #exemptAtMs = 0
   #exemptBytes = 0
   #lastDataBytes = 0
@@ -98,6 +101,7 @@ export class MemoryBudget {
 
   stop(): void {
     clearTimeout(this.#timer)
+    setHeapGrowth(0)
   }
 
   /** Call when a setting has changed. */
@@ -208,6 +212,9 @@ export class MemoryBudget {
       this.#sampleAtMs = nowMs + Math.min(Math.max(roomBytes / GROWTH_BYTES_PER_MS, SAMPLE_MS), IDLE_POLL_MS)
     }
     this.#applyPlan()
+    if (nowMs < this.#growthAtMs) return
+    this.#growthAtMs = nowMs + GROWTH_PAUSE_MS
+    setHeapGrowth(growthPercent(heapUsedBytes(), this.plan.garbageBytes))
   }
 
   #usage(): number {
