@@ -120,6 +120,11 @@ export class Database {
     return this.generation.keys.expect(name)
   }
 
+  /** Spares the next lookup of a key that the command has found before. Does nothing if the entry is outdated. */
+  recall(entry: KeyEntry | undefined): void {
+    if (entry !== undefined && this.holds(entry)) this.generation.keys.recall(entry)
+  }
+
   /** See Keyspace.releaseCursors(). */
   releaseCursors(): void {
     this.#keyspace.releaseCursors()

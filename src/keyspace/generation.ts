@@ -169,7 +169,7 @@ export class Generation {
     const hash = this.keys.hashOf(name)
     const entry = new KeyEntry(this, name, hash, this.writableDirectory().insert(hash, name), specOf(value), PACKED)
     this.#store(entry, value)
-    this.keys.created(entry)
+    this.keys.recall(entry)
     return this.#register(entry)
   }
 

@@ -78,7 +78,8 @@ export class KeyLookup {
     return (name.text = this.#remember(entry.name, hash, entry))
   }
 
-  created(entry: KeyEntry): void {
+  /** The next find() of the entry's name costs nothing. */
+  recall(entry: KeyEntry): void {
     if (entry.name.length <= KEPT_LENGTH_MAX) this.#remember(entry.name, entry.hash, entry)
   }
 

@@ -11,6 +11,7 @@ import { putStream, withRoom } from '../stream/forms.js'
 import { nodeLimits } from '../stream/write/node-limits.js'
 import type { CommandContext } from '../table/context.js'
 import { eventId, lastIdOf } from './mailbox-arguments.js'
+import type { FoundPlace } from './mailbox-arguments.js'
 import { corrupt } from './mailbox-state.js'
 import type { Day } from './mailbox-state.js'
 import type { Mailbox } from './mailbox.js'
@@ -54,12 +55,13 @@ function roomFor({ from, to }: EventEntry): number {
  */
 export function promoteInSteps(
   { db, keyspace, session }: CommandContext,
-  groups: readonly { readonly streamKey: string; readonly entries: readonly EventEntry[] }[],
+  groups: readonly (FoundPlace & { readonly entries: readonly EventEntry[] })[],
 ): void {
   const { misses } = keyspace.rows
   if (groups.length <= PROMOTIONS_PER_RUN || !misses.armed || session.isScript) return
   let promotions = 0
-  for (const { streamKey, entries } of groups) {
+  for (const { streamKey, streamEntry, entries } of groups) {
+    db.recall(streamEntry)
     const entry = db.findEvenExpired(streamKey)
     if (entry?.type !== 'stream' || !entry.isPacked) continue
     const promoteIfFull = (): void => {

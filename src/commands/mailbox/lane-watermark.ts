@@ -19,7 +19,7 @@ export class Watermarks {
   readonly epoch: number
   /** The watermark of each lane, or a single watermark for all lanes. */
   readonly #offsets: number[] = []
-  readonly #blob: string
+  readonly #blob: Buffer
 
   /** @throws ReplyError MBXNOTOPEN, MBXWATERMARK */
   constructor(hash: ReadableHash | undefined) {
@@ -27,7 +27,7 @@ export class Watermarks {
     if (hash.count !== 3) throw corrupt(`the hash has ${hash.count} fields, not 3`)
     const layout = textOf(hash, 'wm_layout')
     const epoch = textOf(hash, 'wm_epoch') ?? ''
-    const blob = textOf(hash, 'wm_blob') ?? ''
+    const blob = Buffer.from(textOf(hash, 'wm_blob') ?? '', 'latin1')
     if (layout !== 'packed-v2' && layout !== 'packed-v1') throw corrupt('wm_layout is unknown')
     if (!EPOCH.test(epoch) || Number(epoch) > 0xffff) throw corrupt('wm_epoch is no epoch')
     if (blob.length !== LANES * LANE.BYTES && (layout === 'packed-v1' || blob.length !== LANE.BYTES)) {
@@ -57,7 +57,7 @@ export class Watermarks {
   get isUniform(): boolean {
     const blob = this.#blob
     // All lane records are equal exactly if the blob equals itself shifted by one record.
-    return blob.length === LANE.BYTES || blob.endsWith(blob.slice(0, -LANE.BYTES))
+    return blob.length === LANE.BYTES || blob.subarray(LANE.BYTES).equals(blob.subarray(0, -LANE.BYTES))
   }
 
   /** Stores that uniform lanes have advanced over the log records from offset `first` to `last`. */
@@ -72,8 +72,8 @@ export class Watermarks {
   }
 }
 
-function offsetAt(blob: string, at: number): number {
-  const presence = blob.charCodeAt(at + LANE.PRESENCE)
+function offsetAt(blob: Buffer, at: number): number {
+  const presence = blob[at + LANE.PRESENCE]
   const offset = numberAt(blob, at + LANE.W)
   const isSound = offset === numberAt(blob, at + LANE.RECOMPUTED) && offset >= numberAt(blob, at + LANE.FLOOR)
   if (isSound && presence === 1) return offset

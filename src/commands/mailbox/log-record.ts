@@ -10,8 +10,7 @@ import { WireCursor } from '../../types/stream/stream-api.js'
 import type { WireSlice } from '../../types/stream/stream-api.js'
 import type { EventEntry } from './group-entries.js'
 import { LANES } from './lane-watermark.js'
-import { EVENTS_MAX } from './mailbox-append.js'
-import type { Group } from './mailbox-append.js'
+import { EVENTS_MAX, Group } from './mailbox-append.js'
 import { DAY_S, eventId } from './mailbox-arguments.js'
 
 /** A record is written in one command, so these bound how long it delays other clients. */
@@ -106,7 +105,7 @@ function groupsIn(body: BodyReader, offset: number, createdAtMs: number, mailbox
     if (events === undefined) return undefined
     eventsLeft -= events.length
     const { day, entries, words } = encodeGroup(body.bytes, events, epoch, offset, createdAtMs)
-    groups.push({ stateKey: statePrefix + user, streamKey: streamPrefix + user, epoch, offset, day, entries, words })
+    groups.push(new Group(statePrefix + user, streamPrefix + user, epoch, offset, day, entries, words))
   }
   const hasRepeats = recipients > 1 && new Set(groups.map(({ stateKey }) => stateKey)).size < recipients
   return body.at === body.end && !hasRepeats ? groups : undefined

@@ -3,7 +3,7 @@
 
 import type { EncodedArguments } from '../../base/bulk.js'
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import type { Database } from '../../keyspace/keyspace.js'
+import type { Database, KeyEntry } from '../../keyspace/keyspace.js'
 import type { Reply } from '../../resp/reply.js'
 import { takeBetween } from '../stream/arguments.js'
 import type { Args } from '../table/args.js'
@@ -21,7 +21,7 @@ import {
   takeAhead,
   takeEpoch,
 } from './mailbox-arguments.js'
-import type { Place } from './mailbox-arguments.js'
+import type { FoundPlace } from './mailbox-arguments.js'
 import { corrupt, SPAN_DAYS_MAX } from './mailbox-state.js'
 import { Mailbox } from './mailbox.js'
 
@@ -46,12 +46,20 @@ export const COUNTED_KEYS: KeySpec[] = [
 
 type Outcome = 'appended' | 'replayed' | 'replaced' | 'expired' | 'trimmed'
 
-export interface Group extends Place {
-  readonly offset: number
-  readonly day: number
-  readonly entries: readonly EventEntry[]
-  /** Its arguments of MBAPPEND. */
-  readonly words: EncodedArguments
+export class Group implements FoundPlace {
+  stateEntry: KeyEntry | undefined = undefined
+  streamEntry: KeyEntry | undefined = undefined
+
+  constructor(
+    readonly stateKey: string,
+    readonly streamKey: string,
+    readonly epoch: number,
+    readonly offset: number,
+    readonly day: number,
+    readonly entries: readonly EventEntry[],
+    /** Its arguments of MBAPPEND. */
+    readonly words: EncodedArguments,
+  ) {}
 }
 
 export interface Groups {
@@ -111,7 +119,7 @@ export function parseGroup(a: Args, stateKey: string, streamKey: string, epoch: 
     const to = request.starts[body] + request.lengths[body] + 2
     entries.push({ id: eventId(epoch, offset, ordinal), bytes: request.buffer, from: fieldAt, to })
   }
-  return { stateKey, streamKey, epoch, offset, day, entries, words: request.encoded(from, a.at) }
+  return new Group(stateKey, streamKey, epoch, offset, day, entries, request.encoded(from, a.at))
 }
 
 /** @throws ReplyError before any change, when the mailbox refuses the group */
@@ -180,10 +188,15 @@ function checkSpan(mailbox: Mailbox, added: number): void {
   if (high - low > SPAN_DAYS_MAX) throw new ReplyError(`MBXSPAN the active days would be ${low} to ${high}`)
 }
 
+/** Finds each mailbox for all later passes of the command. @throws PageMiss */
 export function preloadGroups(db: Database, { groups }: Groups): void {
   db.generation.rows.misses.gather(2 * groups.length, i => {
     const group = groups[i >> 1]
-    db.findEvenExpired(i % 2 === 0 ? group.stateKey : group.streamKey)?.value.preload?.()
+    const entry =
+      i % 2 === 0
+        ? (group.stateEntry = db.findEvenExpired(group.stateKey))
+        : (group.streamEntry = db.findEvenExpired(group.streamKey))
+    entry?.value.preload?.()
   })
 }
 

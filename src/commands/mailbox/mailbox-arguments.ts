@@ -3,6 +3,7 @@
 import { ReplyError } from '../../base/errors.js'
 import { previousId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
+import type { KeyEntry } from '../../keyspace/keyspace.js'
 import { isLocal } from '../shared/local-client.js'
 import { takeBetween } from '../stream/arguments.js'
 import type { Args } from '../table/args.js'
@@ -25,6 +26,12 @@ export interface Place {
   readonly stateKey: string
   readonly streamKey: string
   readonly epoch: number
+}
+
+/** A place, with the keys that the running command has found for it already. */
+export interface FoundPlace extends Place {
+  stateEntry: KeyEntry | undefined
+  streamEntry: KeyEntry | undefined
 }
 
 export function takeOffset(a: Args, name: string): number {

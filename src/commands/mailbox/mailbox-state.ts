@@ -2,7 +2,7 @@
 
 import { assert } from '../../base/assert.js'
 import { ReplyError } from '../../base/errors.js'
-import { BorrowedBytes, owned } from '../../types/compact-record.js'
+import { BorrowedBytes } from '../../types/compact-record.js'
 import type { HashValue, ListpackLimits } from '../../types/hash/hash-value.js'
 import type { ReadableHash } from '../../types/hash/unexpired-hash.js'
 import { NO_OFFSET } from './mailbox-arguments.js'
@@ -22,12 +22,12 @@ const FIELD = {
 /** Offsets in the field `days`, and in each of its days. On disk, so frozen. */
 export const DAYS = { ENTRIES: 0, DAYS: 6 } as const
 export const DAY = { NUMBER: 0, EXPIRES_AT: 6, FIRST: 12, LAST: 18, BYTES: 24 } as const
-const NUMBER_BYTES = 6
+const TWO_24 = 2 ** 24
 const DAYS_BYTES_MAX = DAYS.DAYS + (SPAN_DAYS_MAX + 1) * DAY.BYTES
 const SEQ_DIGITS = 16
 const EPOCH_DIGITS = 4
 const HEX = Buffer.from('0123456789abcdef')
-/** The buffer in which a field's value is encoded. The hash copies the value. */
+/** For a value that cannot be overwritten where it lies. The hash copies it. */
 const scratch = Buffer.alloc(DAYS_BYTES_MAX)
 
 export interface Day {
@@ -64,9 +64,12 @@ export class MailboxState {
     readonly epoch: number,
   ) {
     if (hash === undefined) return
-    if (textOf(hash, FIELD.format) !== FORMAT) throw new ReplyError(`MBXFORMAT ${FIELD.format} is not ${FORMAT}`)
+    const format = bytesOf(hash, FIELD.format)
+    if (format?.length !== 1 || format.bytes[format.from] !== FORMAT.charCodeAt(0)) {
+      throw new ReplyError(`MBXFORMAT ${FIELD.format} is not ${FORMAT}`)
+    }
     this.highest = this.#readOffset(hash, FIELD.highest)
-    const days = textOf(hash, FIELD.days)
+    const days = bytesOf(hash, FIELD.days)
     if (days !== undefined) this.#readDays(days)
     // Most states have only these three fields, and a lookup of a missing field scans the whole hash.
     if (hash.count === 3 && days !== undefined && this.highest !== NO_OFFSET) return
@@ -76,7 +79,8 @@ export class MailboxState {
   }
 
   day(number: number): Day | undefined {
-    for (const day of this.days) if (day.number === number) return day
+    const { days } = this
+    for (let i = 0; i < days.length; i++) if (days[i].number === number) return days[i]
     return undefined
   }
 
@@ -90,37 +94,48 @@ export class MailboxState {
   /** @param hash empty, or the one that this was read from */
   writeTo(hash: HashValue, limits: ListpackLimits): void {
     if (hash.count === 0) hash.set(FIELD.format, FORMAT, limits)
-    if (this.highest !== NO_OFFSET) hash.set(FIELD.highest, this.#seqBytes(this.highest), limits)
-    hash.set(FIELD.days, this.#encodeDays(), limits)
-    if (this.gap !== this.#storedGap) hash.set(FIELD.gap, this.#seqBytes(this.gap), limits)
-    if (this.trim !== this.#storedTrim) hash.set(FIELD.trim, this.#seqBytes(this.trim), limits)
+    if (this.highest !== NO_OFFSET) this.#writeOffset(hash, FIELD.highest, this.highest, limits)
+    const days = placeOf(hash, FIELD.days, DAYS.DAYS + this.days.length * DAY.BYTES)
+    this.#putDays(days)
+    if (days.bytes === scratch) hash.set(FIELD.days, days, limits)
+    if (this.gap !== this.#storedGap) this.#writeOffset(hash, FIELD.gap, this.gap, limits)
+    if (this.trim !== this.#storedTrim) this.#writeOffset(hash, FIELD.trim, this.trim, limits)
   }
 
   /** The `mailbox_seq` in 16 hex digits. */
   seqText(offset: number): string {
-    return owned<string>(this.#seqBytes(offset))
+    this.#putSeq(offset, scratch, 0)
+    return scratch.latin1Slice(0, SEQ_DIGITS)
   }
 
-  #seqBytes(offset: number): BorrowedBytes {
-    const high = this.epoch * 2 ** 16 + Math.floor(offset / 2 ** 32)
-    for (let i = 0; i < SEQ_DIGITS; i++) scratch[i] = HEX[((i < 8 ? high : offset) >>> (28 - 4 * (i & 7))) & 15]
-    return new BorrowedBytes(scratch, 0, SEQ_DIGITS)
+  #writeOffset(hash: HashValue, field: string, offset: number, limits: ListpackLimits): void {
+    const seq = placeOf(hash, field, SEQ_DIGITS)
+    this.#putSeq(offset, seq.bytes, seq.from)
+    if (seq.bytes === scratch) hash.set(field, seq, limits)
+  }
+
+  #putSeq(offset: number, bytes: Buffer, at: number): void {
+    const [high, low] = [(this.epoch << 16) | Math.floor(offset / 2 ** 32), offset | 0]
+    for (let i = 0; i < 8; i++) {
+      bytes[at + i] = HEX[(high >>> (28 - 4 * i)) & 15]
+      bytes[at + 8 + i] = HEX[(low >>> (28 - 4 * i)) & 15]
+    }
   }
 
   #readOffset(hash: ReadableHash, field: string): number {
-    const seq = textOf(hash, field)
+    const seq = bytesOf(hash, field)
     if (seq === undefined) return NO_OFFSET
-    const offset = hexAt(seq, EPOCH_DIGITS, SEQ_DIGITS)
-    if (seq.length === SEQ_DIGITS && hexAt(seq, 0, EPOCH_DIGITS) === this.epoch && offset >= 0) return offset
+    const { bytes, from } = seq
+    const isOfEpoch = seq.length === SEQ_DIGITS && hexAt(bytes, from, from + EPOCH_DIGITS) === this.epoch
+    const offset = isOfEpoch ? hexAt(bytes, from + EPOCH_DIGITS, from + SEQ_DIGITS) : NaN
+    if (offset >= 0) return offset
     throw corrupt(`${field} is no sequence of this epoch`)
   }
 
-  #readDays(bytes: string): void {
-    if (bytes.length % DAY.BYTES !== DAYS.DAYS || bytes.length > DAYS_BYTES_MAX) {
-      throw corrupt(`${FIELD.days} has ${bytes.length} bytes`)
-    }
-    this.entries = numberAt(bytes, DAYS.ENTRIES)
-    for (let at: number = DAYS.DAYS; at < bytes.length; at += DAY.BYTES) {
+  #readDays({ bytes, from, length }: BorrowedBytes): void {
+    if (length % DAY.BYTES !== DAYS.DAYS || length > DAYS_BYTES_MAX) throw corrupt(`${FIELD.days} has ${length} bytes`)
+    this.entries = numberAt(bytes, from + DAYS.ENTRIES)
+    for (let at = from + DAYS.DAYS; at < from + length; at += DAY.BYTES) {
       const day: Day = {
         number: numberAt(bytes, at + DAY.NUMBER),
         expiresAtS: numberAt(bytes, at + DAY.EXPIRES_AT),
@@ -130,27 +145,37 @@ export class MailboxState {
       if (day.first > day.last || day.last > this.highest || this.day(day.number) !== undefined) {
         throw corrupt(`the record of day ${day.number} is damaged`)
       }
-      this.days.push(day)
+      // A push would make room for 17, and most mailboxes have few.
+      if (this.days.length === 0) this.days = [day]
+      else this.days.push(day)
     }
   }
 
-  #encodeDays(): BorrowedBytes {
-    assert(this.days.length <= SPAN_DAYS_MAX + 1, 'the days of a mailbox lie within its span')
-    putNumber(this.entries, DAYS.ENTRIES)
-    let at: number = DAYS.DAYS
-    for (const { number, expiresAtS, first, last } of this.days) {
-      putNumber(number, at + DAY.NUMBER)
-      putNumber(expiresAtS, at + DAY.EXPIRES_AT)
-      putNumber(first, at + DAY.FIRST)
-      putNumber(last, at + DAY.LAST)
-      at += DAY.BYTES
+  #putDays({ bytes, from }: BorrowedBytes): void {
+    const { days } = this
+    assert(days.length <= SPAN_DAYS_MAX + 1, 'the days of a mailbox lie within its span')
+    putNumber(this.entries, bytes, from + DAYS.ENTRIES)
+    for (let i = 0, at = from + DAYS.DAYS; i < days.length; i++, at += DAY.BYTES) {
+      putNumber(days[i].number, bytes, at + DAY.NUMBER)
+      putNumber(days[i].expiresAtS, bytes, at + DAY.EXPIRES_AT)
+      putNumber(days[i].first, bytes, at + DAY.FIRST)
+      putNumber(days[i].last, bytes, at + DAY.LAST)
     }
-    return new BorrowedBytes(scratch, 0, at)
   }
 }
 
-function putNumber(value: number, at: number): void {
-  scratch.writeUIntBE(value, at, NUMBER_BYTES)
+/** Where a new value of `length` bytes is written: over the old one if that is as long, and otherwise in `scratch`. */
+function placeOf(hash: HashValue, field: string, length: number): BorrowedBytes {
+  const old = hash.toOverwrite(field)
+  return old?.length === length ? old : new BorrowedBytes(scratch, 0, length)
+}
+
+/** Valid until the hash changes. */
+function bytesOf(hash: ReadableHash, field: string): BorrowedBytes | undefined {
+  const { compact } = hash
+  if (compact !== undefined) return compact.borrow(field)
+  const text = textOf(hash, field)
+  return text === undefined ? undefined : new BorrowedBytes(Buffer.from(text, 'latin1'), 0, text.length)
 }
 
 /** As latin1. No field that is read this way is long, so a long one is cut. */
@@ -160,17 +185,25 @@ export function textOf(hash: ReadableHash, field: string): string | undefined {
 }
 
 /** Six bytes, big-endian. */
-export function numberAt(bytes: string, at: number): number {
-  let value = 0
-  for (let i = at; i < at + NUMBER_BYTES; i++) value = value * 256 + bytes.charCodeAt(i)
-  return value
+export function numberAt(bytes: Buffer, at: number): number {
+  const high = (bytes[at] << 16) | (bytes[at + 1] << 8) | bytes[at + 2]
+  return high * TWO_24 + ((bytes[at + 3] << 16) | (bytes[at + 4] << 8) | bytes[at + 5])
+}
+
+function putNumber(value: number, bytes: Buffer, at: number): void {
+  assert(value >= 0 && value < TWO_24 * TWO_24, 'a number of the state fits six bytes')
+  const high = (value / TWO_24) | 0
+  for (let i = 0; i < 3; i++) {
+    bytes[at + i] = high >> (16 - 8 * i)
+    bytes[at + 3 + i] = value >> (16 - 8 * i)
+  }
 }
 
 /** NaN unless they are lower-case hex digits. */
-function hexAt(text: string, from: number, to: number): number {
+function hexAt(bytes: Buffer, from: number, to: number): number {
   let value = 0
   for (let i = from; i < to; i++) {
-    const code = text.charCodeAt(i)
+    const code = bytes[i]
     value = value * 16 + (code >= 48 && code <= 57 ? code - 48 : code >= 97 && code <= 102 ? code - 87 : NaN)
   }
   return value

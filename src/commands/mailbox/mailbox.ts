@@ -19,7 +19,7 @@ import { noteRemoval } from '../stream/forms.js'
 import { streamAt, streamToWrite } from '../stream/lookup.js'
 import type { CommandContext } from '../table/context.js'
 import { eventId, NO_OFFSET } from './mailbox-arguments.js'
-import type { Place } from './mailbox-arguments.js'
+import type { FoundPlace, Place } from './mailbox-arguments.js'
 import { corrupt, MailboxState } from './mailbox-state.js'
 import type { Day } from './mailbox-state.js'
 
@@ -72,11 +72,13 @@ export class Mailbox {
   }
 
   /** @throws ReplyError, PageMiss */
-  static toWrite(ctx: CommandContext, place: Place, aheadS: number): Mailbox {
+  static toWrite(ctx: CommandContext, place: Place & Partial<FoundPlace>, aheadS: number): Mailbox {
     const { stateKey, streamKey, epoch } = place
     requireTwoKeys(place)
+    ctx.db.recall(place.stateEntry)
     const hash = hashToWrite(ctx, stateKey)
     const state = new MailboxState(hash, epoch)
+    ctx.db.recall(place.streamEntry)
     const stream = streamToWrite(ctx, streamKey)
     // Retention would delete events, and the other policies cannot follow a replaced group.
     if (!ctx.replaying) {

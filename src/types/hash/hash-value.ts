@@ -76,6 +76,14 @@ export class HashValue extends FieldsValue<ExpiringFields> {
     return isNew
   }
 
+  /** The bytes of a field's value, for the caller to overwrite at once. Undefined unless the hash is compact. */
+  toOverwrite(field: string): BorrowedBytes | undefined {
+    const fields = this.compact
+    if (fields === undefined) return undefined
+    this.willChange(fields)
+    return fields.borrow(field)
+  }
+
   override remove(field: string): boolean {
     const whole = this.contents
     if (!(whole instanceof ExpiringFields)) return super.remove(field)

@@ -7,6 +7,7 @@ import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import { ByteReader } from '../../storage/pages/byte-reader.js'
 import { lengthAt, sizedBytes, skipLength } from '../../storage/pages/length-prefix.js'
 import {
+  BorrowedBytes,
   COLLECTION,
   compactBytesMax,
   countOf,
@@ -21,7 +22,6 @@ import {
   sizedText,
   skipSized,
 } from '../compact-record.js'
-import type { BorrowedBytes } from '../compact-record.js'
 import type { FORM, TestField, VisitField } from './fields.js'
 import type { Content, Fields } from './fields.js'
 
@@ -93,6 +93,15 @@ export class PackedFields implements Fields {
     const at = this.#find(field)
     const { bytes } = this.record
     return at === ABSENT ? undefined : sizedText(bytes, skipSized(bytes, at))
+  }
+
+  /** The value where it lies, until the next change of the record. */
+  borrow(field: string): BorrowedBytes | undefined {
+    const found = this.#find(field)
+    if (found === ABSENT) return undefined
+    const { bytes } = this.record
+    const at = skipSized(bytes, found)
+    return new BorrowedBytes(bytes, skipLength(bytes, at), lengthAt(bytes, at))
   }
 
   /** As get(), without making a string. False when there is no such field. */
