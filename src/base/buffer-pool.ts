@@ -18,6 +18,8 @@ export const enum Holder {
   /** The buffer has a record that no command has taken yet. */
   Fetch,
   Window,
+  /** The buffer belongs to an item of the page cache. */
+  Cache,
   Command,
   Reply,
   /** The buffer has the unfinished requests of a client. */

@@ -83,8 +83,8 @@ export abstract class PageTree<K, P extends Page<K>> {
 
   /** Whether all its descriptors are in its root, and so in memory. */
   get isInline(): boolean {
-    const { blocks } = this.list
-    return blocks.length === 0 || blocks[0].inline
+    if (this.pageCount === 0) return true
+    return this.list.blocks[0].inline
   }
 
   /** In order; for checks and repair. */

@@ -27,6 +27,7 @@ export class CommandBuffers {
   lender: Windows | undefined = undefined
   #buffers: PooledBuffer[] = []
   #bytes = 0
+  readonly #borrowed: PooledBuffer[] = []
 
   open(isReadOnly: boolean): void {
     this.isOpen = true
@@ -39,6 +40,11 @@ export class CommandBuffers {
     if (lender !== undefined) {
       this.lender = undefined
       lender.release(end)
+    }
+    while (this.#borrowed.length > 0) {
+      const buffer = this.#borrowed.pop()!
+      // A loan that never ends keeps its buffer out of the pool.
+      if (end !== CommandEnd.Abandoned) buffer.giveBack()
     }
     if (this.#bytes === 0) return
     for (const buffer of this.#buffers) {
@@ -56,6 +62,12 @@ export class CommandBuffers {
 
   hasRoom(bytes: number): boolean {
     return this.isOpen && this.#bytes + bytes <= BYTES_MAX
+  }
+
+  /** Keeps another holder's buffer as it is until the command ends. */
+  borrow(buffer: PooledBuffer): void {
+    assert(this.isOpen, 'only a running command borrows buffers')
+    if (this.#borrowed.at(-1) !== buffer) this.#borrowed.push(buffer.borrow())
   }
 
   /** Returns an uninitialized buffer of at least `length` bytes, valid until the command ends. */

@@ -10,8 +10,7 @@ import { Requests } from '../../storage/cache/requests.js'
 import type { RecordPage } from '../../storage/pages/record-page.js'
 import type { Rows } from '../../storage/rows.js'
 import type { EntryRange } from './entries/entry-reads.js'
-import { lastIdOf } from './entries/entry-run.js'
-import type { WireSlice } from './entries/entry-run.js'
+import type { EntryRun, WireSlice } from './entries/entry-run.js'
 import type { Consumer } from './groups/consumer.js'
 import { ConsumerGroup } from './groups/group.js'
 import { GROUPS_AT_ONCE } from './groups/many-groups.js'
@@ -105,6 +104,7 @@ export function preloadDelivery(
   consumer: GroupConsumer | undefined,
   { count, noAck }: { readonly count: number; readonly noAck: boolean },
 ): void {
+  if (group.hasPrefetched?.(count) === true) return
   const runs = rangeAhead(group, count)?.read() ?? []
   if (runs.length > 0) preloadAppend(stream, group, consumer, runs, noAck)
 }
@@ -119,7 +119,7 @@ export function preloadAppend(
 ): void {
   if (!mayBeCold(stream)) return
   const start = nextId(group.lastDeliveredId)!
-  if (!stream.isCachedFrom(start)) (group as ConsumerGroup).preloadPosition(lastIdOf(runs.at(-1)!))
+  ;(group as ConsumerGroup).preloadPosition((runs[runs.length - 1] as EntryRun).lastId)
   // The group's read counters depend on these two.
   void stream.firstId
   if (compareIds(stream.maxDeletedId, start) >= 0) stream.countRange(start, stream.maxDeletedId)

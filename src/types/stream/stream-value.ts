@@ -19,6 +19,7 @@ import type { StreamCapacity } from './stream-capacity.js'
 import type { OpenNode } from './stream-metadata.js'
 import type { MacroNode, NodeLimits } from './trim/node-rules.js'
 import type { Trim } from './trim/trim.js'
+import type { PageMiss } from '../../storage/cache/page-misses.js'
 
 /** Entries with the macro nodes that count them, both ascending. The stream must not change while they are read. */
 export interface StoredEntries {
@@ -191,6 +192,15 @@ export interface StreamGroup {
   /** Drops its pending entries too; returns how many those were, undefined when there is no such consumer. */
   deleteConsumer(name: string): number | undefined
 
+  /** Its next `count` entries, if prefetch() has copied them all. @throws PageMiss, CorruptionError */
+  prefetched?(count: number): WireSlice | undefined
+  /** Whether prefetched() would probably give them. It also answers outside a command. */
+  hasPrefetched?(count: number): boolean
+  /**
+   * Copies entries for its next deliveries of `count` each, if that pays. Returns what the command must wait for.
+   * @throws PageMiss, CorruptionError
+   */
+  prefetch?(count: number): PageMiss | undefined
   /**
    * Moves lastDeliveredId and entriesRead past `runs`, which are its next entries and must not be empty. Puts them
    * into the PEL unless `noAck`; one that is pending already moves to this consumer with the count 1, as in Redis.

@@ -88,6 +88,8 @@ export class DeliveryPlan {
    */
   takeUnread(max: number, runs?: readonly WireSlice[]): this {
     const { stream, group } = this.target
+    const prefetched = runs === undefined && max > 0 ? group.prefetched?.(max) : undefined
+    if (prefetched !== undefined) runs = [prefetched]
     this.runs = runs ??= (max > 0 ? unreadOf(this.target, max)?.read() : undefined) ?? NONE
     for (let i = 0; i < runs.length; i++) this.unread += runs[i].entries
     if (this.unread > 0 && stream.mayBeCold)

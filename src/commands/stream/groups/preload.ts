@@ -11,10 +11,11 @@ import {
   rangeAhead,
   requestEntries,
 } from '../../../types/stream/preload.js'
-import type { Pending, StreamValue } from '../../../types/stream/stream-api.js'
+import type { Pending, StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
 import type { Database } from '../../../keyspace/keyspace.js'
+import type { PageMiss } from '../../../storage/cache/page-misses.js'
 import { streamOf } from '../lookup.js'
-import type { FoundGroup } from '../target.js'
+import type { FoundGroup, ReadTarget } from '../target.js'
 import { claimable } from './claim-read.js'
 import { ReadBudget } from '../read/budget.js'
 import { ID_NEW } from '../read/options.js'
@@ -22,6 +23,8 @@ import type { ReadOptions } from '../read/options.js'
 
 /** Pending entries that are listed only to preload their stream entries. */
 const LISTED_MAX = 10_000
+/** Such a stream has too few pages for a search among them to cost anything. */
+const SHORT_STREAM_BYTES = 64 * 1024
 
 /** Opens a group without counting a lookup or expiring the key. */
 export function openGroup(db: Database, key: string, name: string): FoundGroup | undefined {
@@ -30,14 +33,31 @@ export function openGroup(db: Database, key: string, name: string): FoundGroup |
   return group && { stream: stream!, group }
 }
 
-/** Suspends an XREADGROUP of one stream if its next entries are cold. If true, the command must return at once. */
-export function waitsForEntries({ stream, group }: FoundGroup, id: StreamId, options: ReadOptions): boolean {
-  if (!stream.mayBeCold || id !== ID_NEW || options.claimIdleMs !== undefined) return false
-  return stream.rows.misses.waitsFor(() =>
-    group.isIndexed && !group.extension!.isAllPlain
-      ? undefined
-      : rangeAhead(group, likelyCount(stream, options))?.fetch()?.at(group),
-  )
+/**
+ * Reads the next entries for an XREADGROUP of one stream, and suspends the command if they are cold. It must then
+ * return at once. Gives the entries if they are all that COUNT asks for or that the stream has.
+ */
+export function fetchUnread(
+  { stream, group, id }: ReadTarget,
+  options: ReadOptions,
+): readonly WireSlice[] | 'suspended' | undefined {
+  const { misses } = stream.rows
+  if (id !== ID_NEW || options.claimIdleMs !== undefined || !misses.armed) return undefined
+  if (!stream.mayBeCold && stream.entryBytes <= SHORT_STREAM_BYTES) return undefined
+  let runs: readonly WireSlice[] | undefined
+  const fetch = (): PageMiss | undefined => {
+    if (group.isIndexed && !group.extension!.isAllPlain) return undefined
+    const count = likelyCount(stream, options)
+    let run = group.prefetched?.(count)
+    const miss = run === undefined ? group.prefetch?.(count) : undefined
+    if (miss !== undefined) return miss.at(group)
+    run ??= group.prefetched?.(count)
+    const range = run === undefined && stream.mayBeCold ? rangeAhead(group, count) : undefined
+    const rangeMiss = range?.fetch()
+    if (rangeMiss === undefined && (run?.entries ?? range?.count) === options.count) runs = run ? [run] : range!.read()
+    return rangeMiss?.at(group)
+  }
+  return misses.waitsFor(fetch) ? 'suspended' : runs
 }
 
 /** For one stream of an XREADGROUP. @param id ID_NEW, or where the history begins */

@@ -17,7 +17,7 @@ import type { StreamReply } from '../read/replies.js'
 import { atOnceBytesMax } from '../read/reply-size.js'
 import type { FoundGroup, KeyedGroup, ReadTarget } from '../target.js'
 import { claimable, ClaimRoom, DELIVERY_BYTES, DeliveriesReply } from './claim-read.js'
-import { DELIVERED_BYTES_MAX, fittingCount, heldBytesMax } from './delivery-bound.js'
+import { DELIVERED_BYTES_MAX, fittingCount, heldBytesMax, recordBytesOf } from './delivery-bound.js'
 import { DeliveryPlan, unreadOf } from './delivery-plan.js'
 import type { ChosenTarget } from './delivery-plan.js'
 import { newEntriesMax } from './disk-limits.js'
@@ -26,6 +26,7 @@ import { planHistory } from './history.js'
 /**
  * @param budget what MAXCOUNT and MAXSIZE leave
  * @param bytesMax the stream's share of the bound on a delivery
+ * @param fetched what fetchUnread() has given
  * @throws PageMiss, CorruptionError
  */
 export function planRead(
@@ -34,7 +35,10 @@ export function planRead(
   target: ChosenTarget,
   budget: ReadBudget | undefined,
   bytesMax: number,
+  fetched?: readonly WireSlice[],
 ): DeliveryPlan {
+  if (fetched !== undefined && budget === undefined && fitsEasily(ctx, options, target, fetched, bytesMax))
+    return planNew(ctx, options, target, options.count, fetched)
   if (target.id !== ID_NEW) return planHistory(ctx, options, target, budget)
   if (target.plan !== undefined || options.claimIdleMs !== undefined) bytesMax = heldBytesMax(ctx, bytesMax)
   // An extension keeps to the whole bound by itself.
@@ -47,6 +51,18 @@ export function planRead(
   const count = newCount(ctx, options, target, options.count, bytesMax)
   if (budget === undefined) return planNew(ctx, options, target, count)
   return planNew(ctx, options, target, upcoming(target, count, budget, options.withDelivery ? DELIVERY_BYTES : 0))
+}
+
+/** Whether newCount() would allow them all. It estimates their bytes, so they must be far from the bound. */
+function fitsEasily(
+  ctx: CommandContext,
+  options: ReadOptions,
+  { group }: FoundGroup,
+  runs: readonly WireSlice[],
+  bytesMax: number,
+): boolean {
+  const count = countEntries(runs)
+  return 2 * (bytesIn(runs) + count * recordBytesOf(options)) <= bytesMax && count <= newEntriesMax(ctx, group, options)
 }
 
 /** How many of `max` new entries the disk and the bound allow. */

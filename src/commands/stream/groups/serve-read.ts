@@ -16,7 +16,7 @@ import type { ReadTarget } from '../target.js'
 import { commitAll } from './commit.js'
 import { deliveredBytesMax, recordBytesOf, shareOf } from './delivery-bound.js'
 import type { ChosenTarget, DeliveryPlan } from './delivery-plan.js'
-import { preloadRead, waitsForEntries } from './preload.js'
+import { fetchUnread, preloadRead } from './preload.js'
 import { planRead } from './read-plans.js'
 
 /** A suspended read runs again after a fetch. */
@@ -24,12 +24,15 @@ export type Served = 'replied' | 'nothing' | 'suspended'
 
 /** @throws PageMiss, ReplyError, CorruptionError */
 export function serveRead(ctx: CommandContext, options: ReadOptions, found: readonly ReadTarget[]): Served {
-  if (found.length === 1 && waitsForEntries(found[0], found[0].id, options)) return 'suspended'
+  const fetched = found.length === 1 ? fetchUnread(found[0], options) : undefined
+  if (fetched === 'suspended') return fetched
   const targets = choose(ctx, options, found)
   if (targets.length === 1) {
     const budget = budgetOf(options)
     budget?.begin(targets[0].key, ctx.reply.protocol)
-    if (!deliverOnly(ctx, planRead(ctx, options, targets[0], budget, deliveredBytesMax(ctx)))) return 'nothing'
+    // An extension may have changed the stream since.
+    const known = found[0].stream.isExtended ? undefined : fetched
+    if (!deliverOnly(ctx, planRead(ctx, options, targets[0], budget, deliveredBytesMax(ctx), known))) return 'nothing'
   } else {
     const replies = new GroupRead(ctx, options).deliver(targets)
     if (replies.length === 0) return 'nothing'

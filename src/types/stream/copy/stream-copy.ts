@@ -142,7 +142,7 @@ export class StreamCopy<S extends CopiedStream> implements RemovalWatcher, Dispo
   }
 
   get #removed(): number {
-    return this.source.entries.trimmed + this.source.entries.deleted
+    return this.source.entries.removed
   }
 
   get #extensionCopy(): ExtensionCopy {

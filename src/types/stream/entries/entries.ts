@@ -47,9 +47,11 @@ type Tree = OrderedPages<StreamId, WirePage>
 type Node = PageNode<StreamId, WirePage>
 
 export class Entries implements RangeSource {
-  /** How many entries trims have removed, and how many were removed in any other way. */
-  trimmed = 0
-  deleted = 0
+  /** In memory only: how many entries were removed, and how often that has left none. */
+  removed = 0
+  emptied = 0
+  /** In memory only: the highest ID that was removed other than by a trim. */
+  highestDeleted = ID_MIN
   /** The last page, dirty and not pinned, with its node; how many of its entries the tree does not know of. */
   #tail: WirePage | undefined = undefined
   #tailNode: Node | undefined = undefined
@@ -412,7 +414,7 @@ export class Entries implements RangeSource {
     const node = this.#tree.nodeFor(id)!
     const { bodyBytes } = node
     this.#cache?.delete(id)
-    this.deleted++
+    this.#noteDeleted(id, 1)
     this.#tree.removeNode(node)
     this.#forgetIfEmpty()
     this.#metadata.rows.noteRemoval?.(bodyBytes, 0)
@@ -441,7 +443,7 @@ export class Entries implements RangeSource {
     const before = this.bodyBytes
     this.#metadata.markDirty()
     if (this.#cache !== undefined) for (const index of indexes) this.#cache.delete(page.keyAt(index))
-    this.deleted += indexes.length
+    this.#noteDeleted(page.keyAt(indexes.at(-1)!), indexes.length)
     this.#tree.willChange(position.node).removeEach(indexes)
     this.#tree.changed(position.node)
     this.#forgetIfEmpty()
@@ -466,14 +468,21 @@ export class Entries implements RangeSource {
   dropFirst(count: number): void {
     const before = this.bodyBytes
     const { rows } = this.#metadata
-    this.trimmed += count
+    this.removed += count
     const discarded = dropFirstItems(this.#tree, count, rows.epoch)
     this.#forgetIfEmpty()
     rows.noteRemoval?.(before - this.bodyBytes, discarded)
   }
 
+  #noteDeleted(lastId: StreamId, count: number): void {
+    this.removed += count
+    if (compareIds(lastId, this.highestDeleted) > 0) this.highestDeleted = lastId
+  }
+
   /** After XSETID, an empty stream may reuse the IDs of trimmed entries. */
   #forgetIfEmpty(): void {
-    if (this.count === 0) this.#cache?.clear()
+    if (this.count > 0) return
+    this.#cache?.clear()
+    this.emptied++
   }
 }

@@ -27,6 +27,8 @@ export interface LongRange extends LongRead<VisitRun> {
  * that it gives, and the stream may change between two slices.
  */
 export interface EntryRange<S extends WireSlice = WireSlice> extends Iterable<S> {
+  /** The most entries that it may have. */
+  readonly count: number
   /** Whether it has more than about `bytes`. Reads no entry. False may also mean that fetch() and read() will miss. */
   exceeds(bytes: number): boolean
   /** Has the entries read, and returns what read() would throw. Suspending a command with that costs less. */

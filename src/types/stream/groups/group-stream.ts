@@ -18,4 +18,5 @@ export interface GroupStream extends StreamValue {
   readonly dropped: DroppedReferences
   range(start: StreamId, end: StreamId, count: number, order?: RangeOrder): EntryRange<EntryRun>
   isAboveLast(id: StreamId): boolean
+  isCachedFrom(id: StreamId): boolean
 }

@@ -83,6 +83,7 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup, GroupFig
 
   /** It is not in memory any more. */
   forget(): void {
+    this.prefetchBuffer?.clear()
     this.extensionRecord?.release()
     this.rows.cache.heldBytes -= GROUP_BYTES + this.name.length
   }

@@ -6,6 +6,7 @@ import { StreamIdList } from '../../../base/stream-id-list.js'
 import type { LongRead } from '../../long-read.js'
 import type { Consumer } from './consumer.js'
 import type { Count } from '../count.js'
+import type { PageMiss } from '../../../storage/cache/page-misses.js'
 import type { Requests } from '../../../storage/cache/requests.js'
 import type { EntryRun, WireSlice } from '../entries/entry-run.js'
 import type { EntryLookup, PelMatches, PelSearch } from '../pel/pel-search.js'
@@ -15,6 +16,7 @@ import type { Claimable, Located, Pending, Redelivery } from '../pel/pending.js'
 import { describeDelivery, entriesReadAfter, positionAfter } from './read-progress.js'
 import type { Delivery } from './read-progress.js'
 import { GroupMetadata } from './group-metadata.js'
+import { PrefetchBuffer } from './prefetch-buffer.js'
 
 /** The pages of one batch are in memory together. */
 const DELIVERY_BATCH = 10_000
@@ -25,6 +27,7 @@ const NOTHING_FOUND: PelMatches = { claims: [], deletedIds: [], next: undefined,
 
 export abstract class PendingGroup extends GroupMetadata {
   consumerCreatedMs = 0
+  protected prefetchBuffer: PrefetchBuffer | undefined = undefined
 
   consumer(name: string): Consumer | undefined {
     return this.held.consumers().get(name)
@@ -78,6 +81,22 @@ export abstract class PendingGroup extends GroupMetadata {
     consumer.dropEmptiedTree()
     this.held.consumers().delete(consumer)
     return pending
+  }
+
+  prefetched(count: number): EntryRun | undefined {
+    return this.prefetchBuffer?.take(this.lastDeliveredId, count)
+  }
+
+  hasPrefetched(count: number): boolean {
+    return this.prefetchBuffer?.hasLeft(count) === true
+  }
+
+  prefetch(count: number): PageMiss | undefined {
+    const { stream, lastDeliveredId } = this
+    const start = nextId(lastDeliveredId)
+    const hasBacklog = start !== undefined && !stream.isAboveLast(start) && !stream.isCachedFrom(start)
+    if (!hasBacklog || !PrefetchBuffer.suits(stream, count)) return void this.prefetchBuffer?.clear(count)
+    return (this.prefetchBuffer ??= new PrefetchBuffer(stream)).fill(lastDeliveredId, start, count)
   }
 
   deliverRuns(runs: readonly EntryRun[], consumer: Consumer, nowMs: number, noAck: boolean): void {

@@ -240,7 +240,7 @@ export class Pel {
 
   #endsBefore(id: StreamId): boolean {
     if (this.#recent.count > 0) return this.#recent.endsBefore(id)
-    const last = this.lastId()
+    const last = this.#pages.count === 0 ? undefined : this.lastId()
     return last === undefined || compareIds(last, id) < 0
   }
 
