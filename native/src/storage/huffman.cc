@@ -15,6 +15,7 @@ constexpr unsigned kBitsMax = HuffmanTables::kBitsMax;
 constexpr size_t kCodesKept = 8;
 // So many code words fit a 64-bit word beside the bits that are left of a byte.
 constexpr size_t kWordsAtOnce = 4;
+constexpr unsigned kPutBitsMax = 56;
 constexpr size_t kStepBytesMax = kWordsAtOnce * kBitsMax / 8;
 
 // A long record is encoded in parts, which the processor can decode side by side.
@@ -39,95 +40,144 @@ const Tables* TablesOf(const uint8_t* code) {
   return oldest.Load(code) ? &oldest : nullptr;
 }
 
+// By two symbols, the first in the low byte: their words, and in the low byte the length of those.
+struct PairWords {
+  uint8_t code[kHuffmanCodeBytes] = {};
+  uint32_t pairs[Tables::kSymbols * Tables::kSymbols];
+};
+
+// Records and chunks are written with one code each.
+const PairWords& PairWordsOf(const Tables& tables) {
+  thread_local std::unique_ptr<PairWords> kept[2];
+  const auto is_wanted = [&] { return kept[0] && std::memcmp(kept[0]->code, tables.code, kHuffmanCodeBytes) == 0; };
+  if (!is_wanted()) std::swap(kept[0], kept[1]);
+  if (is_wanted()) return *kept[0];
+  if (!kept[0]) kept[0] = std::make_unique<PairWords>();
+  std::memcpy(kept[0]->code, tables.code, kHuffmanCodeBytes);
+  for (unsigned second = 0; second < Tables::kSymbols; second++) {
+    const uint32_t length = tables.lengths[second], word = tables.words[second];
+    uint32_t* const row = kept[0]->pairs + second * Tables::kSymbols;
+    for (unsigned first = 0; first < Tables::kSymbols; first++) {
+      row[first] = (uint32_t{tables.words[first]} << length | word) << 8 | (tables.lengths[first] + length);
+    }
+  }
+  return *kept[0];
+}
+
 // Returns the bytes written, or `room` or more if it has stopped for lack of room.
-size_t EncodePart(const Tables& tables, const uint8_t* source, size_t length, uint8_t* target, size_t room) {
+size_t EncodePart(const Tables& tables, const uint32_t* pairs, const uint8_t* source, size_t length, uint8_t* target,
+                  size_t room) {
+  struct Words {
+    uint64_t value;
+    unsigned bits;
+  };
+  const auto four_at = [&](size_t at) -> Words {
+    uint16_t symbols[2];
+    std::memcpy(symbols, source + at, sizeof(symbols));
+    const uint32_t first = pairs[le16toh(symbols[0])], second = pairs[le16toh(symbols[1])];
+    return {uint64_t{first >> 8} << (second & 63) | second >> 8, (first + second) & 63};
+  };
   uint64_t pending = 0;
   unsigned bits = 0;
   size_t written = 0;
-  const auto put = [&](size_t from, size_t count) {
-    uint64_t words = 0;
-    unsigned added = 0;
-    for (size_t i = 0; i < count; i++) {
-      const uint8_t symbol = source[from + i];
-      words = words << tables.lengths[symbol] | tables.words[symbol];
-      added += tables.lengths[symbol];
-    }
-    pending = pending << added | words;
-    bits += added;
+  const auto put = [&](Words words) {
+    pending = pending << words.bits | words.value;
+    bits += words.bits;
     const uint64_t word = htobe64(pending << (64 - bits));
     std::memcpy(target + written, &word, sizeof(word));
     written += bits / 8;
     bits %= 8;
   };
   size_t at = 0;
-  for (; at + kWordsAtOnce <= length && written < room; at += kWordsAtOnce) put(at, kWordsAtOnce);
-  if (at < length && written < room) put(at, length - at);
+  for (; at + 2 * kWordsAtOnce <= length && written < room; at += 2 * kWordsAtOnce) {
+    const Words one = four_at(at), other = four_at(at + kWordsAtOnce);
+    if (one.bits + other.bits <= kPutBitsMax) {
+      put({one.value << other.bits | other.value, one.bits + other.bits});
+    } else {
+      put(one);
+      put(other);
+    }
+  }
+  for (; at < length && written < room; at++) put({tables.words[source[at]], tables.lengths[source[at]]});
   return written + (bits > 0 ? 1 : 0);
 }
 
 struct PartReader {
   const uint8_t* source;
   size_t bytes;
+  uint8_t* target;
+  uint8_t* end;
   size_t bit = 0;
 
-  // At most kWordsAtOnce symbols. Beyond the end it reads zeros.
-  void Take(const Tables& tables, uint8_t* target, size_t count) {
-    uint64_t bits = 0;
-    const size_t byte = bit / 8;
-    if (byte + sizeof(bits) <= bytes) std::memcpy(&bits, source + byte, sizeof(bits));
-    else if (byte < bytes) std::memcpy(&bits, source + byte, bytes - byte);
-    bits = be64toh(bits) << (bit % 8);
-    size_t taken = 0;
-    for (size_t i = 0; i < count; i++) {
-      const unsigned entry = tables.symbols[bits >> (64 - kBitsMax)];
-      target[i] = static_cast<uint8_t>(entry >> 8);
-      bits <<= entry & 63;
-      taken += entry & 63;
-    }
-    bit += taken;
+  // The steps of TakeSideBySide() that stay within both buffers, with a whole 64-bit word ahead of each.
+  size_t SafeSteps() const {
+    const size_t safe_bytes = bytes - std::min(bytes, bit / 8 + 1 + sizeof(uint64_t));
+    return std::min(safe_bytes / kStepBytesMax, static_cast<size_t>(end - target) / (2 * kWordsAtOnce));
   }
 
-  // How far the reader may advance while a whole 64-bit word still lies ahead.
-  size_t SafeBytes() const { return bytes - std::min(bytes, bit / 8 + 1 + sizeof(uint64_t)); }
-
-  // Whether the part ends with these `count` symbols.
-  bool TakeRest(const Tables& tables, uint8_t* target, size_t count) {
-    for (; count >= kWordsAtOnce; count -= kWordsAtOnce, target += kWordsAtOnce) Take(tables, target, kWordsAtOnce);
-    Take(tables, target, count);
+  // Whether the part ends with the last symbol. Beyond its end it reads zeros.
+  bool TakeRest(const Tables& tables) {
+    while (target < end) {
+      uint64_t bits = 0;
+      const size_t byte = bit / 8;
+      if (byte + sizeof(bits) <= bytes) std::memcpy(&bits, source + byte, sizeof(bits));
+      else if (byte < bytes) std::memcpy(&bits, source + byte, bytes - byte);
+      bits = be64toh(bits) << (bit % 8);
+      for (size_t i = 0; i < kWordsAtOnce && target < end; i++) {
+        const auto symbol = static_cast<uint8_t>(tables.next[bits >> (64 - kBitsMax)] >> 16);
+        const unsigned length = tables.lengths[symbol];
+        *target++ = symbol;
+        bits <<= length;
+        bit += length;
+      }
+    }
     return (bit + 7) / 8 == bytes;
   }
 };
 
-// Decodes kWordsAtOnce symbols of each part in each step, without bounds checks. The positions are local variables and
-// the symbols are stored as one word, so that the four chains of lookups stay in registers and overlap.
-void TakeSideBySide(const Tables& tables, PartReader (&readers)[kParts], uint8_t* target, size_t each, size_t steps) {
+// Decodes as much of each part as needs no bounds check, by kWordsAtOnce lookups in each step. The positions are local
+// variables, so that the chains of lookups stay in registers and overlap.
+template <size_t kCount>
+void TakeSideBySide(const Tables& tables, PartReader* readers) {
   const uint8_t* const source = readers[0].source;
-  size_t bit[kParts];
-  for (size_t part = 0; part < kParts; part++) {
-    bit[part] = static_cast<size_t>(readers[part].source - source) * 8 + readers[part].bit;
-  }
-  for (; steps > 0; steps--, target += kWordsAtOnce) {
+  for (;;) {
+    size_t steps = SIZE_MAX, bit[kCount];
+    uint8_t* target[kCount];
+    for (size_t part = 0; part < kCount; part++) {
+      steps = std::min(steps, readers[part].SafeSteps());
+      bit[part] = static_cast<size_t>(readers[part].source - source) * 8 + readers[part].bit;
+      target[part] = readers[part].target;
+    }
+    if (steps == 0) return;
+    for (; steps > 0; steps--) {
 #pragma GCC unroll 4
-    for (size_t part = 0; part < kParts; part++) {
-      uint64_t bits;
-      std::memcpy(&bits, source + bit[part] / 8, sizeof(bits));
-      bits = be64toh(bits) << (bit[part] % 8);
-      uint32_t symbols = 0, entries = 0;
+      for (size_t part = 0; part < kCount; part++) {
+        uint64_t bits;
+        std::memcpy(&bits, source + bit[part] / 8, sizeof(bits));
+        bits = be64toh(bits) << (bit[part] % 8);
+        uint32_t entries = 0;
 #pragma GCC unroll 4
-      for (size_t i = 0; i < kWordsAtOnce; i++) {
-        const uint32_t entry = tables.symbols[bits >> (64 - kBitsMax)];
-        symbols |= (entry >> 8) << (8 * i);
-        bits <<= entry & 63;
-        entries += entry;
+        for (size_t i = 0; i < kWordsAtOnce; i++) {
+          const uint32_t entry = tables.next[bits >> (64 - kBitsMax)];
+          const uint16_t symbols = htole16(static_cast<uint16_t>(entry >> 16));
+          std::memcpy(target[part], &symbols, sizeof(symbols));
+          target[part] += static_cast<uint8_t>(entry >> 8);
+          bits <<= entry & 63;
+          entries += entry;
+        }
+        bit[part] += entries & 63;
       }
-      bit[part] += entries & 63;
-      symbols = htole32(symbols);
-      std::memcpy(target + part * each, &symbols, sizeof(symbols));
+    }
+    for (size_t part = 0; part < kCount; part++) {
+      readers[part].bit = bit[part] - static_cast<size_t>(readers[part].source - source) * 8;
+      readers[part].target = target[part];
     }
   }
-  for (size_t part = 0; part < kParts; part++) {
-    readers[part].bit = bit[part] - static_cast<size_t>(readers[part].source - source) * 8;
-  }
+}
+
+bool DecodePart(const Tables& tables, PartReader reader) {
+  TakeSideBySide<1>(tables, &reader);
+  return reader.TakeRest(tables);
 }
 
 }  // namespace
@@ -136,20 +186,25 @@ bool HuffmanTables::Load(const uint8_t* wanted) {
   std::memcpy(code, wanted, kHuffmanCodeBytes);
   is_valid = is_lz4 = std::all_of(code, code + kHuffmanCodeBytes, [](uint8_t pair) { return pair == 0; });
   if (is_lz4) return true;
-  unsigned next[kBitsMax + 2] = {};
+  unsigned starts[kBitsMax + 2] = {};
   for (unsigned symbol = 0; symbol < kSymbols; symbol++) {
     const unsigned length = lengths[symbol] = (code[symbol / 2] >> (symbol % 2 == 0 ? 4 : 0)) & 15;
     if (length == 0 || length > kBitsMax) return false;
-    next[length + 1] += 1 << (kBitsMax - length);
+    starts[length + 1] += 1 << (kBitsMax - length);
   }
-  for (unsigned length = 1; length <= kBitsMax; length++) next[length + 1] += next[length];
-  if (next[kBitsMax + 1] != 1 << kBitsMax) return false;
+  for (unsigned length = 1; length <= kBitsMax; length++) starts[length + 1] += starts[length];
+  if (starts[kBitsMax + 1] != 1 << kBitsMax) return false;
   for (unsigned symbol = 0; symbol < kSymbols; symbol++) {
     const unsigned length = lengths[symbol];
     const unsigned span = 1 << (kBitsMax - length);
-    words[symbol] = static_cast<uint16_t>(next[length] / span);
-    std::fill_n(symbols + next[length], span, static_cast<uint16_t>(symbol << 8 | length));
-    next[length] += span;
+    words[symbol] = static_cast<uint16_t>(starts[length] / span);
+    std::fill_n(next + starts[length], span, symbol << 16 | 1 << 8 | length);
+    starts[length] += span;
+  }
+  for (unsigned bits = 0; bits < 1 << kBitsMax; bits++) {
+    const uint32_t first = next[bits], length = first & 63;
+    const auto second = static_cast<uint8_t>(next[(bits << length) % (1 << kBitsMax)] >> 16);
+    if (length + lengths[second] <= kBitsMax) next[bits] = first + (uint32_t{second} << 24 | 1 << 8 | lengths[second]);
   }
   return is_valid = true;
 }
@@ -163,13 +218,14 @@ size_t HuffmanEncode(const uint8_t* code, const uint8_t* source, size_t length, 
     return static_cast<size_t>(
         LZ4_compress_default(reinterpret_cast<const char*>(source), reinterpret_cast<char*>(target), bytes, bytes - 1));
   }
+  const uint32_t* const pairs = PairWordsOf(tables).pairs;
   const size_t parts = length < kPartedBytesMin ? 1 : kParts;
   const size_t each = length / parts;
   size_t written = parts == 1 ? 0 : kPartSizesBytes;
   for (size_t part = 0; part < parts && written < length; part++) {
     const bool is_last = part + 1 == parts;
     const size_t count = is_last ? length - part * each : each;
-    const size_t bytes = EncodePart(tables, source + part * each, count, target + written, length - written);
+    const size_t bytes = EncodePart(tables, pairs, source + part * each, count, target + written, length - written);
     const uint16_t size = htobe16(static_cast<uint16_t>(bytes));
     if (!is_last) std::memcpy(target + 2 * part, &size, sizeof(size));
     written += bytes;
@@ -187,34 +243,18 @@ bool HuffmanDecode(const Tables& tables, const uint8_t* source, size_t source_by
     return LZ4_decompress_safe(reinterpret_cast<const char*>(source), reinterpret_cast<char*>(target),
                                static_cast<int>(source_bytes), static_cast<int>(length)) == static_cast<int>(length);
   }
-  if (length < kPartedBytesMin) return PartReader{source, source_bytes}.TakeRest(tables, target, length);
+  if (length < kPartedBytesMin) return DecodePart(tables, {source, source_bytes, target, target + length});
   if (source_bytes < kPartSizesBytes) return false;
+  const size_t each = length / kParts;
   PartReader readers[kParts] = {};
   for (size_t part = 0, at = kPartSizesBytes; part < kParts; at += readers[part++].bytes) {
-    const size_t bytes = part + 1 == kParts ? source_bytes - at : source[2 * part] << 8 | source[2 * part + 1];
+    const bool is_last = part + 1 == kParts;
+    const size_t bytes = is_last ? source_bytes - at : source[2 * part] << 8 | source[2 * part + 1];
     if (bytes > source_bytes - at) return false;
-    readers[part] = {source + at, bytes};
+    readers[part] = {source + at, bytes, target + part * each, target + (is_last ? length : (part + 1) * each)};
   }
-  const size_t each = length / kParts;
-  size_t done = 0;
-  // The number of steps that need no bounds check, given that a step consumes at most six bytes of a part.
-  const auto safe_steps = [&] {
-    size_t steps = (each - done) / kWordsAtOnce;
-    for (const PartReader& reader : readers) steps = std::min(steps, reader.SafeBytes() / kStepBytesMax);
-    return steps;
-  };
-  for (size_t steps = safe_steps(); steps > 0; steps = safe_steps()) {
-    TakeSideBySide(tables, readers, target + done, each, steps);
-    done += steps * kWordsAtOnce;
-  }
-  for (; done + kWordsAtOnce <= each; done += kWordsAtOnce) {
-    for (size_t part = 0; part < kParts; part++) readers[part].Take(tables, target + part * each + done, kWordsAtOnce);
-  }
-  for (size_t part = 0; part < kParts; part++) {
-    const size_t count = part + 1 == kParts ? length - part * each : each;
-    if (!readers[part].TakeRest(tables, target + part * each + done, count - done)) return false;
-  }
-  return true;
+  TakeSideBySide<kParts>(tables, readers);
+  return std::ranges::all_of(readers, [&](const PartReader& reader) { return DecodePart(tables, reader); });
 }
 
 }  // namespace millrace

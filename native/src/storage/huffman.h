@@ -21,8 +21,9 @@ struct HuffmanTables {
   bool is_lz4 = false;
   uint16_t words[kSymbols];
   uint8_t lengths[kSymbols];
-  // By the next kBitsMax bits: the symbol, and below it the length of its word.
-  uint16_t symbols[1 << kBitsMax];
+  // By the next kBitsMax bits, the one or two symbols whose words they hold. From the lowest byte on: the bits of those
+  // words, their number, and the symbols.
+  uint32_t next[1 << kBitsMax];
 
   // False for a code that is not complete.
   bool Load(const uint8_t* wanted);
