@@ -58,11 +58,17 @@ export class ChunkCells {
     this.#store.markDirty(cell)
   }
 
-  /** Returns a cursor over the open chunk, whose last `bytes` are new and for the caller to fill. */
-  extend(id: number, bytes: number): PackedRecord {
+  /**
+   * Returns a cursor over the open chunk, whose last `bytes` are new and for the caller to fill.
+   * @param bytesMax what the chunk may grow to
+   */
+  extend(id: number, bytes: number, bytesMax: number): PackedRecord {
     const cell = this.#mapOf(id).get(id)
     assert(cell !== undefined && this.#store.isOfThisEpoch(cell), 'only an open chunk grows')
     const chunk = this.#store.open(cell, false)
+    // The next size of cell would seldom hold a further entry, so each would move the whole chunk.
+    const length = chunk.length + bytes
+    if (length > chunk.capacity) this.#store.reserve(chunk, Math.min(length + 2 * bytes, 2 * length, bytesMax))
     chunk.splice(chunk.length, 0, bytes)
     return chunk
   }

@@ -245,6 +245,11 @@ export class PackedStore {
     this.arena.chunkOf(record.cell).words[wordOf(record.cell) + Header.Length] = length
   }
 
+  /** Moves a record that is dirty in this epoch to a cell with room for `capacity` bytes, which is more than it has. */
+  reserve(record: PackedRecord, capacity: number): void {
+    this.#move(record, capacity)
+  }
+
   /** Deletes a record. The directory must still describe its key. */
   remove(cell: Cell): void {
     this.#host.attempt.changing()

@@ -141,8 +141,9 @@ export function appendSealed(holder: EntryHolder, id: StreamId, bytes: Buffer, f
   const { rows, record } = holder
   const last = chunkCount(record) - 1
   const position = last < 0 ? 0 : endPosition(record)
-  if (hasOpenChunk(holder) && chunkBytes(record, last) + to - from <= packedBytesMax(rows) * CHUNK_SHARE) {
-    const chunk = rows.packed!.chunks.extend(chunkId(record, last), to - from)
+  const bytesMax = packedBytesMax(rows) * CHUNK_SHARE
+  if (hasOpenChunk(holder) && chunkBytes(record, last) + to - from <= bytesMax) {
+    const chunk = rows.packed!.chunks.extend(chunkId(record, last), to - from, bytesMax)
     copyIntoView(bytes, from, to, chunk.bytes, chunk.view, chunk.at + chunk.length - (to - from))
   } else {
     const created = createChunk(rows, bytes, from, to)
