@@ -55,6 +55,10 @@ function laneOf(memory: ReplyMemory, bytes: number): Lane {
   return memory === 'snapshot' ? memory : bytes > SMALL_REPLY_BYTES ? 'large' : 'small'
 }
 
+function countedOf(bytes: number): number {
+  return bytes > FREE_REPLY_BYTES ? Math.ceil(bytes) : 0
+}
+
 export class ReplyBudget {
   readonly keepers = new Set<Keeper>()
   /** Is called when there is a first keeper. */
@@ -133,8 +137,8 @@ export class ReplyBudget {
     const { granted } = keeper
     if (hasLeft && keeper.turn !== undefined) this.#endTurn(keeper)
     if (hasLeft) granted.output = granted.snapshot = 0
-    this.#count(keeper, 'output', hasLeft ? 0 : session.replyBytes)
-    this.#count(keeper, 'snapshot', hasLeft ? 0 : (session.longReply?.cost.ownBytes ?? 0))
+    this.#countOutput(keeper, hasLeft ? 0 : session.replyBytes)
+    this.#countSnapshot(keeper, hasLeft ? 0 : (session.longReply?.cost.ownBytes ?? 0))
     if (!keeps && keeper.turn === undefined && granted.output + granted.snapshot === 0) {
       this.keepers.delete(keeper)
       session.keeper = undefined
@@ -148,11 +152,22 @@ export class ReplyBudget {
     return keeper
   }
 
-  #count({ bytes, granted }: Keeper, memory: ReplyMemory, usedBytes: number): void {
-    const all = Math.ceil(usedBytes + granted[memory])
-    this.#sums[laneOf(memory, bytes[memory])] -= bytes[memory]
-    bytes[memory] = all > FREE_REPLY_BYTES ? all : 0
-    this.#sums[laneOf(memory, bytes[memory])] += bytes[memory]
+  /** This runs after each command of a long pipeline, where a field that is chosen by its name would be slow. */
+  #countOutput({ bytes, granted }: Keeper, usedBytes: number): void {
+    this.#addOutput(bytes.output, -1)
+    bytes.output = countedOf(usedBytes + granted.output)
+    this.#addOutput(bytes.output, 1)
+  }
+
+  #addOutput(bytes: number, sign: 1 | -1): void {
+    if (laneOf('output', bytes) === 'large') this.#sums.large += sign * bytes
+    else this.#sums.small += sign * bytes
+  }
+
+  #countSnapshot({ bytes, granted }: Keeper, usedBytes: number): void {
+    this.#sums.snapshot -= bytes.snapshot
+    bytes.snapshot = countedOf(usedBytes + granted.snapshot)
+    this.#sums.snapshot += bytes.snapshot
   }
 
   /** What exceeds the whole share of its lane fits when no other client has anything of that share. */
@@ -190,7 +205,8 @@ export class ReplyBudget {
   #grant(keeper: Keeper, memory: ReplyMemory, bytes: number): void {
     const usedBytes = Math.max(keeper.bytes[memory] - keeper.granted[memory], 0)
     keeper.granted[memory] = bytes
-    this.#count(keeper, memory, usedBytes)
+    if (memory === 'output') this.#countOutput(keeper, usedBytes)
+    else this.#countSnapshot(keeper, usedBytes)
   }
 
   #endTurn(keeper: Keeper): void {
