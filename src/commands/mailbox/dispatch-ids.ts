@@ -3,6 +3,7 @@
 // have the ids that scripts have claimed, and the ids of earlier logs. client/lua/mailbox/_periods.lua has the same
 // rules.
 
+import { hashName } from '../../keyspace/key-hash.js'
 import type { HashValue } from '../../types/hash/hash-value.js'
 import type { ZsetValue } from '../../types/zset/zset-value.js'
 import { hashToWrite } from '../hash/hash-store.js'
@@ -32,6 +33,9 @@ export class DispatchIds {
   /** Ids at or below this offset have left the deduplication window, although their period still exists. */
   readonly #forgotten: number
   readonly #watermark: number
+  readonly #added: string[] = []
+  readonly #addedOffsets: string[] = []
+  readonly #addedHashes = new Set<number>()
 
   /** @param watermark ids above this offset are ignored: they predate a restore of the watermarks from a copy */
   constructor(ctx: CommandContext, keys: ShardKeys, watermark: number) {
@@ -49,7 +53,7 @@ export class DispatchIds {
 
   /** Whether a record at another offset has had this id. @throws PageMiss, CorruptionError */
   isDuplicate(id: string, offset: number): boolean {
-    // The hashes are searched first, so that the page that add() will change is loaded.
+    // The hashes are searched first, so that the page that save() will change is loaded.
     for (const hash of this.#hashes) {
       const seen = Number(hash && textOf(hash, id))
       if (seen > this.#forgotten && seen <= this.#watermark) return true
@@ -58,10 +62,26 @@ export class DispatchIds {
     return claimed === undefined ? this.#earlier?.scoreOf(id) !== undefined : claimed !== offset
   }
 
-  /** @param offsets the log offset of each id, in decimal */
-  add(offsets: ReadonlyMap<string, string>, epoch: number): void {
-    if (offsets.size === 0) return
-    if (!this.#hasPeriods) setFields(this.#ctx, this.#keys.periods, ['current', 'epoch'], ['0', `${epoch}`])
-    setFields(this.#ctx, this.#keys.ids[this.#current], [...offsets.keys()], [...offsets.values()])
+  /** Whether add() has been given this id. */
+  hasAdded(id: string): boolean {
+    return this.#addedHashes.has(hashOf(id)) && this.#added.includes(id)
   }
+
+  /** The id is stored by save(). */
+  add(id: string, offset: number): void {
+    this.#addedHashes.add(hashOf(id))
+    this.#added.push(id)
+    this.#addedOffsets.push(String(offset))
+  }
+
+  save(epoch: number): void {
+    if (this.#added.length === 0) return
+    if (!this.#hasPeriods) setFields(this.#ctx, this.#keys.periods, ['current', 'epoch'], ['0', `${epoch}`])
+    setFields(this.#ctx, this.#keys.ids[this.#current], this.#added, this.#addedOffsets)
+  }
+}
+
+/** A small integer. A Set of the ids themselves would enter each into V8's table of strings. */
+function hashOf(id: string): number {
+  return hashName(id) >> 2
 }

@@ -145,7 +145,9 @@ function drainInto(counts: Counts, ctx: CommandContext, drain: Drain): Stop {
   if (!marks.isUniform || marks.lowest !== drain.previous) return 'stuck'
   const { records, stop } = readRecords(ctx, drain)
   if (records.length === 0) return stop
-  const batch = { retentionS: drain.retentionS, aheadS: drain.aheadS, groups: records.flatMap(({ groups }) => groups) }
+  const groups: Group[] = []
+  for (const record of records) for (const group of record.groups) groups.push(group)
+  const batch = { retentionS: drain.retentionS, aheadS: drain.aheadS, groups }
   preloadGroups(ctx.db, batch)
   promoteInSteps(ctx, batch.groups)
   const known = new DispatchIds(ctx, drain.shard, drain.previous)
@@ -155,15 +157,14 @@ function drainInto(counts: Counts, ctx: CommandContext, drain: Drain): Stop {
   })
   if (!reserveRoom(ctx, batch.groups, records)) return 'stuck'
 
-  const added = new Map<string, string>()
   for (const record of records) {
-    if (isKnown[counts.records] || added.has(record.dispatchId)) counts.duplicates++
-    else if (writeRecord(ctx, batch, record, counts)) added.set(record.dispatchId, String(record.offset))
+    if (isKnown[counts.records] || known.hasAdded(record.dispatchId)) counts.duplicates++
+    else if (writeRecord(ctx, batch, record, counts)) known.add(record.dispatchId, record.offset)
     else break
     counts.records++
   }
   if (counts.records === 0) return 'stuck'
-  known.add(added, drain.epoch)
+  known.save(drain.epoch)
   marks.advance(ctx, drain.shard.watermarks, records[0].offset, records[counts.records - 1].offset)
   return counts.records < records.length ? 'stuck' : stop
 }

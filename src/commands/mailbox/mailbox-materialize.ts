@@ -89,7 +89,6 @@ function run(ctx: CommandContext, batch: Batch): void {
   })
   ctx.reserveEffects(2 * (groups.length + 1) * EFFECT_FRAMING_BYTES)
 
-  const added = new Map<string, string>()
   const outcomes: (string | ReplyError)[] = []
   let [reached, first, isStopped] = [lowest, NO_OFFSET, false]
   for (let i = 0; i < groups.length; i++) {
@@ -100,16 +99,16 @@ function run(ctx: CommandContext, batch: Batch): void {
     else if (!isUniform) outcomes.push('diverged')
     else if (reached !== (i === 0 ? batch.previous : groups[i - 1].offset)) outcomes.push('gap')
     else {
-      const outcome = isKnown[i] || added.has(id) ? 'duplicate' : writeGroup(ctx, batch, group)
+      const outcome = isKnown[i] || known.hasAdded(id) ? 'duplicate' : writeGroup(ctx, batch, group)
       outcomes.push(outcome)
       isStopped = outcome instanceof ReplyError
       if (isStopped) continue
-      if (outcome !== 'duplicate') added.set(id, String(group.offset))
+      if (outcome !== 'duplicate') known.add(id, group.offset)
       if (first === NO_OFFSET) first = group.offset
       reached = group.offset
     }
   }
-  known.add(added, batch.epoch)
+  known.save(batch.epoch)
   if (reached !== lowest) marks.advance(ctx, batch.shard.watermarks, first, reached)
   writeOutcomes(ctx.reply, outcomes)
 }
