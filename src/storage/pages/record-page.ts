@@ -218,7 +218,7 @@ export class RecordPage extends IdSearch implements Page<StreamId> {
   refreshSummary(): void {
     if (this.summaryAt === 0) return
     const { recordBytes } = this
-    const view = viewOf(this.bytes)
+    const view = viewOfPage(this.bytes)
     const end = this.bodyBytes
     let lowest: number = SUMMARY_NONE
     let others: number = SUMMARY_NONE
@@ -257,7 +257,7 @@ export class RecordPage extends IdSearch implements Page<StreamId> {
     const { recordBytes, count } = this
     const isOnlyLowest = this.#othersMin > max && this.#lowestAt >= 0
     if (isOnlyLowest) return this.summary <= max && this.#lowestAt >= from ? this.#lowestAt : count
-    const view = viewOf(this.bytes)
+    const view = viewOfPage(this.bytes)
     let at = from * recordBytes + this.summaryAt
     for (let i = from; i < count; i++, at += recordBytes) {
       if (((view.getUint32(at) & highMask) >>> 0) * TWO_32 + view.getUint32(at + 4) <= max) return i
@@ -305,6 +305,15 @@ export class RecordPage extends IdSearch implements Page<StreamId> {
     if (this.bytes.length === FULL_BYTES && spares.length < SPARE_BUFFERS_MAX) spares.push(this.bytes)
     this.bytes = NO_BYTES
   }
+}
+
+let viewed: Buffer = NO_BYTES
+let lastView = viewOf(NO_BYTES)
+
+/** A search asks the same page again for each record that it finds, and a view costs more than that. */
+function viewOfPage(bytes: Buffer): DataView {
+  if (bytes !== viewed) lastView = viewOf((viewed = bytes))
+  return lastView
 }
 
 function clearMarks(records: Buffer, recordBytes: number, fieldAt: number): void {

@@ -14,6 +14,7 @@ import type { PageMiss } from '../../../storage/cache/page-misses.js'
 import { WireIndex } from '../../../storage/pages/wire-index.js'
 import { WirePage } from '../../../storage/pages/wire-page.js'
 import type { Evictable } from '../../../storage/rows.js'
+import type { EntryRange } from '../entries/entry-reads.js'
 import { EntryRun } from '../entries/entry-run.js'
 import type { GroupStream } from './group-stream.js'
 
@@ -21,6 +22,8 @@ const BYTES_MAX = 32 * 1024
 /** Each copy that is used up is followed by one for so many times as many deliveries. */
 const GROWTH = 4
 const DELIVERIES_MAX = 256
+/** After entries were copied in vain, five reads take no copy. */
+const DELIVERIES_AFTER_WASTE = 1 / GROWTH ** 4
 const OBJECT_BYTES = 400
 
 export class PrefetchBuffer implements Evictable {
@@ -34,7 +37,7 @@ export class PrefetchBuffer implements Evictable {
   #removed = 0
   #emptied = 0
   #after = ID_MIN
-  /** How many deliveries the next copy is for. Entries that were copied in vain bring it back to 1. */
+  /** How many deliveries the next copy is for. Up to 1 there is none. */
   #deliveries = 1
   cachedBytes = 0
   readonly #stream: GroupStream
@@ -91,16 +94,21 @@ export class PrefetchBuffer implements Evictable {
    * @throws PageMiss, CorruptionError, also for entries that this delivery does not need
    */
   fill(after: StreamId, start: StreamId, count: number): PageMiss | undefined {
-    const stream = this.#stream
     this.clear(count)
     const deliveries = this.#deliveries
-    this.#deliveries = 1
-    const fitting = stream.countFitting(start, deliveries * count + 1, BYTES_MAX, false, ENTRY_INDEX_BYTES) - 1
-    const range = deliveries > 1 && fitting >= 2 * count ? stream.range(start, ID_MAX, fitting - (fitting % count), 'queue') : undefined
+    this.#deliveries = DELIVERIES_AFTER_WASTE
+    const range = deliveries > 1 ? this.#rangeFor(start, count, deliveries) : undefined
     const miss = range?.fetch()
     this.#deliveries = miss === undefined ? Math.min(deliveries * GROWTH, DELIVERIES_MAX) : deliveries
     if (range !== undefined && miss === undefined) this.#copy(range.read(), after)
     return miss
+  }
+
+  #rangeFor(start: StreamId, count: number, deliveries: number): EntryRange<EntryRun> | undefined {
+    const stream = this.#stream
+    // The count of countFitting() includes the entry that exceeds the bytes.
+    const fitting = stream.countFitting(start, deliveries * count + 1, BYTES_MAX, false, ENTRY_INDEX_BYTES) - 1
+    return fitting < 2 * count ? undefined : stream.range(start, ID_MAX, fitting - (fitting % count), 'queue')
   }
 
   /** Copies as many of the entries as fit, since their sizes were estimated. */
@@ -146,7 +154,7 @@ export class PrefetchBuffer implements Evictable {
   }
 
   #release(count: number): void {
-    if (this.hasLeft(count)) this.#deliveries = 1
+    if (this.hasLeft(count)) this.#deliveries = DELIVERIES_AFTER_WASTE
     this.#buffer!.release(Holder.Cache)
     this.#page = this.#buffer = undefined
   }

@@ -92,8 +92,8 @@ export class NumberTable {
   rankOfId(id: StreamId, orEqual: boolean): number {
     const limit = orEqual ? 1 : 0
     let low = 0
-    // The first row is tried first, because the readers of a backlog are there.
-    for (let high = this.rows, middle = 0; low < high; middle = (low + high) >>> 1) {
+    // Both ends are tried first: the readers of a backlog are at one, and those who keep up at the other.
+    for (let high = this.rows, middle = 0; low < high; middle = middle === 0 ? high - 1 : (low + high) >>> 1) {
       if (this.compareId(middle, id) < limit) low = middle + 1
       else high = middle
     }
