@@ -11,7 +11,7 @@ import { measureQueueLibrary } from '../libraries/queue.js'
 import { measureMailboxService } from '../mailbox/service.js'
 import { WORKLOADS } from '../workloads/workloads.js'
 import type { Limits } from './limits.js'
-import { logBytesOf, measureLog } from './logs.js'
+import { logBytesOf, measureLog, measurePointReads } from './logs.js'
 import type { LogShape } from './logs.js'
 
 export interface Column {
@@ -41,6 +41,7 @@ export interface Case {
 
 const GB = 1e9
 const ENTRY_BYTES = 1000
+const POINT_LOG: LogShape = { entryBytes: ENTRY_BYTES, streams: 8, bytes: 2 * GB }
 const SYNCED_SECONDS = 15
 const SYNCED_ENTRIES_MAX = 2_000_000
 const QUEUE_MESSAGES = 5000
@@ -183,6 +184,24 @@ export const CASES: Readonly<Record<string, Case>> = {
   'log-1m': log('events of 1 MB', { entryBytes: 1_000_000, streams: 8, bytes: 2 * GB }),
   'log-noise': log('random entries of 4 KB', { entryBytes: 4000, streams: 8, bytes: GB, isRandom: true }),
   'log-many': log('events of 1 KB in many streams', { entryBytes: 1000, streams: 20_000, bytes: GB }),
+  'point-reads': {
+    title: 'Cold reads of one entry',
+    describe: scale =>
+      `A log has ${formatBytes(logBytesOf(POINT_LOG, scale))} of events of 1 KB. After a restart with a cold file ` +
+      'cache, 64 clients read one entry in every 64 KiB, in a random order. The first half of the reads includes ' +
+      'the warm-up of the process. Redis and Valkey have loaded everything into memory.',
+    columns: [
+      { figure: 'freshPerCpuS', title: 'First half, reads for each CPU second', isMoreBetter: true },
+      {
+        figure: 'steadyPerCpuS',
+        title: 'Second half, reads for each CPU second',
+        isMoreBetter: true,
+        topic: 'CPU time of a cold read',
+      },
+    ],
+    dataBytes: POINT_LOG.bytes,
+    run: context => measurePointReads(context, POINT_LOG),
+  },
   'take-over': {
     title: 'The take-over of a long pending list',
     describe: scale =>

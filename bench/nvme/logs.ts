@@ -35,6 +35,8 @@ const SEEK = { entries: 10, bytes: MIB / 16 }
 /** Seeks read at most this share of the log, so that most are cold. */
 const SEEK_SHARE = 1 / 10
 const SEEKS_MAX = 20_000
+/** Point reads lie so far apart that no two share a page. */
+const POINT_READS = { readers: 64, bytesApart: MIB / 16 }
 const EVENT_ID = { from: 13, to: 49 }
 const STATES = ['queued', 'picked', 'packed', 'dispatched', 'delivered', 'returned']
 
@@ -179,12 +181,31 @@ class Log {
     return this.#read(seeks, count, () => randomInt(Math.max(this.#length - count, 1)))
   }
 
+  /** Reads single entries in a scattered order, in two halves. Gives the reads for each CPU second of both. */
+  async readPoints(): Promise<{ fresh: number; steady: number }> {
+    const { entryBytes, streams } = this.#shape
+    const step = Math.ceil(POINT_READS.bytesApart / entryBytes)
+    const ranks = Array.from({ length: Math.ceil(this.#length / step) }, (_, i) => ({
+      rank: i * step,
+      key: Math.random(),
+    }))
+      .sort((a, b) => a.key - b.key)
+      .map(({ rank }) => rank)
+    const readAll = async (some: number[]): Promise<number> => {
+      const rankOf = (i: number): number => some[Math.floor(i / streams)]
+      const { cpuUs } = await this.#read(some.length * streams, 1, rankOf, POINT_READS.readers)
+      return MIB / entryBytes / (cpuUs / 1e6)
+    }
+    const half = Math.ceil(ranks.length / 2)
+    return { fresh: await readAll(ranks.slice(0, half)), steady: await readAll(ranks.slice(-half)) }
+  }
+
   #entriesIn(limit: { entries: number; bytes: number }): number {
     return Math.max(Math.min(limit.entries, Math.floor(limit.bytes / this.#shape.entryBytes)), 1)
   }
 
   /** An operation is a MiB of entries. @param rankOf where a range begins */
-  async #read(ranges: number, count: number, rankOf: (range: number) => number): Promise<Figures> {
+  async #read(ranges: number, count: number, rankOf: (range: number) => number, readers = READERS): Promise<Figures> {
     const [{ peer }, { entryBytes, streams }] = [this.#context, this.#shape]
     const bytesBesideId = '*2\r\n'.length + command(['event', 'x'.repeat(entryBytes)]).length
     let [started, entries] = [0, 0]
@@ -199,12 +220,20 @@ class Log {
       return { request: Buffer.from(request), replyBytes }
     }
     const readBefore = peer.readBytes()
-    const read = () => Promise.all(Array.from({ length: READERS }, () => exchangeAll(peer, next)))
+    const read = () => Promise.all(Array.from({ length: readers }, () => exchangeAll(peer, next)))
     const figures = await withProbe(this.#context, () =>
       metered(peer, ranges, () => read().then(() => (entries * entryBytes) / MIB)),
     )
     return { ...figures, readBytesPerS: ((peer.readBytes() - readBefore) * figures.perS) / figures.operations }
   }
+}
+
+export async function measurePointReads(context: Context, shape: LogShape): Promise<Figures> {
+  const log = new Log(context, shape)
+  await log.add()
+  await restartCold(context.peer)
+  const { fresh, steady } = await log.readPoints()
+  return { freshPerCpuS: fresh, steadyPerCpuS: steady }
 }
 
 export async function measureLog(context: Context, shape: LogShape): Promise<Figures> {

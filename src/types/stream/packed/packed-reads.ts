@@ -32,7 +32,13 @@ export class PackedRange implements EntryRange {
   readonly #to: number
   readonly #isBackwards: boolean
 
-  constructor(holder: EntryHolder, start: StreamId, end: StreamId, readonly count: number, order: RangeOrder) {
+  constructor(
+    holder: EntryHolder,
+    start: StreamId,
+    end: StreamId,
+    readonly count: number,
+    order: RangeOrder,
+  ) {
     const from = rankOf(holder.record, start)
     const to = end === ID_MAX ? entryCount(holder.record) : Math.max(rankOf(holder.record, end, true), from)
     this.#holder = holder
