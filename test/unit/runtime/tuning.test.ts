@@ -41,9 +41,9 @@ async function tuningCalls(t: Test, args: string[]) {
   return [...new Set(readFileSync(join(dir, 'calls'), 'utf8').match(/.+/g))].sort()
 }
 
-t.test('the allocator is tuned by default, and no V8 flag is set', SLOW, async t => {
+t.test('the allocator and the growth of the heap are tuned by default', SLOW, async t => {
   const calls = await tuningCalls(t, [])
-  t.same(calls, ['main trimHeapEnds'])
+  t.same(calls, ['main setFlagsFromString', 'main trimHeapEnds'])
 })
 
 t.test('runtime-tuning no turns that off in every thread', SLOW, async t => {
