@@ -185,12 +185,6 @@ const memoryOptions = {
     'The [memory](../operations/memory-and-disk.md) to stay within, apart from the key directory; at least 256mb.',
     { defaultText: "1 GiB, or half of the container's or machine's memory if that is less" },
   ),
-  'repl-redis-version': option(
-    oneOf('auto', '7.0', '7.2', '7.4', '8.6', '8.8', 'valkey-9'),
-    'auto',
-    'The version of Redis replicas and other readers that state none. See [Migration](../guides/migration.md).',
-  ),
-  'repl-allow-loss': option(yesNo(), false, 'Whether Redis replicas may go without what Redis cannot hold.'),
   'page-cache-bytes': option(
     budgetedSize(),
     0,
@@ -199,7 +193,7 @@ const memoryOptions = {
   'runtime-tuning': option(
     yesNo(),
     true,
-    'Whether the allocator and background threads are [tuned](../internals/execution.md#runtime) for the server.',
+    'Whether the allocator, the growth of the heap and background threads are [tuned](../internals/execution.md#runtime) for the server.',
     AT_STARTUP,
   ),
 }

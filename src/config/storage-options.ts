@@ -102,6 +102,12 @@ export const replication = {
   replicaof: option(master, '', 'The primary to follow. REPLICAOF changes it.', { ...FIXED, aliases: ['slaveof'] }),
   masterauth: option(text(), '', 'Password for the primary.', { aliases: ['primaryauth'] }),
   masteruser: option(text(), '', 'ACL user on the primary; it needs PSYNC and REPLCONF.', { aliases: ['primaryuser'] }),
+  'repl-redis-version': option(
+    oneOf('auto', '7.0', '7.2', '7.4', '8.6', '8.8', 'valkey-9'),
+    'auto',
+    'The version of Redis replicas and other readers that state none. See [Migration](../guides/migration.md).',
+  ),
+  'repl-allow-loss': option(yesNo(), false, 'Whether Redis replicas may go without what Redis cannot hold.'),
   'min-replicas-to-write': option(integer(0), 0, 'Writes are refused with fewer good replicas.', {
     aliases: ['min-slaves-to-write'],
   }),

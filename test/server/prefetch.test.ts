@@ -83,6 +83,20 @@ t.test('the copy outlives the removal of delivered entries, and no other', async
   t.equal(await read(20), undefined)
 })
 
+t.test('entries that a command has taken outlive the eviction of their copy', async t => {
+  const { server, add, read } = await started(t)
+  await add(300)
+  await read(8)
+  const { buffers, cache } = server.keyspace.rows
+  const group = server.keyspace.database(0).peek('s').value.group('g')
+  buffers.open(false)
+  const { bytes, from, to } = group.prefetched(1)
+  cache.evictAll()
+  t.notOk(group.hasPrefetched(1))
+  t.match(bytes.latin1Slice(from, to), /^\*2\r\n\$3\r\n9-0\r\n.*\r\n9v{999}\r\n$/s)
+  buffers.close()
+})
+
 t.test('IDs that come again have their new entries', async t => {
   const { add, read, isBuffered, remove, model, ask } = await started(t)
   await add(300)

@@ -35,6 +35,8 @@ async function tuningCalls(t: Test, args: string[]) {
   t.teardown(() => server.stop())
   const client = await RespClient.connect(server.port)
   t.equal(await client.text('EVAL', "return redis.call('SET', 'k', 'v')", '0'), '+OK\r\n')
+  // The budget is looked at every few commands.
+  await client.lines(Array(200).fill('SET k v'))
   t.equal(await client.text('SAVE'), '+OK\r\n')
   client.close()
   await server.stop()

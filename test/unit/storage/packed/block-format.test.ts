@@ -1,6 +1,12 @@
 import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
-import { CODE_BITS_MAX, CODE_BYTES } from '../../../../src/native/huffman.js'
+import {
+  CODE_BITS_MAX,
+  CODE_BYTES,
+  ENCODING_SLACK_BYTES,
+  huffmanDecode,
+  huffmanEncode,
+} from '../../../../src/native/huffman.js'
 import { BlockBuilder, bytesFilling, ListedKey, NO_ROOM } from '../../../../src/storage/packed/block-builder.js'
 import { codeLengths } from '../../../../src/storage/packed/block-code.js'
 import { decodeRecord, KeyListReader } from '../../../../src/storage/packed/block-format.js'
@@ -94,4 +100,32 @@ t.test('every code is complete and within the length limit', async t => {
     )
     t.ok(Math.max(...lengths) <= CODE_BITS_MAX && lengths.reduce((sum, length) => sum + 2 ** -length, 0) === 1)
   }
+})
+
+t.test('every length comes back under codes of short and long words, and no byte beyond it is written', async t => {
+  const wrong = []
+  let encodedCount = 0
+  for (const skew of [2, 8, 40]) {
+    const source = Buffer.from(Array.from({ length: 1400 }, () => Math.floor(256 * rng.fraction() ** skew)))
+    const counts = new Uint32Array(256)
+    for (const byte of source) counts[byte]++
+    const lengths = codeLengths(counts, source.length)
+    const code = Buffer.from(Array.from({ length: CODE_BYTES }, (_, i) => (lengths[2 * i] << 4) | lengths[2 * i + 1]))
+    for (let length = 1; length <= source.length; length++) {
+      const end = CODE_BYTES + length + ENCODING_SLACK_BYTES
+      const [block, decoded] = [Buffer.alloc(end + 1, 7), Buffer.alloc(length + 1, 7)]
+      code.copy(block)
+      const bytes = huffmanEncode(source, 0, length, block, CODE_BYTES)
+      if (block[end] !== 7) wrong.push({ skew, length, is: 'overrun' })
+      if (bytes <= 0) continue
+      encodedCount++
+      const status = huffmanDecode(block, CODE_BYTES, CODE_BYTES + bytes, code, decoded, length)
+      const isSame = status === 0 && source.compare(decoded, 0, length, 0, length) === 0
+      rng.bytes(bytes).copy(block, CODE_BYTES + 6)
+      huffmanDecode(block, CODE_BYTES, CODE_BYTES + bytes, code, decoded, length)
+      if (!isSame || decoded[length] !== 7) wrong.push({ skew, length })
+    }
+  }
+  t.same(wrong, [])
+  t.ok(encodedCount > 3500, `${encodedCount} were encoded`)
 })
