@@ -1,10 +1,10 @@
 // Builds dist/. The libraries become CommonJS with names that `import` can see, so a program that uses both loaders
-// gets one copy of each class. The modules that the server shares stay ES modules, which its build can inline.
+// gets one copy of each class. The package holds what it uses of millrace-shared, which is never published.
 
 import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { createRequire } from 'node:module'
-import { dirname, join } from 'node:path'
+import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build, transform } from 'esbuild'
 
@@ -16,7 +16,6 @@ const read = (...path) => fs.readFileSync(join(...path), 'utf8')
 const ENTRIES = Object.keys(JSON.parse(read(root, 'package.json')).exports).flatMap(
   path => /(?<=^\.\/)\w+$/.exec(path) ?? [],
 )
-const SHARED = fs.readdirSync(join(root, 'src/shared')).map(file => file.replace(/\.ts$/, ''))
 const TARGET = { platform: 'node', target: 'node26', logOverride: { 'empty-import-meta': 'error' } }
 const LUA_DIRECTORY = /(?<== )LuaScripts\.from(?:<\w+>)?\(new URL\('[./]+lua\/(\w+)\/', import\.meta\.url\)\)/g
 /** Removing these keeps the includes, and the line numbers that errors name. */
@@ -67,24 +66,28 @@ async function writeLibraries(outdir) {
   fs.copyFileSync(join(devalue, 'LICENSE'), join(outdir, 'LICENSE-devalue'))
 }
 
-/** The compiler writes a declaration for each module, also for those that no exported type refers to. */
+/**
+ * The compiler writes a declaration for each module of both workspaces, also for those that no exported type refers to.
+ * Those that stay refer to one another by path.
+ */
 function writeTypes(directory) {
   const compiler = join(dirname(resolve('typescript/package.json')), 'bin/tsc')
   execFileSync(process.execPath, [compiler, '--noCheck'], { cwd: root, stdio: 'inherit' })
-  const entries = [...ENTRIES.map(name => `${name}/index`), ...SHARED.map(name => `shared/${name}`)]
-  const used = new Set(entries.map(name => join(directory, `${name}.d.ts`)))
+  const used = new Set(ENTRIES.map(name => join(directory, `client/src/${name}/index.d.ts`)))
   for (const file of used) {
-    for (const [, path] of read(file).matchAll(/(?:from |import[ (])['"](\.[^'"]*)\.js['"]/g))
+    const shared = relative(dirname(file), join(directory, 'shared/src')).replaceAll('\\', '/')
+    const text = read(file).replace(/(?<=['"])millrace-shared\/([\w-]+)/g, `${shared}/$1.js`)
+    fs.writeFileSync(file, text)
+    for (const [, path] of text.matchAll(/(?:from |import[ (])['"](\.[^'"]*)\.js['"]/g))
       used.add(join(dirname(file), `${path}.d.ts`))
   }
   for (const name of fs.readdirSync(directory, { recursive: true })) {
     if (name.endsWith('.d.ts') && !used.has(join(directory, name))) fs.rmSync(join(directory, name))
   }
   for (const name of ENTRIES)
-    fs.writeFileSync(join(directory, `../${name}.d.ts`), `export * from './types/${name}/index.js'\n`)
+    fs.writeFileSync(join(directory, `../${name}.d.ts`), `export * from './types/client/src/${name}/index.js'\n`)
 }
 
 fs.rmSync(dist, { recursive: true, force: true })
 await writeLibraries(join(dist, 'cjs'))
-await build({ ...TARGET, entryPoints: ['src/shared/*.ts'], absWorkingDir: root, outdir: 'dist/shared' })
 writeTypes(join(dist, 'cjs/types'))

@@ -7,13 +7,16 @@ set -euo pipefail
 [[ $# == 2 ]] || { echo "usage: bash scripts/build-release.sh COMMIT DIRECTORY" >&2; exit 2; }
 root=$(realpath "$(dirname "$0")/..")
 mkdir -p "$2" && cd "$2"
-# A release has either lua/ or, from 2.0.0 on, the workspace client/, whose build the server imports.
-libraries=$(git -C "$root" ls-tree --name-only "$1" client lua)
+# A release has either lua/ or, from 2.0.0 on, the workspace client/, whose build the server imports. Later ones
+# also have the workspace shared/.
+libraries=$(git -C "$root" ls-tree --name-only "$1" client lua shared)
 git -C "$root" archive "$1" package.json package-lock.json tsconfig.json native scripts/install src $libraries | tar x
 install_packages() { npm ci --ignore-scripts --prefer-offline --no-audit --no-fund "$@"; }
 if [[ -d client ]]; then
   install_packages --workspace client
-  npm run build --workspace client
+  for workspace in shared client; do
+    [[ ! -d $workspace ]] || npm run build --workspace "$workspace"
+  done
 fi
 install_packages --omit=dev
 

@@ -1,4 +1,4 @@
-// npm run build: builds the client package, compiles src/ and console/ into dist/, and joins the server's modules into
+// npm run build: builds both workspaces, compiles src/ and console/ into dist/, and joins the server's modules into
 // one function with its bytecode, which dist/millrace.js runs (docs/internals/execution.md). An installation passes
 // --no-check, which leaves out the type check.
 
@@ -22,28 +22,34 @@ const dist = join(root, 'dist')
 /** Those that src/millrace.ts hands in. */
 const APART = ['cli/tools.js', 'base/errors.js'].map(path => join(dist, path))
 /**
- * The server's package carries the built client for its tools and examples. As a dependency in package.json, its
- * unregistered name could be fetched from a registry, and npm would leave out ioredis, the peer of a bundled package.
+ * The server's package carries the built workspaces, the client for its tools and examples. As dependencies in
+ * package.json, their unregistered names could be fetched from a registry, and npm would leave out ioredis, the peer of
+ * a bundled package.
  */
-const CLIENT_COPIES = ['dist', 'examples'].map(parent => join(root, parent, 'node_modules/millrace-client'))
+const WORKSPACE_COPIES = [
+  ['shared', join(dist, 'node_modules/millrace-shared')],
+  ['client', join(dist, 'node_modules/millrace-client')],
+  ['client', join(root, 'examples/node_modules/millrace-client')],
+]
 
 const pathInDist = path => `./${relative(dist, path).replaceAll('\\', '/')}`
 
 // This build is incremental and may leave stale files, so `npm pack` must not take it for a clean one.
 programTarget.stamp().clear()
-for (const copy of CLIENT_COPIES) rmSync(copy, { recursive: true, force: true })
+for (const [, copy] of WORKSPACE_COPIES) rmSync(copy, { recursive: true, force: true })
+rmSync(join(root, 'shared/dist'), { recursive: true, force: true })
 
 const compiler = join(packageDirectory('typescript'), 'bin/tsc')
-const flags = ['-p', 'tsconfig.build.json', ...(process.argv.includes('--no-check') ? ['--noCheck'] : [])]
-for (const args of [['client/build.mjs'], [compiler, ...flags]]) {
+const compile = project => [compiler, '-p', project, ...(process.argv.includes('--no-check') ? ['--noCheck'] : [])]
+for (const args of [compile('shared'), ['client/build.mjs'], compile('tsconfig.build.json')]) {
   if (spawnSync(process.execPath, args, { cwd: root, stdio: 'inherit' }).status !== 0) process.exit(1)
 }
 
 writeFileSync(join(dist, 'main.js'), "import './cli/main.js'\n")
 await buildConsole()
 await buildBundles(dist)
-for (const copy of CLIENT_COPIES) {
-  for (const name of ['package.json', 'dist']) cpSync(join(root, 'client', name), join(copy, name), { recursive: true })
+for (const [source, copy] of WORKSPACE_COPIES) {
+  for (const name of ['package.json', 'dist']) cpSync(join(root, source, name), join(copy, name), { recursive: true })
 }
 
 /** Modules find the addon, the checkpoint's thread and package.json from where they lie themselves. */

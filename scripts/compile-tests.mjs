@@ -10,12 +10,13 @@ import { bundleWithBytecode } from './bytecode.mjs'
 import { Stamp } from './install/stamp.mjs'
 import { REUSED_PROGRAM } from './reused-threads.mjs'
 
-const FOLDERS = ['bench', 'client/src', 'client/test', 'console', 'examples', 'scripts', 'src', 'test']
+const FOLDERS = ['bench', 'client/src', 'client/test', 'console', 'examples', 'scripts', 'shared/src', 'src', 'test']
 const MAINS = ['src/millrace.ts', 'src/cli/main.ts']
 /** These modules start threads and processes from files beside them. Others find files from their source's place. */
 const STARTS_PROGRAMS = /\/runtime\/(worker-thread|child-process)\b/
 /** As `paths` in tsconfig.json, so that the server and the libraries' sources have one copy of each. */
-const SHARED_MODULE = /(?<=from ')millrace-client\/shared\/([\w-]+)/g
+const SHARED_MODULE = /(?<=from ')millrace-shared\/([\w-]+)/g
+const PRODUCT_SOURCE = /^(client\/|shared\/)?src\/.*(?<!\.d)\.ts$/
 const PROGRAM_NAME = /'(\.[^']*\.js)', import\.meta\.url/g
 
 /** Fills `folder`, which lies inside `root`; returns a function from a source's relative path to its module. */
@@ -34,7 +35,7 @@ export async function compileTests(root, folder) {
       programs.add(join(moduleOf(path), '..', name))
     const define = { 'import.meta.url': JSON.stringify(pathToFileURL(startsPrograms ? moduleOf(path) : source).href) }
     const options = { loader: 'ts', format: 'esm', target: 'node26', sourcefile: path, define, tsconfigRaw }
-    const shared = relative(dirname(path), 'client/src/shared')
+    const shared = relative(dirname(path), 'shared/src')
     const { code } = await transform(text.replace(SHARED_MODULE, `./${shared}/$1.js`), options)
     mkdirSync(dirname(moduleOf(path)), { recursive: true })
     writeFileSync(moduleOf(path), code)
@@ -49,7 +50,7 @@ export async function compileTests(root, folder) {
     [...programs].filter(path => path !== join(folder, REUSED_PROGRAM)),
     folder,
   )
-  const inSrc = sources.map(path => relative(root, path)).filter(path => /^(client\/)?src\/.*(?<!\.d)\.ts$/.test(path))
+  const inSrc = sources.map(path => relative(root, path)).filter(path => PRODUCT_SOURCE.test(path))
   const modules = inSrc.filter(path => !MAINS.includes(path) && !programs.has(moduleOf(path))).map(moduleOf)
   await bundleSources(modules, folder)
   await bundleTap(root, join(folder, 'node_modules/original-tap'))

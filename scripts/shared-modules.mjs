@@ -1,9 +1,9 @@
-// Lets rollup inline the modules that the server shares with the client package. Some of them are on the hot path.
+// Lets rollup inline the modules of the workspace millrace-shared. Some of them are on the hot path.
 
 import { createRequire } from 'node:module'
 import { isAbsolute } from 'node:path'
 
-const SHARED = 'millrace-client/shared/'
+const SHARED = 'millrace-shared/'
 
 export const isExternalPackage = id => !isAbsolute(id) && !id.startsWith('.') && !id.startsWith(SHARED)
 

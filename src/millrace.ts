@@ -11,8 +11,9 @@ import { Script } from 'node:vm'
 import * as errors from './base/errors.js'
 
 // An older Node may not even parse what is loaded below.
-if (parseInt(process.versions.node) < 26) {
-  process.stderr.write(`millrace: Node.js 26 or later is needed, and this is ${process.version}\n`)
+const [major, minor] = process.versions.node.split('.').map(Number)
+if (major < 26 || (major === 26 && minor < 8)) {
+  process.stderr.write(`millrace: Node.js 26.8 or later is needed, and this is ${process.version}\n`)
   process.exit(1)
 }
 

@@ -1,7 +1,7 @@
 // npm run bench -- host: `millrace cluster host` with different numbers of shards, under loads that cost the client
 // little. Each host gets the same streams and connections, and the hosts take turns.
 
-import { hashSlot, SLOT_COUNT } from 'millrace-client/shared/hash-slot'
+import { hashSlot, SLOT_COUNT } from 'millrace-shared/hash-slot'
 import { LocalProcess, NODE_READY } from '../../src/cli/cluster/local-process.js'
 import { NodeClient } from '../../test/cluster/client.js'
 import { needsEtcd, withTeardown } from '../../test/cluster/harness.js'

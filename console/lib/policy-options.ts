@@ -1,7 +1,7 @@
 // Converts the options of stream and group policies to and from the text of a form.
 
-import { optionsIn } from 'millrace-client/shared/policy-options'
-import type { GroupOptions, OptionKind, OptionTable, Rate } from 'millrace-client/shared/policy-options'
+import { optionsIn } from 'millrace-shared/policy-options'
+import type { GroupOptions, OptionKind, OptionTable, Rate } from 'millrace-shared/policy-options'
 import { parseSize } from '../../src/base/sizes.js'
 import { exactDuration, isEndless, parseCount, parseDuration, ungrouped } from './format.js'
 

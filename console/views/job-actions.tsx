@@ -1,8 +1,8 @@
 // The dialogs that retry, remove and cancel jobs, and that pause and resume their queue.
 
 import type { ReactNode } from 'react'
-import { isFinalState } from 'millrace-client/shared/job-limits'
-import type { JobState } from 'millrace-client/shared/job-limits'
+import { isFinalState } from 'millrace-shared/job-limits'
+import type { JobState } from 'millrace-shared/job-limits'
 import type { Affected, JobChange, JobDetail, QueueDetail, StreamRef } from '../../src/http/api.js'
 import type { JobFilter, JobKey } from '../../src/http/queue-api.js'
 import { joinSpans, spanOf } from '../../src/http/spans.js'

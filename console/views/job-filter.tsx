@@ -2,7 +2,7 @@
 
 import { useEffect, useRef } from 'react'
 import type { ReactNode } from 'react'
-import { isFinalState } from 'millrace-client/shared/job-limits'
+import { isFinalState } from 'millrace-shared/job-limits'
 import type { JobFilter } from '../../src/http/queue-api.js'
 import { localTime } from '../lib/format.js'
 import { setParams, useRoute } from '../lib/route.js'

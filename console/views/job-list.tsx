@@ -2,8 +2,8 @@
 
 import { useState } from 'react'
 import type { ReactNode } from 'react'
-import { isFinalState } from 'millrace-client/shared/job-limits'
-import type { JobState } from 'millrace-client/shared/job-limits'
+import { isFinalState } from 'millrace-shared/job-limits'
+import type { JobState } from 'millrace-shared/job-limits'
 import type { QueueDetail } from '../../src/http/api.js'
 import type { JobFilter, JobRow } from '../../src/http/queue-api.js'
 import { ActionButton } from '../components/dialog.js'

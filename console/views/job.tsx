@@ -2,8 +2,8 @@
 
 import { useEffect } from 'react'
 import type { ReactNode } from 'react'
-import { isFinalState } from 'millrace-client/shared/job-limits'
-import type { JobState } from 'millrace-client/shared/job-limits'
+import { isFinalState } from 'millrace-shared/job-limits'
+import type { JobState } from 'millrace-shared/job-limits'
 import type { Fields, JobDetail, JobSummary, StreamRef } from '../../src/http/api.js'
 import type { JobFailure } from '../../src/http/queue-api.js'
 import { QueueBreadcrumb } from '../components/breadcrumb.js'

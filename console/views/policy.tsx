@@ -1,7 +1,7 @@
 // Shows and edits the policy of a stream or group, beside its counters.
 
 import type { ReactNode } from 'react'
-import { GROUP_OPTIONS, STREAM_OPTIONS } from 'millrace-client/shared/policy-options'
+import { GROUP_OPTIONS, STREAM_OPTIONS } from 'millrace-shared/policy-options'
 import type { Affected, Counters, GroupDetail, StreamDetail, StreamPolicy } from '../../src/http/api.js'
 import { ActionButton } from '../components/dialog.js'
 import { Field } from '../components/form.js'

@@ -1,7 +1,7 @@
 // The buttons and dialogs that add, edit, move and destroy a prefix group, in all its streams.
 
 import type { ReactNode } from 'react'
-import { GROUP_OPTIONS } from 'millrace-client/shared/policy-options'
+import { GROUP_OPTIONS } from 'millrace-shared/policy-options'
 import type { PrefixDetail, PrefixQueueDetail } from '../../src/http/api.js'
 import { ActionButton, Confirm } from '../components/dialog.js'
 import { Field } from '../components/form.js'

@@ -1,7 +1,7 @@
 // The stream options of a prefix, what its streams take together, and the groups that hold its retention back.
 
 import type { ReactNode } from 'react'
-import { PREFIX_OPTIONS } from 'millrace-client/shared/policy-options'
+import { PREFIX_OPTIONS } from 'millrace-shared/policy-options'
 import type { GroupHealth, PrefixDetail } from '../../src/http/api.js'
 import { ActionButton, Confirm } from '../components/dialog.js'
 import { Card, Name, Stat } from '../components/layout.js'

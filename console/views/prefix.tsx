@@ -1,7 +1,7 @@
 // One prefix: a group of it as one queue, with its worst streams and dead letters, and its options.
 
 import type { ReactNode } from 'react'
-import { GROUP_OPTIONS } from 'millrace-client/shared/policy-options'
+import { GROUP_OPTIONS } from 'millrace-shared/policy-options'
 import type { PrefixDetail, PrefixQueueDetail, PrefixRef } from '../../src/http/api.js'
 import { ActionButton } from '../components/dialog.js'
 import { GroupTable, SEVERITIES, SeverityBadge } from '../components/group-table.js'

@@ -2,7 +2,7 @@
 
 import { useEffect } from 'react'
 import type { ReactNode } from 'react'
-import { JOB_STATES } from 'millrace-client/shared/job-limits'
+import { JOB_STATES } from 'millrace-shared/job-limits'
 import type { ConsumerInfo, QueueDetail, StreamRef } from '../../src/http/api.js'
 import { QueueBreadcrumb } from '../components/breadcrumb.js'
 import { ActionButton } from '../components/dialog.js'

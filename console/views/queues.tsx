@@ -1,7 +1,7 @@
 // The job queues with their health and counts, worst first.
 
 import type { ReactNode } from 'react'
-import { JOB_STATES } from 'millrace-client/shared/job-limits'
+import { JOB_STATES } from 'millrace-shared/job-limits'
 import type { GroupHealth } from '../../src/http/api.js'
 import { Reasons, SeverityBadge } from '../components/group-table.js'
 import { Card, Heading, NameLink } from '../components/layout.js'

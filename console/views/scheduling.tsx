@@ -1,7 +1,7 @@
 // What a group's scheduler is doing: the limit that holds entries back, its indexing, and its tenants.
 
 import type { ReactNode } from 'react'
-import { GROUP_OPTIONS } from 'millrace-client/shared/policy-options'
+import { GROUP_OPTIONS } from 'millrace-shared/policy-options'
 import type { GroupDetail, Tenant } from '../../src/http/api.js'
 import { Card, NameLink } from '../components/layout.js'
 import { Badge, Empty, Loaded, Notice } from '../components/status.js'

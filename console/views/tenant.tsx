@@ -1,7 +1,7 @@
 // One tenant of a group, found by its name, and the dialog that purges it.
 
 import type { ReactNode } from 'react'
-import { TENANT_OPTIONS } from 'millrace-client/shared/policy-options'
+import { TENANT_OPTIONS } from 'millrace-shared/policy-options'
 import type { Affected, GroupDetail, PurgeBound, TenantDetail, TenantRef } from '../../src/http/api.js'
 import { ActionButton } from '../components/dialog.js'
 import { useSubmit } from '../components/form.js'

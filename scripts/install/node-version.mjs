@@ -3,9 +3,9 @@
 import { readFileSync } from 'node:fs'
 
 const { engines } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'))
-const needed = Number(engines.node.slice('>='.length))
+const needed = engines.node.slice('>='.length)
 
-if (parseInt(process.versions.node) < needed) {
+if (process.versions.node.localeCompare(needed, 'en', { numeric: true }) < 0) {
   console.error(`millrace: Node.js ${needed} or later is needed, and this is ${process.version}`)
   process.exit(1)
 }

@@ -26,8 +26,8 @@ export function npmInstall(title, cwd, flags = []) {
 }
 
 export async function requireDependencies() {
-  // The last is the link to the workspace.
-  const names = [...Object.keys(manifest.dependencies), 'millrace-client']
+  // The last two are the links to the workspaces.
+  const names = [...Object.keys(manifest.dependencies), 'millrace-client', 'millrace-shared']
   if (names.every(name => fs.existsSync(localPath(name)))) return
   const hasDevDependencies = fs.existsSync(localPath('typescript'))
   await npmInstall('installing the dependencies with npm', root, hasDevDependencies ? [] : ['--omit=dev'])

@@ -1,5 +1,5 @@
-// The build target for dist/ and client/dist/. A step that is added to scripts/build.mjs lists its sources and
-// tools here.
+// The build target for dist/ and that of each workspace. A step that is added to scripts/build.mjs lists its
+// sources and tools here.
 
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
@@ -7,7 +7,9 @@ import { Stamp } from './stamp.mjs'
 import { root, runStep } from './steps.mjs'
 
 const CLIENT_INPUTS = ['src', 'lua', 'build.mjs', 'package.json', 'tsconfig.json'].map(name => `client/${name}`)
-const INPUTS = ['src', 'console', 'scripts', 'package.json', 'tsconfig.json', 'tsconfig.build.json', ...CLIENT_INPUTS]
+const SHARED_INPUTS = ['src', 'package.json', 'tsconfig.json'].map(name => `shared/${name}`)
+const SERVER_INPUTS = ['src', 'console', 'scripts', 'package.json', 'tsconfig.json', 'tsconfig.build.json']
+const INPUTS = [...SERVER_INPUTS, ...CLIENT_INPUTS, ...SHARED_INPUTS]
 
 export const CLIENT_TOOLS = ['typescript', 'esbuild', '@types/node', 'devalue']
 

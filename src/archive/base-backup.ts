@@ -1,7 +1,7 @@
 // One base backup. The server holds a checkpoint's pages in place while the writer process copies the file, and can let
 // go of them at any moment, whatever state that process is in.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import type { Place } from './jobs.js'
 import type { ArchiveParts } from './parts.js'
 import type { WriterProcess } from './writer-process.js'

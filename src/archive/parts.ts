@@ -1,6 +1,6 @@
 // What archiving needs of the server.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import type { Log } from '../base/log.js'
 import type { ShardEvidence } from '../cluster/evidence/shard-evidence.js'
 import type { LocalNode } from '../cluster/local-node.js'

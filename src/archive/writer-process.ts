@@ -2,7 +2,7 @@
 
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import { InvariantError } from '../base/assert.js'
 import { childArguments } from '../runtime/child-process.js'
 import type { JobAnswer, JobMessage, Jobs } from './jobs.js'

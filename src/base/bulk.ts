@@ -1,6 +1,6 @@
 // Arguments of a command as RESP bulk strings.
 
-import { CRLF, digitsOf, putDecimal, putHeader, putHeaderWord, putLineEnd } from 'millrace-client/shared/decimal'
+import { CRLF, digitsOf, putDecimal, putHeader, putHeaderWord, putLineEnd } from 'millrace-shared/decimal'
 import { putLatin1 } from './copy-bytes.js'
 import type { StreamId } from './stream-id.js'
 

@@ -1,7 +1,7 @@
 // Where the dead letters of a prefix group go in a cluster. A letter is written together with its acknowledgement, so
 // its stream must be in the slot of the entry's; one name therefore stands for a family of streams.
 
-import { hashSlot, hashTag, SLOT_COUNT } from 'millrace-client/shared/hash-slot'
+import { hashSlot, hashTag, SLOT_COUNT } from 'millrace-shared/hash-slot'
 
 /** By slot: the lowest number that hashes to it. */
 let slotTags: Uint32Array | undefined

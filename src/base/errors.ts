@@ -1,7 +1,7 @@
 // Every reply text that means "the client's mistake", and the kinds of failure of our own. Clients match on the words:
 // each text is Redis' own, to the byte, the code included.
 
-import { UsageError } from 'millrace-client/shared/usage-error'
+import { UsageError } from 'millrace-shared/usage-error'
 
 export { UsageError }
 

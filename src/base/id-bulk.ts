@@ -1,6 +1,6 @@
 // An ID as a RESP bulk string: '$<length>', '<ms>-<seq>'.
 
-import { digitsOf, putDecimal, putHeader, putLineEnd } from 'millrace-client/shared/decimal'
+import { digitsOf, putDecimal, putHeader, putLineEnd } from 'millrace-shared/decimal'
 import { formatId, SAFE_HI_MAX, STREAM_ID_TEXT_BYTES_MAX } from './stream-id.js'
 import type { StreamId } from './stream-id.js'
 

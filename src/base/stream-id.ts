@@ -2,7 +2,7 @@
 // a double loses bits above 2^53 and a bigint allocates on every step of the hot path.
 // Encoded it is 16 bytes, big-endian, so that byte order is ID order.
 
-import { TIMESTAMP_MIN_MS } from 'millrace-client/shared/clock'
+import { TIMESTAMP_MIN_MS } from 'millrace-shared/clock'
 
 export interface StreamId {
   readonly msHi: number

@@ -5,7 +5,7 @@
 // order in which they became ready; (3) no further task begins once background tasks have had ITERATION_US in an
 // iteration, so together they delay a command by at most that and one slice.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import { assert } from './assert.js'
 
 export const ITERATION_US = 1000

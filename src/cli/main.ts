@@ -3,7 +3,7 @@
 // What the operator must know goes to standard error as one sentence, with exit status 1.
 
 import { fileURLToPath } from 'node:url'
-import { systemClock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-shared/clock'
 import { askedFor, readCommandLine, USAGE } from '../config/command-line.js'
 import { makeOutputDirectories } from '../config/companion-files.js'
 import { withEnvironmentDefaults } from '../config/environment.js'

@@ -1,8 +1,8 @@
 // Finds the dead-letter settings of a single server's data that would stop working in a cluster, where a letter must
 // be in the slot of its entry.
 
-import { hashSlot } from 'millrace-client/shared/hash-slot'
-import { deadLetterSuffix } from 'millrace-client/shared/queue-defaults'
+import { hashSlot } from 'millrace-shared/hash-slot'
+import { deadLetterSuffix } from 'millrace-shared/queue-defaults'
 import { deadLetterKey, familyOf, isReachableFrom } from '../base/dead-letter-key.js'
 import { unlessCorrupt } from '../base/errors.js'
 import { queuesOf } from '../commands/queue/queues-of.js'

@@ -1,6 +1,6 @@
 // What a node says about its own fitness, to its peers in etcd and to operators.
 
-import { SLOT_COUNT } from 'millrace-client/shared/hash-slot'
+import { SLOT_COUNT } from 'millrace-shared/hash-slot'
 import { printable } from '../base/printable.js'
 import type { ReplicationParts } from '../replication/parts.js'
 import type { LocalNode } from './local-node.js'

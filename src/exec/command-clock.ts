@@ -2,7 +2,7 @@
 // command is the start of the next. The Unix time of a command is the tick's plus what has passed since, and stands
 // still inside it.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 
 export class CommandClock {
   /** Unix ms of the command that runs, or that would begin now. */

@@ -1,6 +1,6 @@
 // What an executor is made of; joined in server.ts.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import type { CorruptionError } from '../base/errors.js'
 import type { Server } from '../commands/table/server.js'
 import type { CommandTable } from '../commands/table/table.js'

@@ -5,7 +5,7 @@
 // Invariants: (1) no reply is sent before everything executed before it is as durable as the policy says; (2) a
 // client's replies are sent in order, see ClientSession.release.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import type { ClientSession, SealedOutput } from './clients/session.js'
 import type { ReplyGate } from './reply-gate.js'
 

@@ -3,7 +3,7 @@
 // GET takes its input as query parameters and POST as a JSON body. A failure has a 4xx or 5xx status and an ApiFailure.
 // `…AtMs` is Unix time by the server's clock; any other `…Ms` is a duration.
 
-import type { JobState } from 'millrace-client/shared/job-limits'
+import type { JobState } from 'millrace-shared/job-limits'
 import type {
   GroupLimit,
   GroupOptions,
@@ -11,7 +11,7 @@ import type {
   StreamOptions,
   TenantLimit,
   TenantOptions,
-} from 'millrace-client/shared/policy-options'
+} from 'millrace-shared/policy-options'
 import type { JobFailure, JobFilter, JobKey, JobRow, QueueCounts, QueueHistory, Step, TallyStep } from './queue-api.js'
 
 /**

@@ -1,6 +1,6 @@
 // The part of the JSON API that shows a stream with job records as a job queue. The conventions of api.ts apply.
 
-import type { JobState } from 'millrace-client/shared/job-limits'
+import type { JobState } from 'millrace-shared/job-limits'
 
 export interface QueueCounts extends Readonly<Record<JobState, number>> {
   readonly isPaused: boolean

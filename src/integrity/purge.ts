@@ -2,7 +2,7 @@
 // dirty, in slices between commands, so a crash loses nothing. See docs/internals/storage.md#erasure.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import { BackgroundRun } from '../storage/cache/step-run.js'
 import { nextSlice } from '../base/task.js'
 import { BackgroundReads } from '../keyspace/background-reads.js'

@@ -1,7 +1,7 @@
 // The background scrub: decides when the store is read through, and tells Integrity and INFO what came of it.
 
 import { join } from 'node:path'
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import type { Log } from '../base/log.js'
 import { printable } from '../base/printable.js'
 import type { Config } from '../config/config.js'

@@ -2,7 +2,7 @@
 
 import { writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { systemClock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-shared/clock'
 import { CorruptionError } from '../base/errors.js'
 import { childMain } from '../runtime/child-process.js'
 import { UncachedEnvironment } from '../storage/lmdb/uncached-environment.js'

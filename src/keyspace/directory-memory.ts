@@ -1,6 +1,6 @@
 // Allocates and counts the off-heap memory of the key directory, and decides whether the machine has room for more.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import { isAllocationFailure } from '../base/allocation.js'
 import { availableMemory } from '../base/process-limits.js'
 import { addon } from '../native/addon.js'

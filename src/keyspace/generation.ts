@@ -7,7 +7,7 @@
 // record or as a row of the directory table, and the generation moves it between the two. Callers call markDirty()
 // before they change a deadline.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import { assert } from '../base/assert.js'
 import { unlessCorrupt } from '../base/errors.js'
 import { deleteChunks } from '../types/stream/packed/sealed-entries.js'

@@ -1,7 +1,7 @@
 // Lists the keys of each cluster slot. A slot's keys form a doubly linked list through the trailers of their directory
 // records, newest first, so the index costs 8 bytes a key and no heap objects.
 
-import { SLOT_COUNT } from 'millrace-client/shared/hash-slot'
+import { SLOT_COUNT } from 'millrace-shared/hash-slot'
 import type { DirectoryMemory } from './directory-memory.js'
 import { NO_RECORD } from './key-records.js'
 import type { KeyRecords, RecordRef } from './key-records.js'

@@ -1,7 +1,7 @@
 // The off-heap records of one database's keys: a fixed header, then the name. Records of equal size share a dense
 // array, and the last one fills the gap that a removal leaves, so there is no fragmentation and no compaction pass.
 
-import { hashSlotOfBytes } from 'millrace-client/shared/hash-slot'
+import { hashSlotOfBytes } from 'millrace-shared/hash-slot'
 import { sameBytes } from '../base/copy-bytes.js'
 import type { ListedKey } from '../storage/packed/block-builder.js'
 import type { Cell } from '../storage/packed/cell-arena.js'

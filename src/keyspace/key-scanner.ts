@@ -1,6 +1,6 @@
 // Iterates over the keys of a database and draws random ones, without opening them.
 
-import { SLOT_COUNT } from 'millrace-client/shared/hash-slot'
+import { SLOT_COUNT } from 'millrace-shared/hash-slot'
 import type { Database } from './database.js'
 import { KeyInfo } from './key-info.js'
 import { NO_RECORD } from './key-records.js'

@@ -1,8 +1,8 @@
 // The key directory: every key of every database, in memory, with its type, its expiry and where its value is. A packed
 // key is stored in the key list of its block, and any other as a row of Table.Directory.
 
-import type { Clock } from 'millrace-client/shared/clock'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import type { Clock } from 'millrace-shared/clock'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { assert } from '../base/assert.js'
 import type { CorruptionError } from '../base/errors.js'
 import type { Rows } from '../storage/rows.js'

@@ -5,7 +5,7 @@
 // An entry's openIndex, which its directory record repeats, is its position among the former, or the complement of its
 // position among the latter.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import { LongList } from '../base/long-list.js'
 import type { Rows } from '../storage/rows.js'
 import { entryBytes } from './key-entry.js'

@@ -2,7 +2,7 @@
 // format. One checkpoint stores a key's record and deletes its rows, so a crash leaves each key in one form or the
 // other.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import { unlessCorrupt } from '../base/errors.js'
 import { step } from '../base/steps.js'
 import type { Steps } from '../base/steps.js'

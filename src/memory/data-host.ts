@@ -1,6 +1,6 @@
 // What the background work on memory needs of the server.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import type { Store } from '../storage/store.js'
 

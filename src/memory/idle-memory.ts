@@ -4,7 +4,7 @@
 // A pass begins when the unused resident memory has grown by a step since the last one. Under load the step is larger
 // and half of it is kept, because that memory would soon be needed again.
 
-import { systemClock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-shared/clock'
 import { Task } from '../base/task.js'
 import { collectGarbage } from '../runtime/collector.js'
 import { trimHeap, trimHeapSome } from '../runtime/heap-trim.js'

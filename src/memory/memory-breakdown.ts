@@ -1,7 +1,7 @@
 // Explains the anonymous memory of the process from the server's own accounting, V8's figures and the allocator's.
 
 import { getHeapStatistics } from 'node:v8'
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import { addon } from '../native/addon.js'
 import { anonymousBytes } from '../runtime/process-memory.js'
 

@@ -1,7 +1,7 @@
 // Loads an RDB file of Redis or Valkey into a keyspace, in steps between which a checkpoint may run. The version
 // of a file only says what it may hold, so a later one loads as long as its types and records are known.
 
-import { SLOT_COUNT } from 'millrace-client/shared/hash-slot'
+import { SLOT_COUNT } from 'millrace-shared/hash-slot'
 import { printable } from '../base/printable.js'
 import type { Database } from '../keyspace/keyspace.js'
 import type { Request } from '../resp/request.js'

@@ -8,7 +8,7 @@
 // RESTORE recognizes it; to Redis it is an ID that nobody uses. An entry counts as added at the time in its ID,
 // or now if that ID is a counter or lies in the future.
 
-import { TIMESTAMP_MIN_MS } from 'millrace-client/shared/clock'
+import { TIMESTAMP_MIN_MS } from 'millrace-shared/clock'
 import { digestOfId } from '../types/stream/idempotence.js'
 import type { IdempotentEntry } from '../types/stream/idempotence-window.js'
 import { DIGEST_BYTES } from '../types/stream/known-ids.js'

@@ -2,7 +2,7 @@
 //
 // Invariant: a recovery is cancelled only between two steps, never in the middle of a record.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import { UsageError } from '../base/errors.js'
 import type { Log } from '../base/log.js'
 import { nextSlice, sliceFromNow } from '../base/task.js'

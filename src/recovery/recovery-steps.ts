@@ -1,6 +1,6 @@
 // Recovery, in short steps: loads the key directory, then replays the journal.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import { queuesOf } from '../commands/queue/queues-of.js'
 import type { Config } from '../config/config.js'
 import type { ReplayPoint } from '../storage/wal/recovery.js'

@@ -1,6 +1,6 @@
 // Takes commands apart and rebuilds them, for translation to and from Redis.
 
-import { putHeader } from 'millrace-client/shared/decimal'
+import { putHeader } from 'millrace-shared/decimal'
 import { bulkBytesMax, putBulk } from '../base/bulk.js'
 import type { BulkValue } from '../base/bulk.js'
 import type { Database } from '../keyspace/keyspace.js'

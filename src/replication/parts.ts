@@ -1,6 +1,6 @@
 // What replication needs of the server, and the events that the open data directory sends it.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import type { Log } from '../base/log.js'
 import type { Config } from '../config/config.js'
 import type { SessionRegistry } from '../exec/clients/session-registry.js'

@@ -1,6 +1,6 @@
 // What the nodes of a Redis or Valkey cluster log and replicate about the migration of hash slots.
 
-import { hashSlot, SLOT_COUNT } from 'millrace-client/shared/hash-slot'
+import { hashSlot, SLOT_COUNT } from 'millrace-shared/hash-slot'
 import { ReplyError } from '../base/errors.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import type { Request } from '../resp/request.js'

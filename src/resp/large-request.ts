@@ -2,7 +2,7 @@
 // arguments only, and is no complete command. Commands that do not know it use whole(). Made by: request-parser, the
 // replay.
 
-import { digitsOf } from 'millrace-client/shared/decimal'
+import { digitsOf } from 'millrace-shared/decimal'
 import { allocate } from '../base/allocation.js'
 import { assert } from '../base/assert.js'
 import type { LargeArgument } from './large-argument.js'

@@ -7,7 +7,7 @@
 // taken lies in a pooled buffer only while the output has borrowed that buffer. Output of a few KiB is written to a
 // pooled buffer, which returns to the pool when all of it is sent.
 
-import { digitsOf, putHeader, putHeaderWord, putLineEnd } from 'millrace-client/shared/decimal'
+import { digitsOf, putHeader, putHeaderWord, putLineEnd } from 'millrace-shared/decimal'
 import { assert } from '../base/assert.js'
 import { Holder, PooledBuffer, pooledOf } from '../base/buffer-pool.js'
 import { bulkBytesMax, putBulk } from '../base/bulk.js'

@@ -1,7 +1,7 @@
 // One command as it was received: the bytes of the connection's buffer plus where each argument lies. A view: valid
 // until the parser is fed again. Scripts and the journal's replay fill the same structure.
 
-import { digitsOf } from 'millrace-client/shared/decimal'
+import { digitsOf } from 'millrace-shared/decimal'
 import { EncodedArguments } from '../base/bulk.js'
 import { copyBytes, latin1Of } from '../base/copy-bytes.js'
 import type { InternedString, InternTable } from './intern-table.js'

@@ -5,7 +5,7 @@
 // The interpreter is opened at the first need, so that servers without scripts do not pay for it.
 
 import { createHash } from 'node:crypto'
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import { ReplyError } from '../base/errors.js'
 import type { Log } from '../base/log.js'
 import { humanBytes } from '../commands/server/memory-figures.js'

@@ -3,7 +3,7 @@
 // Invariant: a run is aborted only while nobody could tell that it took place. The attempt stays armed exactly that
 // long, so any change to the data ends it as well.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import { assert } from '../base/assert.js'
 import type { CommandEntry } from '../commands/table/table.js'
 import type { CommandRunner } from '../exec/command-runner.js'

@@ -4,8 +4,8 @@
 // background work. Clients get -LOADING until the replay has ended.
 
 import { randomBytes } from 'node:crypto'
-import type { Clock } from 'millrace-client/shared/clock'
-import { systemClock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
+import { systemClock } from 'millrace-shared/clock'
 import { Archiver, checkArchiveDir } from '../archive/archiver.js'
 import { removeOutbox } from '../archive/outbox.js'
 import { versionNumber } from '../base/version.js'

@@ -3,7 +3,7 @@
 //
 // Life: Store.open() -> rows may be read (the directory is loaded) -> replaying() -> commands -> close().
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import { assert } from '../base/assert.js'
 import { sweepPool } from '../base/buffer-pool.js'
 import { unlessCorrupt } from '../base/errors.js'

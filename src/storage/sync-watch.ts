@@ -3,7 +3,7 @@
 //
 // Invariant: the disk is stalled only while a sync runs, so the end of that sync releases whoever waits.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import type { Log } from '../base/log.js'
 import type { StallAlarm } from '../native/stall-alarm.js'
 

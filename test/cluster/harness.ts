@@ -2,7 +2,7 @@
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { millraceCommand } from '../../bench/harness/programs.js'
 import { UsageError } from '../../src/base/errors.js'
 import { clusterTool } from '../../src/cli/cluster/cluster-tool.js'

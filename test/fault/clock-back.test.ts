@@ -3,8 +3,8 @@
 // with the wrong clock is there after a restart, and after a kill.
 
 import t from 'tap'
-import { systemClock } from 'millrace-client/shared/clock'
-import type { Clock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import { startInProcess } from '../support/in-process.js'
 import { tempDir } from '../support/temp-dir.js'
 

@@ -9,7 +9,7 @@ import type { Fault } from './faults.js'
 import { runGroup } from './processes.js'
 
 /** What scripts/build.mjs writes. */
-const BUILT = ['dist', 'client/dist', 'examples/node_modules']
+const BUILT = ['dist', 'client/dist', 'shared/dist', 'examples/node_modules']
 
 /** Throws git's message if the patch does not apply. */
 export function gitApply(root: string, { patch }: Fault, ...flags: string[]): void {
@@ -33,11 +33,12 @@ function copyPaths(from: string, to: string, paths: readonly string[]): void {
   }
 }
 
-/** The packages are shared, except the client, which must be the copy's own. */
+/** The packages are shared, except the workspaces, which must be the copy's own. */
 function linkPackages(root: string): void {
   mkdirSync(join(root, 'node_modules'))
   for (const name of readdirSync(join(ROOT, 'node_modules'))) {
-    const target = name === 'millrace-client' ? '../client' : join(ROOT, 'node_modules', name)
+    const workspace = /^millrace-(client|shared)$/.exec(name)?.[1]
+    const target = workspace === undefined ? join(ROOT, 'node_modules', name) : `../${workspace}`
     if (name !== '.cache') symlinkSync(target, join(root, 'node_modules', name))
   }
 }

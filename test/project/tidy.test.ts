@@ -9,7 +9,7 @@ import { cyclesIn, importsOf, longFunctions, runtimeImportsOf } from '../support
 const FUNCTION_LINES_MAX = 70
 const COLUMNS_MAX = 120
 
-const source = ['src', 'client/src'].flatMap(directory => filesIn(directory, ['.ts']))
+const source = ['src', 'client/src', 'shared/src'].flatMap(directory => filesIn(directory, ['.ts']))
 const tests = ['test', 'client/test'].flatMap(directory => filesIn(directory, ['.ts']))
 const consoleSource = filesIn('console', ['.ts', '.tsx'])
 const code = [
@@ -44,10 +44,8 @@ function mayImport(path: string, file: string) {
   const [toRoot, to, toPart] = file.split('/')
   // Each package knows the other by its name at most.
   if (root !== toRoot) return false
-  if (root === 'client') {
-    const lower = fromPart === 'shared' ? [] : ['shared', 'common']
-    return fromPart === 'internal' || [fromPart, ...lower].includes(toPart)
-  }
+  if (root === 'shared') return true
+  if (root === 'client') return fromPart === 'internal' || [fromPart, 'common'].includes(toPart)
   const isPaging = (part: string) => part === 'btree' || part === 'pages'
   if (from === to) return from !== 'storage' || isPaging(fromPart) || !isPaging(toPart)
   return (ONLY[from] ?? LAYERS.slice(0, LAYERS.indexOf(from) + 1)).includes(to)
@@ -84,10 +82,11 @@ t.test('imports go down only', async t => {
 })
 
 t.test('only the tools use the libraries, and the libraries need no package but ioredis and devalue', async t => {
-  const mayUse = (path: string, name: string): boolean =>
-    path.startsWith('client/')
-      ? /^(node:.*|ioredis|devalue)$/.test(name)
-      : path.startsWith('src/cli/') || !/^millrace-client(?!\/shared\/)/.test(name)
+  const mayUse = (path: string, name: string): boolean => {
+    if (path.startsWith('shared/')) return name.startsWith('node:')
+    if (path.startsWith('client/')) return /^(node:.*|millrace-shared\/.*|ioredis|devalue)$/.test(name)
+    return path.startsWith('src/cli/') || !name.startsWith('millrace-client')
+  }
   t.same(
     source.flatMap(path =>
       knownImportsOf(path).packages.flatMap(name => (mayUse(path, name) ? [] : `${path}: ${name}`)),
@@ -130,7 +129,7 @@ t.test('every source file is imported by another or is an entry', async t => {
     const name = path.slice(path.lastIndexOf('/') + 1, -3)
     return (
       entries.has(path) ||
-      /^client\/src\/(shared\/|\w+\/index\.ts)/.test(path) ||
+      /^(shared\/|client\/src\/\w+\/index\.ts)/.test(path) ||
       imported.has(path) ||
       byUrl.includes(`/${name}.js', import.meta.url`) ||
       byUrl.includes(`./${name}.`) ||
@@ -151,8 +150,8 @@ t.test('every source file opens with its job', async t => {
 })
 
 const BANNED: readonly { pattern: RegExp; why: string; allowed: RegExp }[] = [
-  { pattern: /\bDate\.now\(|\bnew Date\(\)/, why: 'time is handed in', allowed: /\/(shared\/clock|cli\/main)\.ts$/ },
-  { pattern: /\bMath\.random\(/, why: 'randomness is handed in', allowed: /\/(shared\/clock|cli\/main)\.ts$/ },
+  { pattern: /\bDate\.now\(|\bnew Date\(\)/, why: 'time is handed in', allowed: /\/(src\/clock|cli\/main)\.ts$/ },
+  { pattern: /\bMath\.random\(/, why: 'randomness is handed in', allowed: /\/(src\/clock|cli\/main)\.ts$/ },
   { pattern: /\bconsole\.|process\.stdout/, why: 'the log is handed in', allowed: /^src\/(cli\/main|base\/log)\.ts$/ },
   { pattern: /\bexport default\b/, why: 'named exports only', allowed: /^$/ },
   { pattern: /\bas any\b|: any\b|<any>/, why: 'a type says more', allowed: /^$/ },

@@ -1,7 +1,7 @@
 import { closeSync, openSync, readFileSync, truncateSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { CorruptionError, UsageError } from '../../src/base/errors.js'
 import { startServer } from '../../src/index.js'
 import { segmentEnd } from '../../src/storage/wal/journal-segment.js'

@@ -1,7 +1,7 @@
 // An executor without sockets and disk: clients are fake transports, the journal a list, time a FakeClock. Commands are
 // the table the test gives; ticks end when the test says so.
 
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { AclUsers } from '../../src/commands/acl/acl-users.js'
 import { Config } from '../../src/config/config.js'
 import type { Server } from '../../src/commands/table/server.js'

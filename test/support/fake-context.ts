@@ -1,7 +1,7 @@
 // A CommandContext for tests of commands: a real keyspace over rows in memory, a real reply writer, a clock that stands
 // still. What a command did beside its reply is kept in lists.
 
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { effectAsCommands } from '../../src/commands/queue/redis-effects.js'
 import { Config } from '../../src/config/config.js'
 import { ReplyError } from '../../src/base/errors.js'

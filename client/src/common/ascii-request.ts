@@ -1,7 +1,7 @@
 // Encodes a request with many short arguments. If any argument is a Buffer, ioredis makes several native calls for each
 // argument, which would be the largest cost for the owner of a mailbox shard.
 
-import { putHeader, putLineEnd } from '../shared/decimal.js'
+import { putHeader, putLineEnd } from 'millrace-shared/decimal'
 
 const ARRAY = '*'.charCodeAt(0)
 const BULK = '$'.charCodeAt(0)

@@ -1,7 +1,7 @@
 // Turns a caller's payload into bytes that the caller can no longer change.
 
 import { types } from 'node:util'
-import { UsageError } from '../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 
 /** Text is stored as UTF-8; a Buffer, typed array, DataView or ArrayBuffer as its bytes. */
 export type Payload = string | ArrayBufferView | ArrayBufferLike

@@ -1,6 +1,6 @@
 // Refuses the parts of a call that a library would otherwise ignore.
 
-import { UsageError } from '../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 
 /** A misspelt option would otherwise leave its default in effect. @throws UsageError */
 export function checkNames(options: object, known: readonly string[]): void {

@@ -6,8 +6,8 @@
 
 import { Command } from 'ioredis'
 import type { Cluster, Redis } from 'ioredis'
-import { UsageError } from '../shared/usage-error.js'
-import { hashSlotOfBytes } from '../shared/hash-slot.js'
+import { UsageError } from 'millrace-shared/usage-error'
+import { hashSlotOfBytes } from 'millrace-shared/hash-slot'
 import { AnsweringNodes } from './answering-nodes.js'
 import { encodeAsciiRequest } from './ascii-request.js'
 import { ClusterOrder } from './cluster-order.js'

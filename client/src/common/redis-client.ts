@@ -2,7 +2,7 @@
 // another copy or major version than ours.
 
 import type { RedisOptions } from 'ioredis'
-import { UsageError } from '../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 
 /** A `Redis` (standalone or Sentinel) or a `Cluster` of ioredis 5 or 6. */
 export interface RedisClient {

@@ -3,7 +3,7 @@
 
 import { Command } from 'ioredis'
 import type { Cluster } from 'ioredis'
-import { UsageError } from '../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 import type { Connection } from './connection.js'
 import { withRemedy } from './denials.js'
 

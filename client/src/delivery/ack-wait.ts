@@ -1,8 +1,8 @@
 // Finds the ACKWAIT of a worker's group, when the worker starts and while it runs.
 
-import { UsageError } from '../shared/usage-error.js'
-import { GROUP_OPTIONS } from '../shared/policy-options.js'
-import type { GroupOptions } from '../shared/policy-options.js'
+import { UsageError } from 'millrace-shared/usage-error'
+import { GROUP_OPTIONS } from 'millrace-shared/policy-options'
+import type { GroupOptions } from 'millrace-shared/policy-options'
 import type { Connection } from '../common/connection.js'
 import { objectOf } from '../common/replies.js'
 import { requireMillrace } from '../common/server-check.js'

@@ -1,6 +1,6 @@
 // What several calls of millrace-client take, and its form on the wire.
 
-import { UsageError } from '../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 import { checkDefined, checkNames } from '../common/call-checks.js'
 import type { Argument } from '../common/connection.js'
 import { REASON_MAX, reasonOf } from './error-texts.js'

@@ -1,6 +1,6 @@
 // Sends the answers of several requests as one XMACK or XMNACK.
 
-import { hashSlotOfBytes } from '../shared/hash-slot.js'
+import { hashSlotOfBytes } from 'millrace-shared/hash-slot'
 import type { Argument } from '../common/connection.js'
 import { hasReport } from './consumer-commands.js'
 import type { ConsumerCommands } from './consumer-commands.js'

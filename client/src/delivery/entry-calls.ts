@@ -1,6 +1,6 @@
 // Typed calls of the commands that fail, extend and cancel the entries of a group.
 
-import { UsageError } from '../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 import { checkArity, checkStrings } from '../common/call-checks.js'
 import { Connection } from '../common/connection.js'
 import type { RedisClient } from '../common/redis-client.js'

@@ -1,7 +1,7 @@
 // What the error of a request means: who has raised it, and whether the request may succeed later.
 
 import { isReplyError } from '../common/reply-errors.js'
-import { UsageError } from '../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 
 const PASSING = /^(CLUSTERDOWN|TRYAGAIN|UNCONFIRMED|NOREPLICAS|LOADING|MASTERDOWN|READONLY|BUSY) /
 /** A full server refuses a connection with the code of a lasting error. */

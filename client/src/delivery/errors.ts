@@ -1,6 +1,6 @@
 // The errors with which a job, or the wait for its result, ends.
 
-import { UsageError } from '../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 import { asError } from '../common/events.js'
 
 const UNRECOVERABLE_STACK = /^UnrecoverableError(:|\n|$)/

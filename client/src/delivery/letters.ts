@@ -1,6 +1,6 @@
 // Typed calls of the commands that redrive and delete dead letters.
 
-import { UsageError } from '../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 import { checkArity, checkDefined, checkNames } from '../common/call-checks.js'
 import { Connection } from '../common/connection.js'
 import type { RedisClient } from '../common/redis-client.js'

@@ -1,7 +1,7 @@
 // Spreads one logical queue over a fixed number of streams under a prefix, and so over the shards of a cluster.
 
 import { createHash } from 'node:crypto'
-import { UsageError } from '../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 import { checkArity, checkNames } from '../common/call-checks.js'
 import { Connection } from '../common/connection.js'
 import type { RedisClient } from '../common/redis-client.js'

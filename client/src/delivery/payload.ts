@@ -1,7 +1,7 @@
 // The fields of an entry as a producer gives them, and their form on the wire.
 
 import { types } from 'node:util'
-import { UsageError } from '../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 import { copyBytes } from '../common/bytes.js'
 import type { Argument } from '../common/connection.js'
 import { asError } from '../common/events.js'

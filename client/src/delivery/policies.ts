@@ -1,8 +1,8 @@
 // The policies of streams and groups as objects, and their translation from XCFGGET and XTENANTS.
 
-import type { Duration } from '../shared/durations.js'
-import { UsageError } from '../shared/usage-error.js'
-import { GROUP_OPTIONS, policyArguments, STREAM_OPTIONS, takeOptions } from '../shared/policy-options.js'
+import type { Duration } from 'millrace-shared/durations'
+import { UsageError } from 'millrace-shared/usage-error'
+import { GROUP_OPTIONS, policyArguments, STREAM_OPTIONS, takeOptions } from 'millrace-shared/policy-options'
 import type {
   FieldValue,
   GroupLimit,
@@ -11,7 +11,7 @@ import type {
   StreamOptions,
   TenantLimit,
   TenantOptions,
-} from '../shared/policy-options.js'
+} from 'millrace-shared/policy-options'
 import { checkDefined } from '../common/call-checks.js'
 import { Connection } from '../common/connection.js'
 import type { Argument } from '../common/connection.js'

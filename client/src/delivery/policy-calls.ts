@@ -1,7 +1,7 @@
 // Typed calls of XCFGSET and XCFGGET, which set and read the policies of a stream and its groups.
 
-import { UsageError } from '../shared/usage-error.js'
-import { policyArguments } from '../shared/policy-options.js'
+import { UsageError } from 'millrace-shared/usage-error'
+import { policyArguments } from 'millrace-shared/policy-options'
 import { checkArity } from '../common/call-checks.js'
 import { Connection } from '../common/connection.js'
 import type { RedisClient } from '../common/redis-client.js'

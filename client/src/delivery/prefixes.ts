@@ -1,9 +1,9 @@
 // Typed calls of the XPREFIX commands. In a cluster any primary changes the definitions of all, but counts only its own
 // streams, so figures are summed here.
 
-import type { Duration } from '../shared/durations.js'
-import { policyArguments, PREFIX_OPTIONS } from '../shared/policy-options.js'
-import type { FieldValue, GroupOptions, PrefixOptions } from '../shared/policy-options.js'
+import type { Duration } from 'millrace-shared/durations'
+import { policyArguments, PREFIX_OPTIONS } from 'millrace-shared/policy-options'
+import type { FieldValue, GroupOptions, PrefixOptions } from 'millrace-shared/policy-options'
 import { checkArity, checkDefined, checkNames, checkStrings } from '../common/call-checks.js'
 import { Connection } from '../common/connection.js'
 import type { RedisClient } from '../common/redis-client.js'

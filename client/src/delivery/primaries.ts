@@ -1,7 +1,7 @@
 // Finds the primaries of a deployment.
 
 import type { Cluster, Redis } from 'ioredis'
-import { UsageError } from '../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 import { Connection } from '../common/connection.js'
 import { addressOf } from '../common/redis-client.js'
 import type { RedisClient } from '../common/redis-client.js'

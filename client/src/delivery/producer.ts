@@ -1,6 +1,6 @@
 // Adds entries, together with the active trace context.
 
-import { UsageError } from '../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 import { checkArity } from '../common/call-checks.js'
 import { Connection } from '../common/connection.js'
 import type { Argument } from '../common/connection.js'

@@ -5,7 +5,7 @@
 // makes no connection look silent.
 
 import type { Cluster, Redis } from 'ioredis'
-import { hashSlotOfBytes } from '../shared/hash-slot.js'
+import { hashSlotOfBytes } from 'millrace-shared/hash-slot'
 import { Connection } from '../common/connection.js'
 import { CLOSED, selectedDb } from '../common/open-client.js'
 import type { OpenOptions } from '../common/open-client.js'

@@ -3,7 +3,7 @@
 import type { Connection } from '../common/connection.js'
 import { isDenial } from '../common/denials.js'
 import type { WireEntry } from '../common/follow-links.js'
-import { UsageError } from '../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 
 export interface ScanQuery {
   readonly start: string

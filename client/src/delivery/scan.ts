@@ -4,7 +4,7 @@ import { checkArity, checkDefined, checkNames, checkStrings } from '../common/ca
 import { Connection } from '../common/connection.js'
 import type { RedisClient } from '../common/redis-client.js'
 import { decodeFields } from '../common/replies.js'
-import { UsageError } from '../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 import { DECODED, scanPages } from './scan-pages.js'
 import type { ScanQuery } from './scan-pages.js'
 

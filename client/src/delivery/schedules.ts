@@ -1,6 +1,6 @@
 // Typed calls of XSCHEDULE, XUNSCHEDULE and XSCHEDULED.
 
-import { UsageError } from '../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 import { checkArity, checkNames } from '../common/call-checks.js'
 import { Connection } from '../common/connection.js'
 import type { Argument } from '../common/connection.js'

@@ -5,7 +5,7 @@ import type { Report, WireEntry } from '../common/follow-links.js'
 import { CLOSED } from '../common/open-client.js'
 import { decodeFields, pairsOf } from '../common/replies.js'
 import { requireMillrace } from '../common/server-check.js'
-import { UsageError } from '../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 
 /** A slow listener holds one page. */
 const PAGE_LIMITS = ['COUNT', 256, 'MAXSIZE', 256 << 10]

@@ -1,7 +1,7 @@
 // Typed calls of XTENANT and XTENANTS, for groups with `fairBy`.
 
-import { UsageError } from '../shared/usage-error.js'
-import { policyArguments, PURGED_RETRIES_MAX, TENANT_OPTIONS } from '../shared/policy-options.js'
+import { UsageError } from 'millrace-shared/usage-error'
+import { policyArguments, PURGED_RETRIES_MAX, TENANT_OPTIONS } from 'millrace-shared/policy-options'
 import { checkArity, checkNames, checkStrings } from '../common/call-checks.js'
 import { Connection } from '../common/connection.js'
 import type { RedisClient } from '../common/redis-client.js'

@@ -1,7 +1,7 @@
 // The options and events of a Worker.
 
 import { types } from 'node:util'
-import { UsageError } from '../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 import { checkNames } from '../common/call-checks.js'
 import type { RedisTarget } from '../common/redis-client.js'
 import { TIMER_MAX_MS } from '../common/waiting.js'

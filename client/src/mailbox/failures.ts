@@ -1,6 +1,6 @@
 // What a failed request says about the server's data, and whether another try can succeed.
 
-import { UsageError } from '../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 import { CLOSED } from '../common/open-client.js'
 import { isReplyError } from '../common/reply-errors.js'
 import { MailboxError } from './mailbox-error.js'

@@ -1,8 +1,8 @@
 // `millrace-client/mailbox`: mailboxes over a dispatch log, on Millrace or Redis 7. The public face of this layer;
 // docs/guides/mailbox.md.
 
-export type { Clock } from '../shared/clock.js'
-export { systemClock } from '../shared/clock.js'
+export type { Clock } from 'millrace-shared/clock'
+export { systemClock } from 'millrace-shared/clock'
 export type { RedisClient } from '../common/redis-client.js'
 export type { EpochBoundary, EpochEvent, ShardSplitBoundary } from './boundary.js'
 export { convertWatermarks } from './convert-watermarks.js'

@@ -1,6 +1,6 @@
 // A mailbox service's three parts on one backend.
 
-import type { Clock } from '../shared/clock.js'
+import type { Clock } from 'millrace-shared/clock'
 import type { RedisClient } from '../common/redis-client.js'
 import { MailboxKeys } from './mailbox-keys.js'
 import type { BetweenReads, MailboxStore } from './mailbox-store.js'

@@ -3,7 +3,7 @@
 // Invariants: nothing above the watermark of the user's lane is given out; a token never steps backwards.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { systemClock } from '../shared/clock.js'
+import { systemClock } from 'millrace-shared/clock'
 import type { CursorSigner, Cursor } from './cursor.js'
 import { lossOf } from './cursor-loss.js'
 import type { Segment } from './cursor-loss.js'

@@ -4,7 +4,7 @@
 // epoch if the server may have lost one.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Clock } from '../shared/clock.js'
+import type { Clock } from 'millrace-shared/clock'
 import { pause } from '../common/waiting.js'
 import type { DispatchRecord } from './dispatch-record.js'
 import { checkRetained } from './dispatch-log.js'

@@ -1,7 +1,7 @@
 // The registry of shards in memory. As durable as the process: for tests and programs without a
 // server.
 
-import type { Clock } from '../shared/clock.js'
+import type { Clock } from 'millrace-shared/clock'
 import { EPOCH_ID_BYTES, randomEpochId } from './boundary.js'
 import type { EpochEvent, ShardSplitBoundary } from './boundary.js'
 import { LANES } from './lane.js'

@@ -3,7 +3,7 @@
 // An epoch counts when it is on the disk: WAITAOF confirms it where the server has it, else the server must write its
 // log with `appendfsync always`.
 
-import type { Clock } from '../shared/clock.js'
+import type { Clock } from 'millrace-shared/clock'
 import { Connection } from '../common/connection.js'
 import type { RedisClient } from '../common/redis-client.js'
 import { pairsOf } from '../common/replies.js'

@@ -1,7 +1,7 @@
 // What the stores on a server share: finding, emptying and removing whole mailboxes, whichever of them has written one.
 
 import { randomInt } from 'node:crypto'
-import { systemClock } from '../shared/clock.js'
+import { systemClock } from 'millrace-shared/clock'
 import { Connection } from '../common/connection.js'
 import type { RedisClient } from '../common/redis-client.js'
 import { eraseUser } from './erase-user.js'

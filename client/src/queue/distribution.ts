@@ -8,7 +8,7 @@
 // hangs holds only its own queue; (3) what this process remembers or is notified of is a hint that the backend
 // verifies; (4) rounds, refreshes and the results of routes take turns, so a queue's messages are reported in order.
 
-import { UsageError } from '../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 import { checkDefined, checkNames } from '../common/call-checks.js'
 import { asError, callGuarded } from '../common/events.js'
 import { afterMicrotasks, Bell, doubledMs, pause } from '../common/waiting.js'

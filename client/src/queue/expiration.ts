@@ -1,6 +1,6 @@
 // Expiration policies of a storage and their JSON in the metadata.
 
-import { UsageError } from '../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 
 /**
  * When a message leaves the storage and its queues: never; so many seconds after it was published; or once it is no

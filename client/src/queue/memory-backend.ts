@@ -2,8 +2,8 @@
 // Several backends over one MemoryHub are like several connections to one server. Everything is done between two turns
 // of the event loop, so each method is atomic as it stands.
 
-import type { Clock } from '../shared/clock.js'
-import { systemClock } from '../shared/clock.js'
+import type { Clock } from 'millrace-shared/clock'
+import { systemClock } from 'millrace-shared/clock'
 import type { ExpirationPolicy } from './expiration.js'
 import { MemoryQueue } from './memory-queue.js'
 import { copyMessage, storedMessages } from './message-record.js'

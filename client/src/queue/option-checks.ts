@@ -1,6 +1,6 @@
 // Checks of the options that the queue's calls take. An option that was left out passes.
 
-import { UsageError } from '../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 
 /** @throws UsageError naming the first option below `minimum` or not a number */
 export function checkAtLeast(minimum: number, options: Readonly<Record<string, number | undefined>>): void {

@@ -1,7 +1,7 @@
 // The keys of a storage, drawn in docs/format/queue.md. The hash tag keeps one storage in one slot of a cluster, so
 // that each script is atomic.
 
-import { UsageError } from '../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 
 /** Set of the names of all storages; the only key outside a storage's slot. */
 export const STORAGES_KEY = 'mq:storages'

@@ -3,7 +3,7 @@
 // Invariant of the loops: a message that was fetched is confirmed, dropped or released by us, or its lease passes.
 // Ending a loop, by `break` or by its signal, releases what was fetched ahead and not handed out.
 
-import { UsageError } from '../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 import { checkNames } from '../common/call-checks.js'
 import { GroupCommit } from '../common/group-commit.js'
 import { Arrivals } from './arrivals.js'

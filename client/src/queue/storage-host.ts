@@ -1,6 +1,6 @@
 // What a storage tells, and what it gives to its queues and distributions.
 
-import type { Clock } from '../shared/clock.js'
+import type { Clock } from 'millrace-shared/clock'
 import { Metrics } from '../common/metrics.js'
 import type { Delivery } from './delivery.js'
 import type { QueueBackend, StoredMessage } from './queue-backend.js'

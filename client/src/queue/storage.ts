@@ -2,9 +2,9 @@
 // Invariant: dispose gives back connections and deletes nothing.
 
 import { randomUUID } from 'node:crypto'
-import type { Clock } from '../shared/clock.js'
-import { systemClock } from '../shared/clock.js'
-import { UsageError } from '../shared/usage-error.js'
+import type { Clock } from 'millrace-shared/clock'
+import { systemClock } from 'millrace-shared/clock'
+import { UsageError } from 'millrace-shared/usage-error'
 import { copyBytes } from '../common/bytes.js'
 import type { Payload } from '../common/bytes.js'
 import { checkArity, checkNames } from '../common/call-checks.js'

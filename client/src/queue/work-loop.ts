@@ -1,6 +1,6 @@
 // The loop behind `queue.work`: runs handlers, renews their leases, settles their messages and waits out outages.
 
-import { UsageError } from '../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 import { asError } from '../common/events.js'
 import { HandlerTimeoutError, withTimeout } from '../common/handler-timeout.js'
 import { doubledMs, pause } from '../common/waiting.js'

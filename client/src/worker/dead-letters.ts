@@ -3,7 +3,7 @@
 // A dead letter is an entry with the fields dead.stream, dead.id, dead.group, dead.consumer, dead.deliveries,
 // dead.reason, dead.job, optionally the dead.error of an XNACK, and then the fields of the original entry.
 
-import { UsageError } from '../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 import { checkNames } from '../common/call-checks.js'
 import { Connection } from '../common/connection.js'
 import type { RedisClient } from '../common/redis-client.js'

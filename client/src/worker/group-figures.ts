@@ -1,6 +1,6 @@
 // What XINFO and XPENDING tell of a consumer group, read in one round trip.
 
-import { TIMESTAMP_MIN_MS } from '../shared/clock.js'
+import { TIMESTAMP_MIN_MS } from 'millrace-shared/clock'
 import { Connection } from '../common/connection.js'
 import type { RedisClient } from '../common/redis-client.js'
 import { objectOf } from '../common/replies.js'

@@ -10,9 +10,9 @@
 // `effect` the keys it touches.
 
 import { Command } from 'ioredis'
-import type { Clock } from '../shared/clock.js'
-import { systemClock } from '../shared/clock.js'
-import { UsageError } from '../shared/usage-error.js'
+import type { Clock } from 'millrace-shared/clock'
+import { systemClock } from 'millrace-shared/clock'
+import { UsageError } from 'millrace-shared/usage-error'
 import { checkNames } from '../common/call-checks.js'
 import type { Argument } from '../common/connection.js'
 import { GroupCommit } from '../common/group-commit.js'

@@ -2,9 +2,9 @@
 
 import { randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'
-import type { Clock } from '../shared/clock.js'
-import { systemClock } from '../shared/clock.js'
-import { UsageError } from '../shared/usage-error.js'
+import type { Clock } from 'millrace-shared/clock'
+import { systemClock } from 'millrace-shared/clock'
+import { UsageError } from 'millrace-shared/usage-error'
 import { checkNames } from '../common/call-checks.js'
 import type { RedisTarget } from '../common/redis-client.js'
 import { doubledMs } from '../common/waiting.js'

@@ -3,7 +3,7 @@
 
 import { Redis } from 'ioredis'
 import t from 'tap'
-import { FakeClock, systemClock } from '../../src/shared/clock.js'
+import { FakeClock, systemClock } from 'millrace-shared/clock'
 import {
   DAY_S,
   MailboxKeys,

@@ -1,7 +1,7 @@
 // What a client is given: tokens that lead over takeovers, new logs, splits and gaps, and the count that stays 0.
 
 import t from 'tap'
-import { FakeClock } from '../../src/shared/clock.js'
+import { FakeClock } from 'millrace-shared/clock'
 import { CursorSigner } from '../../src/mailbox/cursor.js'
 import { laneOf } from '../../src/mailbox/lane.js'
 import { memoryMailbox } from '../../src/mailbox/mailbox-backend.js'

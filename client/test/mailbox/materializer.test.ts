@@ -2,7 +2,7 @@
 // runs it against servers and crashes it at every step.
 
 import t from 'tap'
-import { FakeClock } from '../../src/shared/clock.js'
+import { FakeClock } from 'millrace-shared/clock'
 import { laneOf } from '../../src/mailbox/lane.js'
 import { memoryMailbox } from '../../src/mailbox/mailbox-backend.js'
 import { beforeEpoch, endOfEpoch } from '../../src/mailbox/mailbox-seq.js'

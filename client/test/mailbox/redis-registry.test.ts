@@ -2,7 +2,7 @@
 
 import { Redis } from 'ioredis'
 import t from 'tap'
-import { systemClock } from '../../src/shared/clock.js'
+import { systemClock } from 'millrace-shared/clock'
 import { RedisRegistry } from '../../src/mailbox/redis-registry.js'
 import { startRedisServer } from '../../../test/support/redis-server.js'
 import { SLOW } from '../../../test/support/slow.js'

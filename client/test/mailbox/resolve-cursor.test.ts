@@ -1,7 +1,7 @@
 // What a cursor means: the four answers in their order, and the errors.
 
 import t from 'tap'
-import { FakeClock } from '../../src/shared/clock.js'
+import { FakeClock } from 'millrace-shared/clock'
 import { laneOf } from '../../src/mailbox/lane.js'
 import { memoryMailbox } from '../../src/mailbox/mailbox-backend.js'
 import { beforeEpoch, endOfEpoch, mailboxSeq } from '../../src/mailbox/mailbox-seq.js'

@@ -3,7 +3,7 @@
 import type { Redis } from 'ioredis'
 import t from 'tap'
 import type { Test } from 'tap'
-import { FakeClock } from '../../src/shared/clock.js'
+import { FakeClock } from 'millrace-shared/clock'
 import {
   DAY_S,
   dayOf,

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock } from '../../src/shared/clock.js'
+import { FakeClock } from 'millrace-shared/clock'
 import { MemoryBackend, MemoryHub, MessageStorage } from '../../src/queue/index.js'
 import { SLOW } from '../../../test/support/slow.js'
 import { queueContract } from './contract.js'

@@ -3,7 +3,7 @@
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { systemClock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-shared/clock'
 import { namesIn, readCatalog } from '../../archive/catalog.js'
 import type { Timeline } from '../../archive/catalog.js'
 import { parseTimelineName } from '../../archive/names.js'

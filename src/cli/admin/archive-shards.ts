@@ -1,7 +1,7 @@
 // Which shard of an archive is meant, and which one had a key when.
 
 import { isDeepStrictEqual } from 'node:util'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { shardOf } from '../../archive/catalog.js'
 import type { Segment, Timeline } from '../../archive/catalog.js'
 import { ArchiveFault, evidenceAt, recordsOf } from '../../archive/extract.js'

@@ -2,7 +2,7 @@
 
 import { existsSync, fdatasyncSync, readSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { systemClock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-shared/clock'
 import { stopIfInvariantBroken } from '../../base/assert.js'
 import { withFile, writeAll } from '../../base/durable-file.js'
 import { unlessCorrupt } from '../../base/errors.js'

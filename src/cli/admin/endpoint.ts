@@ -1,7 +1,7 @@
 // Connections to one server, or to all primaries of a cluster. It follows no redirections.
 
 import type { Redis } from 'ioredis'
-import { hashSlot, SLOT_COUNT } from 'millrace-client/shared/hash-slot'
+import { hashSlot, SLOT_COUNT } from 'millrace-shared/hash-slot'
 import { UsageError } from '../../base/errors.js'
 import { connectTool } from './tool-connection.js'
 import type { ServerTarget } from './tool-connection.js'

@@ -1,7 +1,7 @@
 // Tells whether retention would take entries from a stream that is being loaded.
 
 import type { Redis } from 'ioredis'
-import { systemClock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-shared/clock'
 import { quoted } from '../../integrity/finding-text.js'
 import { fieldsOf } from './verify-pair.js'
 import type { Reply } from './verify-pair.js'

@@ -2,7 +2,7 @@
 
 import { existsSync, fsyncSync, mkdtempDisposableSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { systemClock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-shared/clock'
 import { renameDurably, withFile, writeAll } from '../../base/durable-file.js'
 import { UsageError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'

@@ -1,7 +1,7 @@
 // Policies in a stream file. Each section holds the arguments of XCFGSET or XCFGRESTORE commands, so that the server
 // validates and authorizes whatever `load-stream` sends.
 
-import { GROUP_OPTIONS, policyArguments } from 'millrace-client/shared/policy-options'
+import { GROUP_OPTIONS, policyArguments } from 'millrace-shared/policy-options'
 import { batches } from '../../base/batches.js'
 import { formatId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'

@@ -1,8 +1,8 @@
 // How far a long tool has come, on standard error: a line now and then, or a bar on a terminal.
 
 import { isatty } from 'node:tty'
-import { systemClock } from 'millrace-client/shared/clock'
-import type { Clock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import { printable } from '../../base/printable.js'
 import type { ToolOutput } from '../../base/tool.js'
 

@@ -3,7 +3,7 @@
 
 import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { systemClock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-shared/clock'
 import { batches } from '../../base/batches.js'
 import { renameDurably } from '../../base/durable-file.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'

@@ -4,8 +4,8 @@
 
 import type { ChainableCommander, Redis } from 'ioredis'
 import RedisParser from 'redis-parser'
-import { systemClock } from 'millrace-client/shared/clock'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { systemClock } from 'millrace-shared/clock'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { deadLetterKey } from '../../base/dead-letter-key.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import { randomBelow } from '../../base/random.js'

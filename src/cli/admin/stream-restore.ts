@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, mkdtempDisposableSync, statfsSync } from 'node:f
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Redis } from 'ioredis'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { UsageError } from '../../base/errors.js'
 import { timeText } from '../../base/time-text.js'
 import { using } from '../../base/using.js'

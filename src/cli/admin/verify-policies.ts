@@ -1,9 +1,9 @@
 // Compares what only Millrace keeps: prefix definitions, and a stream's policies, schedule and job records.
 
 import { isDeepStrictEqual } from 'node:util'
-import { JOB_STATES } from 'millrace-client/shared/job-limits'
-import { fieldsOfOption, GROUP_OPTIONS, PREFIX_OPTIONS, STREAM_OPTIONS } from 'millrace-client/shared/policy-options'
-import type { PolicyOption } from 'millrace-client/shared/policy-options'
+import { JOB_STATES } from 'millrace-shared/job-limits'
+import { fieldsOfOption, GROUP_OPTIONS, PREFIX_OPTIONS, STREAM_OPTIONS } from 'millrace-shared/policy-options'
+import type { PolicyOption } from 'millrace-shared/policy-options'
 import { IDEMPOTENT_IDS, POLICIES } from '../../rdb/losses.js'
 import { fieldsOf, PAGE, shown } from './verify-pair.js'
 import type { Checks, Finding, Reply, ServerPair } from './verify-pair.js'

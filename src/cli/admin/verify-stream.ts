@@ -1,7 +1,7 @@
 // Compares a stream on two servers: entries, counters, groups, consumers and pending entries.
 
 import { isDeepStrictEqual } from 'node:util'
-import { systemClock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-shared/clock'
 import { compareIds, formatId, nextId, parseId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { compareFacts } from './verify-facts.js'

@@ -3,7 +3,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Connection } from 'millrace-client/internal'
-import { systemClock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-shared/clock'
 import { streamFigures } from 'millrace-client/worker'
 import type { RedisClient, StreamFigures } from 'millrace-client/worker'
 import { UsageError } from '../../base/errors.js'

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Redis } from 'ioredis'
-import { systemClock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-shared/clock'
 import { UsageError } from '../../base/errors.js'
 import { printable } from '../../base/printable.js'
 import type { ToolOutput } from '../../base/tool.js'

@@ -1,6 +1,6 @@
 // `millrace cluster rebalance`: evens out the shards' slots, moves chosen ones, or cancels the moves in progress.
 
-import { SLOT_COUNT } from 'millrace-client/shared/hash-slot'
+import { SLOT_COUNT } from 'millrace-shared/hash-slot'
 import { UsageError } from '../../base/errors.js'
 import { cancelled, isSpan, PLAN_KEY, planOf, slotsIn } from '../../cluster/reshard/plan.js'
 import type { Move } from '../../cluster/reshard/plan.js'

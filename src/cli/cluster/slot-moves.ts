@@ -2,7 +2,7 @@
 
 import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { systemClock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-shared/clock'
 import { UsageError } from '../../base/errors.js'
 import { RECOVER_ADVICE } from '../../cluster/evidence/guard.js'
 import { SLOTS_KEY } from '../../cluster/records.js'

@@ -1,7 +1,7 @@
 // Keeps etcd and the nodes of `millrace cluster host` and `dev` running, and stops them in order.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { systemClock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-shared/clock'
 import type { CommandLine } from '../../config/command-line.js'
 import { SUPERVISED_VARIABLE } from '../supervisor-channel.js'
 import type { FromNode, StartMessage } from '../supervisor-channel.js'

@@ -2,9 +2,9 @@
 
 import { Redis } from 'ioredis'
 import { encodeValue } from 'millrace-client/internal'
-import { systemClock } from 'millrace-client/shared/clock'
-import type { Clock } from 'millrace-client/shared/clock'
-import { QUEUE_GROUP } from 'millrace-client/shared/queue-defaults'
+import { systemClock } from 'millrace-shared/clock'
+import type { Clock } from 'millrace-shared/clock'
+import { QUEUE_GROUP } from 'millrace-shared/queue-defaults'
 import { silentLog } from '../../base/log.js'
 import { Config } from '../../config/config.js'
 import { MillraceServer } from '../../server/server.js'

@@ -6,7 +6,7 @@ import { setMaxListeners } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Redis } from 'ioredis'
 import { JobQueue, nack, schedule, setGroupPolicy, setStreamPolicy } from 'millrace-client'
-import { systemClock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-shared/clock'
 import { sampleJob } from './sample-jobs.js'
 import type { SampleQueue } from './sample-jobs.js'
 

@@ -1,8 +1,8 @@
 // The job records of a queue, for `erase`: as entries that a filter can judge, and their removal.
 
 import type { WireEntry } from 'millrace-client/internal'
-import { JOB_STATES } from 'millrace-client/shared/job-limits'
-import { QUEUE_POLICY } from 'millrace-client/shared/queue-defaults'
+import { JOB_STATES } from 'millrace-shared/job-limits'
+import { QUEUE_POLICY } from 'millrace-shared/queue-defaults'
 import { fieldOf, unlessGone } from './server.js'
 import type { Server } from './server.js'
 

@@ -3,7 +3,7 @@
 
 import { hash } from 'node:crypto'
 import { positionOf } from 'millrace-client/internal'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { deadLetterKey } from '../../base/dead-letter-key.js'
 import { UsageError } from '../../base/errors.js'
 import { quoted } from '../../integrity/finding-text.js'

@@ -1,7 +1,7 @@
 // `millrace read`: prints the entries of streams as JSON lines, merged by ID.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { systemClock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-shared/clock'
 import { batches } from '../../base/batches.js'
 import { UsageError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'

@@ -3,7 +3,7 @@
 import type { Cluster } from 'ioredis'
 import { primariesOf } from 'millrace-client/internal'
 import type { Connection } from 'millrace-client/internal'
-import { hashSlotOfBytes } from 'millrace-client/shared/hash-slot'
+import { hashSlotOfBytes } from 'millrace-shared/hash-slot'
 import { UsageError } from '../../base/errors.js'
 import { quoted } from '../../integrity/finding-text.js'
 import { bytesOf, keyOf } from './server.js'

@@ -2,7 +2,7 @@
 
 import { createReadStream, fstatSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import type { Readable } from 'node:stream'
-import { systemClock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-shared/clock'
 import { UsageError } from '../../base/errors.js'
 import { orExplain } from '../../base/failures.js'
 import { ageOfId, idOf } from '../../base/stream-id.js'

@@ -1,6 +1,6 @@
 // Finds the slot that a request addresses through its keys or shard channels.
 
-import { hashSlotOfBytes } from 'millrace-client/shared/hash-slot'
+import { hashSlotOfBytes } from 'millrace-shared/hash-slot'
 import { ReplyError } from '../../base/errors.js'
 import type { KeySpec } from '../../commands/table/spec.js'
 import { keysOf } from '../../commands/table/table.js'

@@ -1,7 +1,7 @@
 // Decides whether a client's command runs on this node, waits for a handover, or is redirected. Every retry of a
 // command passes admission again, so only clients that are blocked, subscribed or watching need to hear of a change.
 
-import { hashSlot, SLOT_COUNT } from 'millrace-client/shared/hash-slot'
+import { hashSlot, SLOT_COUNT } from 'millrace-shared/hash-slot'
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { endpointOf, portFor } from '../../commands/cluster/endpoints.js'
 import { scopeChanged } from '../../commands/queue/prefix/adoption-pass.js'

@@ -3,7 +3,7 @@
 // that has lost theirs. See docs/internals/cluster.md#shared-prefixes.
 
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
-import { SLOT_COUNT } from 'millrace-client/shared/hash-slot'
+import { SLOT_COUNT } from 'millrace-shared/hash-slot'
 import { stopIfInvariantBroken } from '../../base/assert.js'
 import { ReplyError } from '../../base/errors.js'
 import { printable } from '../../base/printable.js'

@@ -1,6 +1,6 @@
 // Collects the effects on the slots that are being moved, on disk, until the target can take them.
 
-import { hashSlotOfBytes } from 'millrace-client/shared/hash-slot'
+import { hashSlotOfBytes } from 'millrace-shared/hash-slot'
 import { assert, stopIfInvariantBroken } from '../../base/assert.js'
 import { NODE_LIMITS_COMMAND } from '../../commands/stream/write/node-limits.js'
 import { keysOf } from '../../commands/table/table.js'

@@ -1,6 +1,6 @@
 // The etcd record that lists the slot moves still to be made. Nodes work on the first. See docs/format/resharding.md.
 
-import { SLOT_COUNT } from 'millrace-client/shared/hash-slot'
+import { SLOT_COUNT } from 'millrace-shared/hash-slot'
 import { UsageError } from '../../base/errors.js'
 import type { SlotRange, SlotsRecord } from '../records.js'
 import type { Topology } from '../topology.js'

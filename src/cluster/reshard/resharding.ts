@@ -2,7 +2,7 @@
 // shard's primary carries on after a crash. See docs/internals/cluster.md#slot-moves.
 
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { stopIfInvariantBroken } from '../../base/assert.js'
 import { CorruptionError } from '../../base/errors.js'
 import type { SlotMoves } from '../../commands/table/slot-moves.js'

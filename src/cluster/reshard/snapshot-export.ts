@@ -1,6 +1,6 @@
 // Turns the keys of some hash slots, as a checkpoint has them, into effects that rebuild them elsewhere.
 
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { CorruptionError } from '../../base/errors.js'
 import { formatDouble } from '../../base/numbers.js'
 import { wholeMs } from '../../commands/shared/expire-time.js'

@@ -1,6 +1,6 @@
 // CLUSTER, ASKING, READONLY and READWRITE. Outside cluster mode each says so, which clients that probe rely on.
 
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { awaited } from '../../base/steps.js'
 import type { Steps } from '../../base/steps.js'
 import { ReplyError, replyErrors } from '../../base/errors.js'

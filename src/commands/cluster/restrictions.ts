@@ -1,6 +1,6 @@
 // What cluster mode forbids beyond routing. Replay is exempt: the journal may be older than the mode.
 
-import { hashSlot, hashTag } from 'millrace-client/shared/hash-slot'
+import { hashSlot, hashTag } from 'millrace-shared/hash-slot'
 import { isReachableFrom } from '../../base/dead-letter-key.js'
 import { ReplyError } from '../../base/errors.js'
 import type { CommandContext } from '../table/context.js'

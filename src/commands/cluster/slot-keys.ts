@@ -1,6 +1,6 @@
 // Counts and lists keys by slot. Keys of a slot that is still being imported, or was handed over, are left out.
 
-import { SLOT_COUNT } from 'millrace-client/shared/hash-slot'
+import { SLOT_COUNT } from 'millrace-shared/hash-slot'
 import { ReplyError } from '../../base/errors.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import { NameList } from '../keys/name-list.js'

@@ -1,6 +1,6 @@
 // The replies that describe the cluster, in Redis' formats: SLOTS, SHARDS, NODES, REPLICAS, LINKS and INFO.
 
-import { SLOT_COUNT } from 'millrace-client/shared/hash-slot'
+import { SLOT_COUNT } from 'millrace-shared/hash-slot'
 import { quoting, ReplyError } from '../../base/errors.js'
 import type { Cluster, NodeView, ShardView } from '../table/cluster.js'
 import type { CommandContext } from '../table/context.js'

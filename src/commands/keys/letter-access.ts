@@ -1,6 +1,6 @@
 // The ACL checks of COPY and RENAME for dead-letter streams, to which the owner of a stream writes through its groups.
 
-import { deadLetterSuffix } from 'millrace-client/shared/queue-defaults'
+import { deadLetterSuffix } from 'millrace-shared/queue-defaults'
 import { deliveryOf, policyOf } from '../../types/queue/accessors.js'
 import { usesDefaultTarget } from '../../types/queue/delivery/group-policy.js'
 import { letterTargetOf, ownSettings } from '../../types/queue/prefix/resolve.js'

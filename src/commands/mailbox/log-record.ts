@@ -2,7 +2,7 @@
 // It accepts only what the mailbox library would store in the same bytes, and leaves every other entry to the owner.
 
 import { isUtf8 } from 'node:buffer'
-import { putHeader, putLineEnd } from 'millrace-client/shared/decimal'
+import { putHeader, putLineEnd } from 'millrace-shared/decimal'
 import { EncodedArguments, putBulk } from '../../base/bulk.js'
 import { copyBytes, latin1Of } from '../../base/copy-bytes.js'
 import { fieldsOfEntry } from '../../types/stream/entries/entry-run.js'

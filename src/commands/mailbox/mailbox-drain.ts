@@ -4,7 +4,7 @@
 // Invariant: the watermark moves past a record only after all its groups and its dispatch id are written.
 
 import { writeValue } from '../shared/reply-fields.js'
-import { hashTag } from 'millrace-client/shared/hash-slot'
+import { hashTag } from 'millrace-shared/hash-slot'
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { equalIds, ID_MAX, idOf } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'

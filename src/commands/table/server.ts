@@ -1,7 +1,7 @@
 // The server as commands see it. Implemented in exec/ and joined in server.ts.
 
 import type { Steps } from '../../base/steps.js'
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import type { DiskUse, Headroom } from '../../base/disk-headroom.js'
 import type { Config } from '../../config/config.js'
 import type { Keyspace } from '../../keyspace/keyspace.js'

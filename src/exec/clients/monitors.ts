@@ -1,7 +1,7 @@
 // MONITOR: clients that are shown every command that was run, as a line of time, database, address and quoted
 // arguments. What administers the server, and what a row calls secret, is not shown.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import { buffersMayGrow } from '../../base/working-memory.js'
 import { Flag, REDACTED } from '../../commands/table/spec.js'
 import type { CommandEntry } from '../../commands/table/table.js'

@@ -1,7 +1,7 @@
 // Watches the clients whose replies keep something. It moves long replies to newer views of the store, and closes a
 // client only if that client has stopped reading, or if its own view fills the disk.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import { buffersMayGrow } from '../../base/working-memory.js'
 import type { Keeper, ReplyBudget } from './reply-budget.js'
 import type { ClientSession } from './session.js'

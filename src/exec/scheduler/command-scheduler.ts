@@ -3,7 +3,7 @@
 //
 // Invariant: a work runs at most once in a slice, in the order in which the works were added.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import { Task } from '../../base/task.js'
 import type { IsOver, SliceLimits } from '../../base/task.js'
 import { ScanThrottle } from './scan-throttle.js'

@@ -1,7 +1,7 @@
 // Limits scans, which read long ranges from the disk or write long replies, to a share of the main thread while other
 // clients are served. Short slices alone would not do: on a thread that is never idle, every command waits for one.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 
 /** This much runs at full speed after a quiet time, so that a reply of a MiB is not throttled. */
 const CREDIT_US_MAX = 5000

@@ -1,6 +1,6 @@
 // Which actions a user may take, and the routes that change data with one ordinary command.
 
-import { GROUP_OPTIONS, PREFIX_OPTIONS, STREAM_OPTIONS, TENANT_OPTIONS } from 'millrace-client/shared/policy-options'
+import { GROUP_OPTIONS, PREFIX_OPTIONS, STREAM_OPTIONS, TENANT_OPTIONS } from 'millrace-shared/policy-options'
 import { formatId, ID_MIN, isZeroId, previousId } from '../../base/stream-id.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import type { Action, Name, NewField, PrefixAction } from '../api.js'

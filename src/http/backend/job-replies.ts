@@ -1,6 +1,6 @@
 // Turns the replies of the job commands into the API's types.
 
-import type { JobState } from 'millrace-client/shared/job-limits'
+import type { JobState } from 'millrace-shared/job-limits'
 import type { JobDetail, Name, Payload } from '../api.js'
 import { bytesToName } from '../names.js'
 import type { ListedJob } from '../queue-api.js'

@@ -1,7 +1,7 @@
 // Translates policies and tenants between the API and XCFGGET, XCFGSET or XTENANTS.
 
-import { optionsIn, policyArguments, takeOptions } from 'millrace-client/shared/policy-options'
-import type { FieldValue, OptionTable } from 'millrace-client/shared/policy-options'
+import { optionsIn, policyArguments, takeOptions } from 'millrace-shared/policy-options'
+import type { FieldValue, OptionTable } from 'millrace-shared/policy-options'
 import type { Counters, Tenant } from '../api.js'
 import { HttpError } from '../http-error.js'
 import { fromName } from '../names.js'

@@ -1,6 +1,6 @@
 // The routes and metrics that show a prefix group as one queue.
 
-import { GROUP_OPTIONS, PREFIX_OPTIONS } from 'millrace-client/shared/policy-options'
+import { GROUP_OPTIONS, PREFIX_OPTIONS } from 'millrace-shared/policy-options'
 import { unlessCorrupt } from '../../base/errors.js'
 import { globMatch } from '../../base/glob.js'
 import { queuesOf } from '../../commands/queue/queues-of.js'

@@ -1,6 +1,6 @@
 // The routes that purge a tenant. The preview returns a bound, and the purge takes nothing outside it.
 
-import { PURGED_RETRIES_MAX } from 'millrace-client/shared/policy-options'
+import { PURGED_RETRIES_MAX } from 'millrace-shared/policy-options'
 import { compareIds, formatId, previousId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { deliveryOf, jobsOfGroup } from '../../types/queue/accessors.js'

@@ -1,7 +1,7 @@
 // The sessions of logged-in browsers, limited in number and in age.
 
 import { randomBytes } from 'node:crypto'
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 
 const SESSION_US = 12 * 3_600_000_000
 const SESSIONS_MAX = 4096

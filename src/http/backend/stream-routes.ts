@@ -1,6 +1,6 @@
 // The routes that search and measure streams, and describe one stream or group.
 
-import { GROUP_OPTIONS, STREAM_OPTIONS, TENANT_OPTIONS } from 'millrace-client/shared/policy-options'
+import { GROUP_OPTIONS, STREAM_OPTIONS, TENANT_OPTIONS } from 'millrace-shared/policy-options'
 import { globMatch } from '../../base/glob.js'
 import { formatId, ID_MAX, ID_MIN } from '../../base/stream-id.js'
 import type { RecordRef } from '../../keyspace/key-records.js'

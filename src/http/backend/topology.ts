@@ -1,6 +1,6 @@
 // The shards, roles and replication lag that this server knows of.
 
-import { SLOT_COUNT } from 'millrace-client/shared/hash-slot'
+import { SLOT_COUNT } from 'millrace-shared/hash-slot'
 import type { Cluster, NodeView } from '../../commands/table/cluster.js'
 import type { Server } from '../../commands/table/server.js'
 import { formatAddress } from '../../net/bind-address.js'

@@ -1,7 +1,7 @@
 // When the oldest unfinished entry of a group arrived. An ID that is a time tells it. For other IDs, the stream's last
 // ID is noted at an observation: every entry up to that one has waited since then at least.
 
-import { TIMESTAMP_MIN_MS } from 'millrace-client/shared/clock'
+import { TIMESTAMP_MIN_MS } from 'millrace-shared/clock'
 import { compareIds } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { timeOf } from '../../types/queue/policy/aging.js'

@@ -1,6 +1,6 @@
 // Judges a consumer group by its figures, says why, and ranks groups by trouble.
 
-import type { GroupLimit } from 'millrace-client/shared/policy-options'
+import type { GroupLimit } from 'millrace-shared/policy-options'
 import { formatId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { Distance, GroupHealth, Severity } from '../api.js'

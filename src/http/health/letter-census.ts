@@ -1,7 +1,7 @@
 // Counts the waiting dead letters of the prefix groups of one database. The letters are counted in the dead-letter
 // streams, since the stream that a letter comes from may be gone. See docs/internals/execution.md#http.
 
-import { isDefaultTargetUnder } from 'millrace-client/shared/queue-defaults'
+import { isDefaultTargetUnder } from 'millrace-shared/queue-defaults'
 import { isDeadLetterKey } from '../../base/dead-letter-key.js'
 import { needsScan, targetsOf } from '../../commands/queue/prefix/prefix-redrive.js'
 import type { Targets } from '../../commands/queue/prefix/prefix-redrive.js'

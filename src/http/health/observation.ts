@@ -1,6 +1,6 @@
 // Takes the figures of one consumer group, at a cost that does not grow with its backlog.
 
-import type { GroupLimit } from 'millrace-client/shared/policy-options'
+import type { GroupLimit } from 'millrace-shared/policy-options'
 import { unlessCorrupt } from '../../base/errors.js'
 import { compareIds, formatId, ID_MAX, ID_MIN, previousId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'

@@ -1,7 +1,7 @@
 // Reads streams between commands, in time slices, without counting as an access. A task is a generator that yields
 // wherever other work may run. Across a yield it may keep its stream, but must look groups and entries up again.
 
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { CorruptionError, ReplyError } from '../../base/errors.js'
 import { advance, nextSlice, sliceFromNow } from '../../base/task.js'
 import type { Executor } from '../../exec/executor.js'

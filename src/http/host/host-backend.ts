@@ -1,6 +1,6 @@
 // Answers the HTTP routes of a host. The shards check every request's address, login and permissions themselves.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import type { Health, SessionInfo } from '../api.js'
 import { LOGIN_REVOKED } from '../backend/logins.js'
 import { Sessions } from '../backend/sessions.js'

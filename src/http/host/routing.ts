@@ -1,6 +1,6 @@
 // Routes a request to a host's shards: to the shard that has the stream, to all at once, or to each in turn.
 
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import type { Gathered, Name } from '../api.js'
 import { PAGE_ITEMS } from '../backend/context.js'
 import type { MetricsSnapshot } from '../backend/server-routes.js'

@@ -3,7 +3,7 @@
 import helmet from '@fastify/helmet'
 import { fastify } from 'fastify'
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest, RouteShorthandOptions } from 'fastify'
-import { prometheusContentType } from 'prom-client'
+import { prometheusContentType } from '@prometheus-io/client'
 import { printable } from '../../base/printable.js'
 import type { ApiFailure, EntrySelection, SessionInfo } from '../api.js'
 import { HttpError } from '../http-error.js'

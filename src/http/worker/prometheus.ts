@@ -1,8 +1,8 @@
 // Renders a snapshot in Prometheus' text format. Each scrape has its own registry, since users see different series.
 
-import { JOB_STATES } from 'millrace-client/shared/job-limits'
-import { Registry } from 'prom-client'
-import type { Metric } from 'prom-client'
+import { Registry } from '@prometheus-io/client'
+import type { Metric } from '@prometheus-io/client'
+import { JOB_STATES } from 'millrace-shared/job-limits'
 import { COLD_READ_BOUNDS_US } from '../../storage/lmdb/cold-read-stats.js'
 import type { ClusterView, MailboxList, MailboxShard, ServerState } from '../api.js'
 import type { MetricsSnapshot } from '../backend/server-routes.js'

@@ -1,15 +1,15 @@
 // JSON schemas of the routes' inputs. An unknown property is an error.
 
 import type { FastifySchemaValidationError } from 'fastify'
-import { JOB_STATES } from 'millrace-client/shared/job-limits'
+import { JOB_STATES } from 'millrace-shared/job-limits'
 import {
   GROUP_OPTIONS,
   optionsIn,
   PREFIX_OPTIONS,
   STREAM_OPTIONS,
   TENANT_OPTIONS,
-} from 'millrace-client/shared/policy-options'
-import type { OptionKind, OptionTable } from 'millrace-client/shared/policy-options'
+} from 'millrace-shared/policy-options'
+import type { OptionKind, OptionTable } from 'millrace-shared/policy-options'
 import type { GetRoutes, PostRoutes } from '../api.js'
 import { NAME_BYTES_MAX } from '../names.js'
 

@@ -1,6 +1,6 @@
 // Applies one file of Redis to an offline server: an RDB section, commands, or the first followed by the second.
 
-import { TIMESTAMP_MIN_MS } from 'millrace-client/shared/clock'
+import { TIMESTAMP_MIN_MS } from 'millrace-shared/clock'
 import { CorruptionError, ReplyError, UsageError } from '../../base/errors.js'
 import { listpackLimits } from '../../commands/hash/hash-store.js'
 import { LOAD_COMMAND } from '../../commands/queue/prefix/prefix-effects.js'

@@ -1,6 +1,6 @@
 // Decides when a checkpoint starts, and keeps the journal, the cache and the stored position in step with it.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import { CorruptionError, StoreError } from '../../base/errors.js'
 import type { Log } from '../../base/log.js'
 import { Backlog } from './backlog.js'

@@ -6,7 +6,7 @@
 
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'
-import { systemClock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-shared/clock'
 import { sliceFromNow } from '../../base/task.js'
 import { makeBusErrorFatal, readFaults, restorePages } from '../../native/bus-error.js'
 import { trimHeapSome } from '../../runtime/heap-trim.js'

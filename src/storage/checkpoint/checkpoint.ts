@@ -4,7 +4,7 @@
 // One checkpoint runs at a time. A commit leads from Writing to Cleaning. After a failure the rows are dirty again, the
 // journal is kept, and the checkpoint is retried later.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import { assert } from '../../base/assert.js'
 import type { Log } from '../../base/log.js'
 import { Task } from '../../base/task.js'

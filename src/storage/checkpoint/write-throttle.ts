@@ -1,7 +1,7 @@
 // Slows writers to the speed of checkpoints. The room for new changes is handed out gradually while a checkpoint runs,
 // so writers wait many times for a moment instead of once for the whole checkpoint.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 
 /** The share of the room that is available as soon as a checkpoint starts. */
 const BURST = 0.25

@@ -4,7 +4,7 @@
 // Invariants: (1) a snapshot stays open while a thread reads from it; (2) fetched bytes are given out once, and only
 // for the very tree that they were read from; (3) every read goes into a pooled buffer, which has one holder at a time.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import { allocationFailure, isAllocationFailure } from '../../base/allocation.js'
 import { Holder, POOLED_BYTES_MAX, PooledBuffer } from '../../base/buffer-pool.js'
 import { CorruptionError, StoreError } from '../../base/errors.js'

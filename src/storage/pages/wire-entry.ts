@@ -2,7 +2,7 @@
 //   *2\r\n  $<len>\r\n<ms>-<seq>\r\n  *<2 * pairs>\r\n  then $<len>\r\n<bytes>\r\n for each field and value.
 // Numbers are plain decimal without leading zeros.
 
-import { putHeader, putHeaderWord } from 'millrace-client/shared/decimal'
+import { putHeader, putHeaderWord } from 'millrace-shared/decimal'
 import { CorruptionError } from '../../base/errors.js'
 import { ID_BULK_BYTES_MAX, putIdBulk, putIdWords } from '../../base/id-bulk.js'
 import { parseU64, STREAM_ID_TEXT_BYTES_MAX, type StreamId } from '../../base/stream-id.js'

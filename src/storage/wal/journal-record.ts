@@ -5,7 +5,7 @@
 // in; (2) the effects since begin() or reopen() follow them, and only end() counts them in a header; (3) sequence
 // numbers have no gaps.
 
-import { putHeaderWord } from 'millrace-client/shared/decimal'
+import { putHeaderWord } from 'millrace-shared/decimal'
 import { isAllocationFailure } from '../../base/allocation.js'
 import { assert } from '../../base/assert.js'
 import { bulkBytesMax, EncodedArguments, putBulk, putTextBulk } from '../../base/bulk.js'

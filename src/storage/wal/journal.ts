@@ -10,7 +10,7 @@
 //     may have dropped its pages, so it is written again to a new segment before anything is acknowledged;
 // (4) during a write fault, ticks with records are held until a retry has synced them or a checkpoint contains them.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import { assert } from '../../base/assert.js'
 import type { Log } from '../../base/log.js'
 import { SyncWatch } from '../sync-watch.js'

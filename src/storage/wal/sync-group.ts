@@ -8,7 +8,7 @@
 //
 // Invariant: a sync is delayed only while further clients arrive, each within GATHER_MS of the last.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 
 /** How long a sync waits for the next client. After a timeout fewer are expected, so it rarely happens twice. */
 const GATHER_MS = 1

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { Seeded } from '../../support/seeded.js'
 import type { SmallDisk } from '../../support/small-disk.js'
 import { tempDir } from '../../support/temp-dir.js'

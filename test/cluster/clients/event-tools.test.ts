@@ -2,7 +2,7 @@
 
 import { Cluster } from 'ioredis'
 import type { Redis } from 'ioredis'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import t from 'tap'
 import type { Test } from 'tap'
 import { eraseTool } from '../../../src/cli/events/erase.js'

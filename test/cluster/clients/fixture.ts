@@ -1,6 +1,6 @@
 // Two shards with one replica each inside the test's process, where tests can hold slots. No node ever times out.
 
-import { hashSlot, SLOT_COUNT } from 'millrace-client/shared/hash-slot'
+import { hashSlot, SLOT_COUNT } from 'millrace-shared/hash-slot'
 import { shardKey, SLOTS_KEY } from '../../../src/cluster/records.js'
 import { newShard } from '../../../src/cluster/shard-changes.js'
 import { ClusterStore } from '../../../src/cluster/store.js'

@@ -1,7 +1,7 @@
 // Followed streams on a cluster: a set spans the slots of one node, and loses only the keys whose slot has moved.
 
 import t from 'tap'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { Follower } from '../../server/follow/follower.js'
 import { SLOW } from '../../support/slow.js'
 import { needsEtcd, startCluster, until } from '../harness.js'

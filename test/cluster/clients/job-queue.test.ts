@@ -2,7 +2,7 @@
 
 import { Cluster } from 'ioredis'
 import t from 'tap'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { JobQueue, redrive, UnrecoverableError } from '../../../client/src/delivery/index.js'
 import { SLOW } from '../../support/slow.js'
 import { needsEtcd, startCluster } from '../harness.js'

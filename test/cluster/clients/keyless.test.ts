@@ -2,8 +2,8 @@
 
 import { Cluster } from 'ioredis'
 import t from 'tap'
-import { systemClock } from 'millrace-client/shared/clock'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { systemClock } from 'millrace-shared/clock'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { Connection } from '../../../client/src/common/connection.js'
 import { MailboxKeys } from '../../../client/src/mailbox/mailbox-keys.js'
 import { runMailboxTool } from '../../../src/cli/admin/mailbox.js'

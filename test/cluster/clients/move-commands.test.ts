@@ -1,7 +1,7 @@
 // LMOVEM, ZMOVE, their variants and INCREX in a cluster: routing, a slot move with blocked clients, and a failover.
 
 import t from 'tap'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { encodeCommand } from '../../support/resp-client.js'
 import { SLOW } from '../../support/slow.js'
 import { needsEtcd, startCluster, until } from '../harness.js'

@@ -2,7 +2,7 @@
 
 import t from 'tap'
 import type { Test } from 'tap'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { emptyKernelCache } from '../../support/cold-device.js'
 import type { InProcess } from '../../support/in-process.js'
 import { encodeCommand, RespClient } from '../../support/resp-client.js'

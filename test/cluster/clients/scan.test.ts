@@ -1,7 +1,7 @@
 // XSCAN on a cluster: it is routed by its key, also between the steps of one call.
 
 import t from 'tap'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { emptyKernelCache } from '../../support/cold-device.js'
 import { SLOW } from '../../support/slow.js'
 import { unloadEverything } from '../../support/unload.js'

@@ -1,6 +1,6 @@
 // A replica's answer to a round confirms every record before it, so the round must not overtake those.
 
-import { systemClock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-shared/clock'
 import t from 'tap'
 import { JournalSender } from '../../../src/replication/journal-sender.js'
 import { startInProcess } from '../../support/in-process.js'

@@ -1,7 +1,7 @@
 // Streams under a prefix move between shards with all their state, and only their owner serves them.
 
 import t from 'tap'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { SLOW } from '../../support/slow.js'
 import { NodeClient } from '../client.js'
 import { needsEtcd, startCluster, until } from '../harness.js'

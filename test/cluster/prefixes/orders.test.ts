@@ -1,7 +1,7 @@
 // START, XPREFIXSETID and XPREFIXDEL DESTROY on all shards: across a slot move, and on a shard that was down.
 
 import t from 'tap'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { queuesOf } from '../../../src/commands/queue/queues-of.js'
 import { startInProcess } from '../../support/in-process.js'
 import { reservePort } from '../../support/ports.js'

@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto'
 import t from 'tap'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { OVERDRAW } from '../../server/prefix/prefix-fixture.js'
 import { SLOW } from '../../support/slow.js'
 import { needsEtcd, startCluster, until } from '../harness.js'

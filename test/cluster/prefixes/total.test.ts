@@ -1,7 +1,7 @@
 // MAXTOTALBYTES in a cluster: each shard keeps to its share, also while slots move.
 
 import t from 'tap'
-import { hashSlot, SLOT_COUNT } from 'millrace-client/shared/hash-slot'
+import { hashSlot, SLOT_COUNT } from 'millrace-shared/hash-slot'
 import { SLOW } from '../../support/slow.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
 import type { ClusterNode } from '../harness.js'

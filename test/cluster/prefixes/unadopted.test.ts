@@ -1,7 +1,7 @@
 // A move normally waits for adoption. One that cannot, as on a full disk, carries streams with outdated settings.
 
 import t from 'tap'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { queuesOf } from '../../../src/commands/queue/queues-of.js'
 import { startInProcess } from '../../support/in-process.js'
 import { tempDir } from '../../support/temp-dir.js'

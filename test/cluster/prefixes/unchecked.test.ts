@@ -3,8 +3,8 @@
 
 import t from 'tap'
 import type { Test } from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { FakeClock } from 'millrace-shared/clock'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { Applier } from '../../../src/replication/applier.js'
 import { PrimaryLink } from '../../../src/replication/primary-link.js'
 import type { MillraceServer } from '../../../src/server/server.js'

@@ -3,7 +3,7 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import type { ToolRun } from '../../../src/base/tool.js'
 import { backupTool, restoreTool } from '../../../src/cli/admin/backup.js'
 import { SLOW } from '../../support/slow.js'

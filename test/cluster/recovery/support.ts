@@ -2,7 +2,7 @@
 
 import { execFileSync } from 'node:child_process'
 import { rmSync } from 'node:fs'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { until } from '../harness.js'
 import type { ClusterNode, TestCluster } from '../harness.js'
 

@@ -1,4 +1,4 @@
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import t from 'tap'
 import { ChangeBacklog } from '../../../src/cluster/reshard/change-backlog.js'
 import { startInProcess } from '../../support/in-process.js'

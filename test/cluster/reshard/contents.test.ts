@@ -3,7 +3,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import '../../support/slow-setup.js'
 import { makeCertificates, NEEDS_OPENSSL } from '../../unit/net/tls/fixture.js'
 import { FAIR_REST, fairCommands, restOf } from '../../compatibility/formats/fair-workload.js'

@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { Cluster } from 'ioredis'
 import t from 'tap'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { noise } from '../../support/seeded.js'
 import { needsEtcd, startCluster } from '../harness.js'
 

@@ -1,7 +1,7 @@
 // `cluster add`, `rebalance` and `remove`, with faults at chosen points of a move.
 
 import t from 'tap'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { planOf } from '../../../src/cluster/reshard/plan.js'
 import { SLOW } from '../../support/slow.js'
 import { NodeClient } from '../client.js'

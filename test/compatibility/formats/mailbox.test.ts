@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { words } from '../../server/replication/harness.js'
 import { startInProcess } from '../../support/in-process.js'
 import { tempDir } from '../../support/temp-dir.js'

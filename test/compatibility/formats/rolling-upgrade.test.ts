@@ -3,7 +3,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { needsEtcd, startCluster, until } from '../../cluster/harness.js'
 
 const release = process.env.RELEASE_MAIN

@@ -2,7 +2,7 @@
 
 import t from 'tap'
 import type { Test } from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { startInProcess } from '../../support/in-process.js'
 import { RespClient } from '../../support/resp-client.js'
 import { SLOW } from '../../support/slow.js'

@@ -1,7 +1,7 @@
 // A run that is aborted for a cold read leaves no trace: each case gives the same on cold data as in memory.
 
 import t from 'tap'
-import { FakeClock, systemClock } from 'millrace-client/shared/clock'
+import { FakeClock, systemClock } from 'millrace-shared/clock'
 import { emptyKernelCache } from '../../support/cold-device.js'
 import { startInProcess } from '../../support/in-process.js'
 import { tempDir } from '../../support/temp-dir.js'

@@ -3,7 +3,7 @@
 import { EventEmitter, once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
-import { systemClock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-shared/clock'
 import { Environment } from '../../../src/storage/lmdb/environment.js'
 import { splitInline } from '../../../src/resp/inline-request.js'
 import { ColdReads } from '../../../src/exec/scheduler/cold-reads.js'

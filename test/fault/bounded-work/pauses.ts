@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import { createServer } from 'node:net'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import type { Test } from 'tap'
 import { CommandRunner } from '../../../src/exec/command-runner.js'
 import { PageTree } from '../../../src/storage/btree/page-tree.js'

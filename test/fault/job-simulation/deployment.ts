@@ -3,7 +3,7 @@
 
 import net from 'node:net'
 import { Cluster, Redis } from 'ioredis'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import type { MillraceServer } from '../../../src/server/server.js'
 import type { Seeded } from '../../support/seeded.js'
 import { Link } from './link.js'

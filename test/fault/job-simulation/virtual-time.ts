@@ -1,7 +1,7 @@
 // A clock that jumps from one event to the next, for an application and a server in one process. It replaces the
 // process's timers, so it needs a process of its own.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 
 /** The application's events wait while a handler computes. The server and the network go on. */
 export type Side = 'application' | 'server'

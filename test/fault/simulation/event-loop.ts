@@ -1,6 +1,6 @@
 // A virtual event loop and clock. It replaces the process's timers, so it needs a process of its own.
 
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import { CommandClock } from '../../../src/exec/command-clock.js'
 
 const realImmediate = setImmediate

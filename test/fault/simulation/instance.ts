@@ -1,7 +1,7 @@
 // A complete server inside the simulation, and its socketless clients.
 
 import { closeSync, unlinkSync } from 'node:fs'
-import type { Clock } from 'millrace-client/shared/clock'
+import type { Clock } from 'millrace-shared/clock'
 import { createLog } from '../../../src/base/log.js'
 import { Config } from '../../../src/config/config.js'
 import type { ConfigValues } from '../../../src/config/config-options.js'

@@ -2,7 +2,7 @@
 // compare the larger size with the smaller one.
 
 import type { Test } from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { LONG_REPLY_BYTES } from '../../../src/commands/shared/long-reply.js'
 import type { MillraceServer } from '../../../src/server/server.js'
 import type { Stream } from '../../../src/types/stream/stream.js'

@@ -6,7 +6,7 @@ import t from 'tap'
 import { anchorOf } from '../../support/document-program.js'
 import { filesIn, ROOT, textOf } from '../../support/sources.js'
 
-const SOURCE_DIRECTORIES = ['src', 'native', 'client', 'scripts', 'test', 'bench', 'examples']
+const SOURCE_DIRECTORIES = ['src', 'native', 'client', 'shared', 'scripts', 'test', 'bench', 'examples']
 const REPOSITORY_PATH = new RegExp(`(?<=[\`\\s])(?:docs|${SOURCE_DIRECTORIES.join('|')})/[\\w./-]*[\\w/]`, 'g')
 const pages = [
   'README.md',

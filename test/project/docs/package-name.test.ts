@@ -7,7 +7,7 @@ const MANAGER = '(?:npm|pnpm|yarn|bun)'
 const FETCHING_VERB = '(?:install|i|add|update|up|upgrade|link|exec|x|dlx|create|init)'
 const WORDS = '(?: +[^\\s`"\'&|;]+)*?'
 const FETCH = `npx|pnpx|bunx|${MANAGER}(?: +(?:-\\S+|global))* +${FETCHING_VERB}`
-const BY_NAME = new RegExp(`\\b(?:${FETCH})${WORDS} +(?:--package=)?millrace(?:-client)?(?![\\w/.-]*[\\w/])`)
+const BY_NAME = new RegExp(`\\b(?:${FETCH})${WORDS} +(?:--package=)?millrace(?:-client|-shared)?(?![\\w/.-]*[\\w/])`)
 /** `npm update -g` looks up by name what is installed under the default prefix. */
 const IN_DEFAULT_PREFIX = /\bnpm (?![^`&|;]*--prefix)(?=[^`&|;]*\b(?:install|i|add) )[^`&|;]*(?:-g|--global)\b/
 
@@ -53,7 +53,7 @@ t.test('the manual, the deployment files and the messages have only safe ones', 
       filesIn(directory, ['']).filter(file => !file.endsWith('.png')),
     ),
   ]
-  const programs = ['src', 'client/src', 'scripts', 'console'].flatMap(directory =>
+  const programs = ['src', 'client/src', 'shared/src', 'scripts', 'console'].flatMap(directory =>
     filesIn(directory, ['.ts', '.tsx', '.mjs', '.sh']),
   )
   const isComment = (file: string, line: string): boolean => programs.includes(file) && /^\s*(\/\/|\/?\*)/.test(line)

@@ -58,10 +58,10 @@ const TYPED = `
 
 t.test('the client package', { skip }, async t => {
   const clone = tempDir(t)
-  for (const path of ['client', 'scripts', 'package.json', 'package-lock.json', 'tsconfig.json']) {
+  for (const path of ['client', 'shared', 'scripts', 'package.json', 'package-lock.json', 'tsconfig.json']) {
     fs.cpSync(join(ROOT, path), join(clone, path), { recursive: true })
   }
-  fs.rmSync(join(clone, 'client/dist'), { recursive: true })
+  for (const built of ['client/dist', 'shared/dist']) fs.rmSync(join(clone, built), { recursive: true })
   run(clone, ['npm', 'run', 'pack:client'], { CC: 'false', CXX: 'false' })
   const tarball = join(clone, 'release', fs.readdirSync(join(clone, 'release'))[0])
   t.ok(run(clone, ['tar', '-xzOf', tarball]).stdout.length < 1e6, 'under 1 MB, even unpacked')

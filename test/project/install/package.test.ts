@@ -16,7 +16,7 @@ t.test('the package installs on any system, from any registry, without a script'
   t.same([os, cpu, scripts.preinstall, scripts.install, scripts.postinstall].filter(Boolean), [])
   t.notMatch(
     readFileSync(join(ROOT, 'package-lock.json'), 'utf8'),
-    /"resolved": "(?!client"|https:\/\/registry\.npmjs\.org\/)/,
+    /"resolved": "(?!(client|shared)"|https:\/\/registry\.npmjs\.org\/)/,
   )
 })
 
@@ -30,17 +30,22 @@ t.test('npm is told to skip the install script of every dependency', async t => 
 })
 
 t.test('an older Node is told which version the installation and the program need', async t => {
-  const needed = Number(manifest.engines.node.slice('>='.length))
-  const older = `data:text/javascript,Object.defineProperty(process.versions, 'node', { value: '${needed - 1}.9.0' })`
-  for (const args of [
-    ['scripts/install.mjs', '--if-missing'],
-    ['dist/millrace.js', '--version'],
-  ]) {
-    const { status, stderr } = spawnSync(process.execPath, ['--import', older, ...args], {
-      cwd: ROOT,
-      encoding: 'utf8',
-    })
-    t.same([status, stderr], [1, `millrace: Node.js ${needed} or later is needed, and this is ${process.version}\n`])
+  const needed = manifest.engines.node.slice('>='.length)
+  const [major, minor] = needed.split('.').map(Number)
+  const refusal = [1, `millrace: Node.js ${needed} or later is needed, and this is ${process.version}\n`]
+  const outcomes = { [`${major - 1}.99.0`]: refusal, [`${major}.${minor - 1}.9`]: refusal, [`${needed}.0`]: [0, ''] }
+  for (const [version, outcome] of Object.entries(outcomes)) {
+    const pretend = `data:text/javascript,Object.defineProperty(process.versions, 'node', { value: '${version}' })`
+    for (const args of [
+      ['scripts/install.mjs', '--if-missing'],
+      ['dist/millrace.js', '--version'],
+    ]) {
+      const { status, stderr } = spawnSync(process.execPath, ['--import', pretend, ...args], {
+        cwd: ROOT,
+        encoding: 'utf8',
+      })
+      t.same([status, stderr], outcome, `${args[0]} on ${version}`)
+    }
   }
 })
 
@@ -66,8 +71,16 @@ t.test('every dependency is pinned to the version that is tested', async t => {
 
 t.test('the client has the version of the server, whose installation never asks a registry for it', async t => {
   t.equal(JSON.parse(textOf('client/package.json')).version, manifest.version)
-  t.notMatch(textOf('package.json'), '"millrace-client"')
+  t.notMatch(textOf('package.json'), /"millrace-(client|shared)"/)
   t.equal(textOf('client/LICENSE'), textOf('LICENSE'))
+})
+
+t.test('the built client refers to the private workspace neither in its code nor in its types', async t => {
+  t.same(
+    filesIn('client/dist', ['.js', '.ts']).filter(path => textOf(path).includes('millrace-shared')),
+    [],
+  )
+  t.ok(JSON.parse(textOf('shared/package.json')).private)
 })
 
 t.test('the libraries work from ESM and CommonJS without the addon and lmdb', SLOW, async t => {

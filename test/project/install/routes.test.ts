@@ -125,7 +125,7 @@ function installClient(clone: string, project: string): void {
 /** The stamps let the clone keep only what was built from the same sources. */
 function copyBuild(clone: string): void {
   const filter = (path: string): boolean => !/\/(obj\.target|\.deps|Debug)$/.test(path)
-  for (const path of ['native/build', 'dist', 'client/dist', 'examples/node_modules'])
+  for (const path of ['native/build', 'dist', 'client/dist', 'shared/dist', 'examples/node_modules'])
     fs.cpSync(join(ROOT, path), join(clone, path), { recursive: true, filter })
 }
 
@@ -165,7 +165,7 @@ route('tarball', 'the tarball of a fresh clone needs no compiler, script or root
   checkTypes(t, project)
   run(project, ['npm', 'install', '--global', '--prefix', 'global', tarball], NO_COMPILER)
   await checkServer(t, join(project, 'global/bin/millrace'))
-  for (const name of ['fastify', 'ajv', 'croner', 'pino', 'prom-client']) {
+  for (const name of ['fastify', 'ajv', 'croner', 'pino', '@prometheus-io/client']) {
     t.ok(fs.existsSync(join(modules, 'millrace/node_modules', name)), `${name} is bundled`)
   }
   t.same(untestedPackages(join(modules, 'millrace')), [])

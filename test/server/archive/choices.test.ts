@@ -3,7 +3,7 @@
 import { cpSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { readCatalog } from '../../../src/archive/catalog.js'
 import { historyTool } from '../../../src/cli/admin/archive-history.js'
 import { SLOW } from '../../support/slow.js'

@@ -3,7 +3,7 @@
 import { cpSync, readdirSync, renameSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { readCatalog } from '../../../src/archive/catalog.js'
 import '../../support/slow-setup.js'
 import { eventually, metric, startHttp } from '../http/fixture.js'

@@ -4,7 +4,7 @@
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { readCatalog } from '../../../src/archive/catalog.js'
 import { extractJournal } from '../../../src/archive/extract.js'
 import { findPoint } from '../../../src/cli/admin/archive-point.js'

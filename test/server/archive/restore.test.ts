@@ -3,7 +3,7 @@
 import { cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { HEADER } from '../../../src/archive/file-format.js'
 import { parseTime } from '../../../src/base/time-text.js'
 import { historyTool } from '../../../src/cli/admin/archive-history.js'

@@ -3,7 +3,7 @@
 import { cpSync, existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { readTimeline } from '../../../src/archive/catalog.js'
 import { SLOW } from '../../support/slow.js'
 import { until } from '../replication/harness.js'

@@ -3,7 +3,7 @@
 
 import type { Locator } from 'playwright-core'
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { DAY_S, millraceMailbox, StreamDispatchLog, systemClock } from '../../../client/src/mailbox/index.js'
 import { serviceOf } from '../../../client/test/mailbox/contract/service.js'
 import '../../support/slow-setup.js'

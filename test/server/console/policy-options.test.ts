@@ -1,6 +1,6 @@
 import t from 'tap'
-import { GROUP_OPTIONS, STREAM_OPTIONS, takeOptions } from 'millrace-client/shared/policy-options'
-import type { GroupOptions } from 'millrace-client/shared/policy-options'
+import { GROUP_OPTIONS, STREAM_OPTIONS, takeOptions } from 'millrace-shared/policy-options'
+import type { GroupOptions } from 'millrace-shared/policy-options'
 import { policyChanges, policyRows } from '../../../console/lib/policy-options.js'
 import { fromName, toName } from '../../../src/http/names.js'
 import { fc } from '../../support/fast-check.js'

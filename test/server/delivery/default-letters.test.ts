@@ -1,7 +1,7 @@
 // What becomes of the entries that a group without DEADLETTER gives up on.
 
 import t from 'tap'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { conversionObstacle } from '../../../src/cluster/conversion.js'
 import { letterTargetOf } from '../../../src/types/queue/prefix/resolve.js'
 import { assertPrefixesRight } from '../prefix/invariants.js'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { GROUP_OPTIONS, policyArguments, STREAM_OPTIONS } from 'millrace-client/shared/policy-options'
+import { GROUP_OPTIONS, policyArguments, STREAM_OPTIONS } from 'millrace-shared/policy-options'
 import type { GroupPolicy, StreamPolicy } from 'millrace-client'
 import { TimerFixture } from './timer-fixture.js'
 

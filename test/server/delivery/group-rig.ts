@@ -2,7 +2,7 @@
 
 import { Redis } from 'ioredis'
 import type { Test } from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { pairsOf } from '../../../client/src/common/replies.js'
 import { startInProcess } from '../../support/in-process.js'
 import { tempDir } from '../../support/temp-dir.js'

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path'
 import t from 'tap'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { backupTool, restoreTool } from '../../../src/cli/admin/backup.js'
 import { checkDirectory } from '../../../src/cli/admin/directory-check.js'
 import { exportSlots } from '../../../src/cluster/reshard/snapshot-export.js'

@@ -1,8 +1,8 @@
 // XCFGSET key QUEUE: defaults, the choices of others, refusals, and a destroyed group.
 
 import t from 'tap'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
-import { deadLetterSuffix } from 'millrace-client/shared/queue-defaults'
+import { hashSlot } from 'millrace-shared/hash-slot'
+import { deadLetterSuffix } from 'millrace-shared/queue-defaults'
 import { unloadEverything } from '../../support/unload.js'
 import { halfOf } from '../matrix.js'
 import { objectOf } from './job-rig.js'

@@ -1,7 +1,7 @@
 // XTENANT PURGE … RETRIES.
 
 import t from 'tap'
-import { PURGED_RETRIES_MAX } from 'millrace-client/shared/policy-options'
+import { PURGED_RETRIES_MAX } from 'millrace-shared/policy-options'
 import { purgeTenant } from '../../../client/src/delivery/index.js'
 import { SLOW } from '../../support/slow.js'
 import { PrefixFixture } from '../prefix/prefix-fixture.js'

@@ -2,7 +2,7 @@
 
 import { Redis } from 'ioredis'
 import type { Test } from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import type { ConfigValues } from '../../../src/config/config.js'
 import type { MillraceServer, ServerOptions } from '../../../src/server/server.js'
 import { startInProcess } from '../../support/in-process.js'

@@ -1,7 +1,7 @@
 // What a follower is told when entries or keys go, while it follows and before it resumes.
 
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { startInProcess } from '../../support/in-process.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unloadEverything } from '../../support/unload.js'

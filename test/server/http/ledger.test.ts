@@ -1,7 +1,7 @@
 // The ledger follows the directory, and its lines tell when a group must be looked at again.
 
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { isDue, addLine, levelOf, QUEUE_MAX, queueOf } from '../../../src/http/health/lines.js'
 import type { Diagnosis } from '../../../src/http/health/diagnosis.js'
 import { withQueues } from '../../../src/commands/queue/queues-of.js'

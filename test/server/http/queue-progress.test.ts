@@ -2,7 +2,7 @@
 
 import t from 'tap'
 import type { Test } from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { DAY_S, millraceMailbox } from '../../../client/src/mailbox/index.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { eventually, metric } from './fixture.js'

@@ -1,7 +1,7 @@
 // What the metrics and the console's routes say about retention that a group holds back.
 
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { START_MS } from '../delivery/timer-fixture.js'

@@ -1,7 +1,7 @@
 // The age of a group's oldest unfinished entry, which no delivery, claim or retry restarts.
 
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { SLOW } from '../../support/slow.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { metric } from './fixture.js'

@@ -2,7 +2,7 @@
 // all three directories must hold the same data. REPLICATION_ROUNDS makes it longer; SEED repeats commands and faults.
 
 import t from 'tap'
-import { systemClock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-shared/clock'
 import { assertSameState } from '../../fault/simulation/state.js'
 import { Workload } from '../../fault/simulation/workload.js'
 import type { Command } from '../../fault/simulation/workload.js'

@@ -3,7 +3,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { Config } from '../../../src/config/config.js'
 import { NEEDS_OPENSSL, startTlsServer } from '../../unit/net/tls/fixture.js'
 import { startInProcess } from '../../support/in-process.js'

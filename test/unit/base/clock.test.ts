@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock, systemClock } from 'millrace-client/shared/clock'
+import { FakeClock, systemClock } from 'millrace-shared/clock'
 
 t.test('the system’s clock: whole units that agree, and one that never steps back', async t => {
   const before = Date.now()

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { deadLetterKey, isDeadLetterKey, isReachableFrom } from '../../../src/base/dead-letter-key.js'
 import { seeded } from '../../support/seeded.js'
 

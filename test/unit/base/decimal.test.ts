@@ -1,5 +1,5 @@
 import t from 'tap'
-import { digitsOf, putDecimal, putHeader } from 'millrace-client/shared/decimal'
+import { digitsOf, putDecimal, putHeader } from 'millrace-shared/decimal'
 
 t.test('digits of a number are counted and written for every length', async t => {
   const bytes = Buffer.alloc(32)

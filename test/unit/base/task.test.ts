@@ -1,6 +1,6 @@
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { advance, ITERATION_US, nextSlice, sliceFromNow, Task } from '../../../src/base/task.js'
 import type { SliceLimits } from '../../../src/base/task.js'
 

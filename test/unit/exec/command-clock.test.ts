@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { CommandClock } from '../../../src/exec/command-clock.js'
 
 t.test('the time moves from reading to reading, and follows the wall clock from tick to tick only', async t => {

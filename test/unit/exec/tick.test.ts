@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import type { ClientSession } from '../../../src/exec/clients/session.js'
 import { Tick } from '../../../src/exec/tick.js'
 import type { Commit } from '../../../src/exec/tick.js'

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
-import { hashSlot, hashSlotOfBytes } from 'millrace-client/shared/hash-slot'
+import { FakeClock } from 'millrace-shared/clock'
+import { hashSlot, hashSlotOfBytes } from 'millrace-shared/hash-slot'
 import { DirectoryMemory } from '../../../src/keyspace/directory-memory.js'
 import { KeyDirectory } from '../../../src/keyspace/key-directory.js'
 import { hashName } from '../../../src/keyspace/key-hash.js'

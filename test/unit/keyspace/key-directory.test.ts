@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { CHUNK_BYTES, DirectoryMemory } from '../../../src/keyspace/directory-memory.js'
 import { KeyDirectory } from '../../../src/keyspace/key-directory.js'
 import { NO_RECORD } from '../../../src/keyspace/key-records.js'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { Generation, GenerationContext } from '../../../src/keyspace/generation.js'
 import { StringValue } from '../../../src/types/string/string-value.js'
 import { MemoryRows } from '../../support/memory-rows.js'

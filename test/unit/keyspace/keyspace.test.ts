@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { CorruptionError } from '../../../src/base/errors.js'
 import { ID_MIN, idOf } from '../../../src/base/stream-id.js'
 import { MemoryRows } from '../../support/memory-rows.js'

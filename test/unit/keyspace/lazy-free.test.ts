@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { Table } from '../../../src/storage/row.js'
 import { MemoryRows } from '../../support/memory-rows.js'
 import type { KeyEntry } from '../../../src/keyspace/key-entry.js'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { digestOfAll } from '../../../src/commands/server/debug-digest.js'
 import { Keyspace } from '../../../src/keyspace/keyspace.js'
 import { dumpOf } from '../../../src/rdb/dump-payload.js'

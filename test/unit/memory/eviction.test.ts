@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { Eviction } from '../../../src/memory/eviction.js'
 import type { EvictionPolicy } from '../../../src/memory/eviction.js'
 import { MemoryRows } from '../../support/memory-rows.js'

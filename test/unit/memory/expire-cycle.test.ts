@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { ExpireCycle } from '../../../src/memory/expire-cycle.js'
 import { until } from '../storage/wal/journal-fixture.js'
 import type { Keyspace } from '../../../src/keyspace/keyspace.js'

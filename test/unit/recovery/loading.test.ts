@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { UsageError } from '../../../src/base/errors.js'
 import { silentLog } from '../../../src/base/log.js'
 import { Loading } from '../../../src/recovery/loading.js'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { Config } from '../../../src/config/config.js'
 import { silentLog } from '../../../src/base/log.js'
 import { openStore } from '../../../src/recovery/open-store.js'

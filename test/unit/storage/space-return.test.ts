@@ -3,7 +3,7 @@
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { allocatedBytes } from '../../../src/storage/disk/holes.js'
 import { idKey, StoreObject, Table } from '../../../src/storage/row.js'
 import type { Store } from '../../../src/storage/store.js'

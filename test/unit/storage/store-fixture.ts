@@ -1,6 +1,6 @@
 // What the tests of the store share: a store in a folder of its own, and rows that hold a number.
 
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { silentLog } from '../../../src/base/log.js'
 import { Row } from '../../../src/storage/row.js'
 import type { StoreObject, Table } from '../../../src/storage/row.js'

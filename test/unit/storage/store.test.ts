@@ -1,7 +1,7 @@
 import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { CorruptionError } from '../../../src/base/errors.js'
 import { idKey, numberedKey, StoreObject, Table } from '../../../src/storage/row.js'
 import type { Store } from '../../../src/storage/store.js'

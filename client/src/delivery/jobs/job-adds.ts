@@ -1,6 +1,6 @@
 // Adds jobs, singly or as a series that is checked before any of it is sent.
 
-import { UsageError } from '../../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 import type { Argument } from '../../common/connection.js'
 import { asError } from '../../common/events.js'
 import type { Series } from '../add-series.js'

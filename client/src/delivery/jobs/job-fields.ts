@@ -1,10 +1,10 @@
 // Checks a new job, and turns it into the fields of an entry.
 
 import { randomUUID } from 'node:crypto'
-import { systemClock } from '../../shared/clock.js'
-import { UsageError } from '../../shared/usage-error.js'
-import { JOB_ID_BYTES_MAX } from '../../shared/job-limits.js'
-import { QUEUE_ID_FIELD, QUEUE_POLICY } from '../../shared/queue-defaults.js'
+import { systemClock } from 'millrace-shared/clock'
+import { UsageError } from 'millrace-shared/usage-error'
+import { JOB_ID_BYTES_MAX } from 'millrace-shared/job-limits'
+import { QUEUE_ID_FIELD, QUEUE_POLICY } from 'millrace-shared/queue-defaults'
 import type { Argument } from '../../common/connection.js'
 import { checkWhole, DELAY_MS_MAX } from '../arguments.js'
 import { encodeValue } from './job-values.js'

@@ -1,9 +1,9 @@
 // The filter that selects jobs for a list or a bulk action. It is strict, since an ignored part would widen a removal.
 
 import { types } from 'node:util'
-import { UsageError } from '../../shared/usage-error.js'
-import type { JobState } from '../../shared/job-limits.js'
-import { FILTER_TEXT_BYTES_MAX, JOB_STATES } from '../../shared/job-limits.js'
+import { UsageError } from 'millrace-shared/usage-error'
+import type { JobState } from 'millrace-shared/job-limits'
+import { FILTER_TEXT_BYTES_MAX, JOB_STATES } from 'millrace-shared/job-limits'
 import { checkDefined, checkNames } from '../../common/call-checks.js'
 import type { Argument } from '../../common/connection.js'
 

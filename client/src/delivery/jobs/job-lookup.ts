@@ -1,6 +1,6 @@
 // Reads job records as objects.
 
-import type { JobState } from '../../shared/job-limits.js'
+import type { JobState } from 'millrace-shared/job-limits'
 import type { Connection } from '../../common/connection.js'
 import { objectOf } from '../../common/replies.js'
 import { decodeValue, readValue, UNSTORED } from './job-values.js'

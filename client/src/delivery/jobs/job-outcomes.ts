@@ -1,7 +1,7 @@
 // Finds out what the server has stored for each attempt of a worker. Where the reply to an outcome may not tell that,
 // a read of the records follows the outcome in the same write.
 
-import { JOBS_READ_MAX } from '../../shared/job-limits.js'
+import { JOBS_READ_MAX } from 'millrace-shared/job-limits'
 import type { Connection } from '../../common/connection.js'
 import type { AnswerObserver, Answers } from '../answers.js'
 import { Ended } from '../consumer-commands.js'

@@ -1,7 +1,7 @@
 // A queue whose jobs have IDs, typed data and records. It joins the producer's calls and Worker, and leaves retries,
 // order and fairness to the server. See docs/guides/job-queue.md.
 
-import { UsageError } from '../../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 import { Events } from '../../common/events.js'
 import { checkArity, checkNames } from '../../common/call-checks.js'
 import type { Listener } from '../../common/events.js'

@@ -1,7 +1,7 @@
 // Waits for the ends of any number of jobs of one queue, over one blocking connection. The server announces the IDs of
 // ended jobs with their small results, and the records say how the others have ended.
 
-import { isFinalState, JOBS_READ_MAX } from '../../shared/job-limits.js'
+import { isFinalState, JOBS_READ_MAX } from 'millrace-shared/job-limits'
 import { asError } from '../../common/events.js'
 import { pause } from '../../common/waiting.js'
 import { isPassing } from '../error-kinds.js'

@@ -1,7 +1,7 @@
 // One attempt of a job: what its handler sees, and what the worker sends to its record.
 
-import { UsageError } from '../../shared/usage-error.js'
-import { PROGRESS_BYTES_MAX, RESULT_BYTES_MAX } from '../../shared/job-limits.js'
+import { UsageError } from 'millrace-shared/usage-error'
+import { PROGRESS_BYTES_MAX, RESULT_BYTES_MAX } from 'millrace-shared/job-limits'
 import { asError, isThenable } from '../../common/events.js'
 import type { RecordReport } from '../delivery.js'
 import { Entry } from '../entry.js'

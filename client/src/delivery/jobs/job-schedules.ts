@@ -1,7 +1,7 @@
 // Sets, deletes and lists the named schedules of a JobQueue.
 
-import { UsageError } from '../../shared/usage-error.js'
-import { JOB_ID_BYTES_MAX } from '../../shared/job-limits.js'
+import { UsageError } from 'millrace-shared/usage-error'
+import { JOB_ID_BYTES_MAX } from 'millrace-shared/job-limits'
 import { checkNames } from '../../common/call-checks.js'
 import { namedSchedules, timeArguments } from '../schedules.js'
 import type { DueTime, NamedSchedule, Repeat } from '../schedules.js'

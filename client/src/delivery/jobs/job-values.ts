@@ -2,7 +2,7 @@
 // can read it, and otherwise the form of the library devalue behind a prefix.
 
 import { parse, stringify } from 'devalue'
-import { UsageError } from '../../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 import { asError } from '../../common/events.js'
 import { isPlain, PlainCopy, setOwn } from './plain-copy.js'
 

@@ -1,6 +1,6 @@
 // Counts and lists the jobs of a queue, and reads a job with its details.
 
-import type { JobState } from '../../shared/job-limits.js'
+import type { JobState } from 'millrace-shared/job-limits'
 import type { Argument } from '../../common/connection.js'
 import { objectOf, pairsOf } from '../../common/replies.js'
 import { pause } from '../../common/waiting.js'

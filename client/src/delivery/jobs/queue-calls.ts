@@ -5,7 +5,7 @@
 // still take effect.
 
 import assert from 'node:assert'
-import { UsageError } from '../../shared/usage-error.js'
+import { UsageError } from 'millrace-shared/usage-error'
 import { isDenial } from '../../common/denials.js'
 import { asError } from '../../common/events.js'
 import { CLOSED } from '../../common/open-client.js'

@@ -2,7 +2,7 @@
 
 import type { Cluster, Redis } from 'ioredis'
 import { Redis as RedisClient } from 'ioredis'
-import { FakeClock, systemClock } from '../../../src/shared/clock.js'
+import { FakeClock, systemClock } from 'millrace-shared/clock'
 import type { EventGroup, MailboxEvent } from '../../../src/mailbox/event-group.js'
 import { DAY_S, dayOf } from '../../../src/mailbox/event-group.js'
 import { memoryMailbox, millraceMailbox, redisMailbox, streamsMailbox } from '../../../src/mailbox/mailbox-backend.js'

@@ -2,7 +2,7 @@
 // It takes no part in data commands.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { systemClock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-shared/clock'
 import { UsageError } from '../../../base/errors.js'
 import type { Log, LogDestination } from '../../../base/log.js'
 import { printable } from '../../../base/printable.js'

@@ -1,7 +1,7 @@
 // Keeps a default dead-letter stream apart from a user's stream of the same name. Whichever has entries first keeps the
 // key. The other's entries are refused, and its dead letters wait.
 
-import { deadLetterSuffix } from 'millrace-client/shared/queue-defaults'
+import { deadLetterSuffix } from 'millrace-shared/queue-defaults'
 import { quoting, ReplyError, unlessCorrupt } from '../../../base/errors.js'
 import { ID_MAX, ID_MIN, isZeroId } from '../../../base/stream-id.js'
 import { deliveryOf, jobsOf, jobsOfGroup, letterOriginsOf, policyOf } from '../../../types/queue/accessors.js'

@@ -1,7 +1,7 @@
 // XTENANTS: the largest or oldest tenants of a group with FAIRBY.
 
 import { writeFields } from '../../shared/reply-fields.js'
-import type { FieldValue } from 'millrace-client/shared/policy-options'
+import type { FieldValue } from 'millrace-shared/policy-options'
 import { ReplyError } from '../../../base/errors.js'
 import { formatId } from '../../../base/stream-id.js'
 import { deliveryOf } from '../../../types/queue/accessors.js'

@@ -2,8 +2,8 @@
 // XJOBREVOKE withdraws the tokens of requests that may still be on their way.
 
 import { writeValue } from '../../shared/reply-fields.js'
-import { isFinalState, JOB_STATES } from 'millrace-client/shared/job-limits'
-import type { JobState } from 'millrace-client/shared/job-limits'
+import { isFinalState, JOB_STATES } from 'millrace-shared/job-limits'
+import type { JobState } from 'millrace-shared/job-limits'
 import { ReplyError } from '../../../base/errors.js'
 import type { Candidate } from '../../../types/queue/jobs/job-order.js'
 import { detached } from '../../../types/queue/jobs/job-record.js'

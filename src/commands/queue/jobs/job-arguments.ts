@@ -1,6 +1,6 @@
 // Reads the bounded arguments of the commands on job records. The length is checked before anything is copied.
 
-import { JOB_ID_BYTES_MAX, PROGRESS_BYTES_MAX } from 'millrace-client/shared/job-limits'
+import { JOB_ID_BYTES_MAX, PROGRESS_BYTES_MAX } from 'millrace-shared/job-limits'
 import { ReplyError } from '../../../base/errors.js'
 import { TOKEN_BYTES_MAX } from '../../../types/queue/jobs/job-receipts.js'
 import { isJobIdLength } from '../../../types/queue/jobs/job-record.js'

@@ -1,7 +1,7 @@
 // Gives new entries and scheduled entries their job records, and recognizes an ID that has one.
 
-import { isFinalState } from 'millrace-client/shared/job-limits'
-import { QUEUE_POLICY } from 'millrace-client/shared/queue-defaults'
+import { isFinalState } from 'millrace-shared/job-limits'
+import { QUEUE_POLICY } from 'millrace-shared/queue-defaults'
 import type { BulkValue } from '../../../base/bulk.js'
 import { ReplyError, unlessCorrupt } from '../../../base/errors.js'
 import type { StreamId } from '../../../base/stream-id.js'

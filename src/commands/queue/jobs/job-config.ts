@@ -1,7 +1,7 @@
 // XJOBSET and XJOBINFO: whether a stream keeps job records. Also the forms of XCFGRESTORE that store and remove them.
 
 import { writeFields } from '../../shared/reply-fields.js'
-import { KEEP_MS_DEFAULT } from 'millrace-client/shared/job-limits'
+import { KEEP_MS_DEFAULT } from 'millrace-shared/job-limits'
 import { quoting, ReplyError, unlessCorrupt } from '../../../base/errors.js'
 import { jobsOf, limitsOf, policyOf } from '../../../types/queue/accessors.js'
 import { RESTORED_ENDING_MAX } from '../../../types/queue/jobs/job-record.js'

@@ -1,6 +1,6 @@
 // Finds what a job's record does not hold: its fields, wherever they are now, and its failures.
 
-import { FILTER_TEXT_BYTES_MAX } from 'millrace-client/shared/job-limits'
+import { FILTER_TEXT_BYTES_MAX } from 'millrace-shared/job-limits'
 import { CorruptionError, unlessCorrupt } from '../../../base/errors.js'
 import { parseOne } from '../../../resp/request-parser.js'
 import { Request } from '../../../resp/request.js'

@@ -1,7 +1,7 @@
 // The filter that lists and bulk actions share.
 
-import type { JobState } from 'millrace-client/shared/job-limits'
-import { FILTER_TEXT_BYTES_MAX, JOB_STATES } from 'millrace-client/shared/job-limits'
+import type { JobState } from 'millrace-shared/job-limits'
+import { FILTER_TEXT_BYTES_MAX, JOB_STATES } from 'millrace-shared/job-limits'
 import { causeOf } from '../../../base/error-cause.js'
 import { quoting, ReplyError } from '../../../base/errors.js'
 import type { JobRange } from '../../../types/queue/jobs/job-order.js'

@@ -1,7 +1,7 @@
 // XJOBCOUNTS, XJOBHISTORY, XJOBSCAN and XJOBDETAILS: they count and list the jobs of a queue.
 
 import { writeField, writeFields, writeValue } from '../../shared/reply-fields.js'
-import { isFinalState, JOB_STATES } from 'millrace-client/shared/job-limits'
+import { isFinalState, JOB_STATES } from 'millrace-shared/job-limits'
 import { causeOf } from '../../../base/error-cause.js'
 import { formatId } from '../../../base/stream-id.js'
 import type { Reply } from '../../../resp/reply.js'

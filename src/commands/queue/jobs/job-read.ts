@@ -1,8 +1,8 @@
 // XJOBGET, XJOBFIELDS, XJOBWAIT and XJOBENDED: they read job records, and wait for jobs to end.
 
 import { writeFields, writeValue } from '../../shared/reply-fields.js'
-import { isFinalState, JOBS_READ_MAX, RESULT_BYTES_MAX } from 'millrace-client/shared/job-limits'
-import type { FieldValue } from 'millrace-client/shared/policy-options'
+import { isFinalState, JOBS_READ_MAX, RESULT_BYTES_MAX } from 'millrace-shared/job-limits'
+import type { FieldValue } from 'millrace-shared/policy-options'
 import { ReplyError } from '../../../base/errors.js'
 import { formatId } from '../../../base/stream-id.js'
 import type { Reply } from '../../../resp/reply.js'

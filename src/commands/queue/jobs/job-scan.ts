@@ -1,7 +1,7 @@
 // One bounded step of a scan over the jobs that match a filter. The cursor has the queue's counters from the start of
 // the scan, so later steps leave out what has arrived, ended or failed since.
 
-import { JOB_STATES } from 'millrace-client/shared/job-limits'
+import { JOB_STATES } from 'millrace-shared/job-limits'
 import { ReplyError } from '../../../base/errors.js'
 import { ID_MAX, idKey, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import { candidatesOf } from '../../../types/queue/jobs/job-order.js'

@@ -1,7 +1,7 @@
 // XJOBDONE and XJOBCANCEL: the forms of XACK and XCANCEL that know about job records. They are journaled as those are.
 
 import { writeValue } from '../../shared/reply-fields.js'
-import { RESULT_BYTES_MAX } from 'millrace-client/shared/job-limits'
+import { RESULT_BYTES_MAX } from 'millrace-shared/job-limits'
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { deliveryOf } from '../../../types/queue/accessors.js'

@@ -4,8 +4,8 @@
 // The list usually follows from the settings, and is stored only where they would mislead.
 // Layout: docs/format/jobs.md.
 
-import { GROUP_OPTIONS } from 'millrace-client/shared/policy-options'
-import { QUEUE_BYTES, QUEUE_POLICY } from 'millrace-client/shared/queue-defaults'
+import { GROUP_OPTIONS } from 'millrace-shared/policy-options'
+import { QUEUE_BYTES, QUEUE_POLICY } from 'millrace-shared/queue-defaults'
 import { unlessCorrupt } from '../../../base/errors.js'
 import { deliveryOf, jobsOf, limitsOf, policyOf, policyRecordOf } from '../../../types/queue/accessors.js'
 import { optionsOf } from '../../../types/queue/delivery/group-policy.js'

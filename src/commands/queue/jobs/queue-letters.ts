@@ -1,7 +1,7 @@
 // Finds a queue's letters. A record names its letter by ID alone, and the letter may be in the group's DEADLETTER
 // stream or in any that the queue has had before.
 
-import { hashSlot } from 'millrace-client/shared/hash-slot'
+import { hashSlot } from 'millrace-shared/hash-slot'
 import { unlessCorrupt } from '../../../base/errors.js'
 import { equalIds } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'

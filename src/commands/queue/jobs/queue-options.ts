@@ -1,8 +1,8 @@
 // Parses the options of `XCFGSET key QUEUE`.
 
-import { KEEP_MS_MAX, KEEP_MS_MIN } from 'millrace-client/shared/job-limits'
-import { GROUP_OPTIONS, STREAM_OPTIONS } from 'millrace-client/shared/policy-options'
-import { NOT_FOR_QUEUES } from 'millrace-client/shared/queue-defaults'
+import { KEEP_MS_MAX, KEEP_MS_MIN } from 'millrace-shared/job-limits'
+import { GROUP_OPTIONS, STREAM_OPTIONS } from 'millrace-shared/policy-options'
+import { NOT_FOR_QUEUES } from 'millrace-shared/queue-defaults'
 import { quoting, ReplyError } from '../../../base/errors.js'
 import type { Args } from '../../table/args.js'
 import { takeDuration } from '../policy/durations.js'

@@ -1,15 +1,15 @@
 // Works out what `XCFGSET key QUEUE` has to change, and refuses options that cannot take effect. It changes nothing.
 
 import { isDeepStrictEqual } from 'node:util'
-import { KEEP_MS_DEFAULT } from 'millrace-client/shared/job-limits'
-import { GROUP_OPTIONS } from 'millrace-client/shared/policy-options'
+import { KEEP_MS_DEFAULT } from 'millrace-shared/job-limits'
+import { GROUP_OPTIONS } from 'millrace-shared/policy-options'
 import {
   deadLetterSuffix,
   QUEUE_BYTES,
   QUEUE_GROUP,
   QUEUE_ID_FIELD,
   QUEUE_POLICY,
-} from 'millrace-client/shared/queue-defaults'
+} from 'millrace-shared/queue-defaults'
 import { quoting, ReplyError } from '../../../base/errors.js'
 import { isZeroId } from '../../../base/stream-id.js'
 import { deliveryOf, jobsOf, limitsOf, policyOf } from '../../../types/queue/accessors.js'

@@ -1,8 +1,8 @@
 // XCFGSET and XCFGGET: the settings of a stream, which are Redis' idempotence limits and the stream's policy.
 
 import { writeFields } from '../../shared/reply-fields.js'
-import { GROUP_OPTIONS } from 'millrace-client/shared/policy-options'
-import type { GroupOptions } from 'millrace-client/shared/policy-options'
+import { GROUP_OPTIONS } from 'millrace-shared/policy-options'
+import type { GroupOptions } from 'millrace-shared/policy-options'
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { ownStateOf } from '../../../rdb/losses.js'
 import { policyOf } from '../../../types/queue/accessors.js'

@@ -1,6 +1,6 @@
 // Parses a duration of a policy: milliseconds, or a whole number with a unit.
 
-import { durationWithUnit } from 'millrace-client/shared/durations'
+import { durationWithUnit } from 'millrace-shared/durations'
 import { ReplyError } from '../../../base/errors.js'
 import type { Args } from '../../table/args.js'
 

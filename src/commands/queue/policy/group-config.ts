@@ -1,8 +1,8 @@
 // The GROUP forms of XCFGSET and XCFGGET.
 
 import { writeFields } from '../../shared/reply-fields.js'
-import { fieldsOfOption, GROUP_OPTIONS, optionsIn } from 'millrace-client/shared/policy-options'
-import type { FieldValue, GroupOptions } from 'millrace-client/shared/policy-options'
+import { fieldsOfOption, GROUP_OPTIONS, optionsIn } from 'millrace-shared/policy-options'
+import type { FieldValue, GroupOptions } from 'millrace-shared/policy-options'
 import { ReplyError } from '../../../base/errors.js'
 import { deliveryOf, jobsOfGroup } from '../../../types/queue/accessors.js'
 import { PAUSED_UNTIL } from '../../../types/queue/delivery/group-delivery.js'

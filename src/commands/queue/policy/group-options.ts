@@ -1,7 +1,7 @@
 // Parses the options of `XCFGSET key GROUP group` and of XTENANT SET, and checks how they combine.
 
-import { GROUP_OPTIONS, optionsIn, TENANT_OPTIONS } from 'millrace-client/shared/policy-options'
-import type { GroupOptions, PolicyOption, TenantOptions } from 'millrace-client/shared/policy-options'
+import { GROUP_OPTIONS, optionsIn, TENANT_OPTIONS } from 'millrace-shared/policy-options'
+import type { GroupOptions, PolicyOption, TenantOptions } from 'millrace-shared/policy-options'
 import { quoting, ReplyError } from '../../../base/errors.js'
 import { optionsOf, policyFromOptions } from '../../../types/queue/delivery/group-policy.js'
 import type { GroupPolicy, SettingOptions } from '../../../types/queue/delivery/group-policy.js'

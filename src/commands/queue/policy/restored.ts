@@ -1,6 +1,6 @@
 // Admits the policies that RESTORE brings: checks them as XCFGSET would, and keeps what they had inherited.
 
-import { GROUP_OPTIONS, policyArguments } from 'millrace-client/shared/policy-options'
+import { GROUP_OPTIONS, policyArguments } from 'millrace-shared/policy-options'
 import { ReplyError } from '../../../base/errors.js'
 import { parseOne } from '../../../resp/request-parser.js'
 import { Request, requestOf } from '../../../resp/request.js'

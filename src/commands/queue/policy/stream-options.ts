@@ -1,7 +1,7 @@
 // Parses and applies the options of a stream's policy.
 
-import { GROUP_OPTIONS, PREFIX_OPTIONS, STREAM_OPTIONS } from 'millrace-client/shared/policy-options'
-import type { PolicyOption } from 'millrace-client/shared/policy-options'
+import { GROUP_OPTIONS, PREFIX_OPTIONS, STREAM_OPTIONS } from 'millrace-shared/policy-options'
+import type { PolicyOption } from 'millrace-shared/policy-options'
 import { quoting, ReplyError, replyErrors } from '../../../base/errors.js'
 import { parseSize } from '../../../base/sizes.js'
 import { streamErrors } from '../../../base/stream-errors.js'

@@ -1,7 +1,7 @@
 // XREDRIVEPREFIX: reads the dead-letter streams of a prefix group once, and returns each letter to its stream.
 
-import { hashSlot } from 'millrace-client/shared/hash-slot'
-import { isDefaultTargetUnder } from 'millrace-client/shared/queue-defaults'
+import { hashSlot } from 'millrace-shared/hash-slot'
+import { isDefaultTargetUnder } from 'millrace-shared/queue-defaults'
 import { step } from '../../../base/steps.js'
 import type { Steps } from '../../../base/steps.js'
 import { familyOf, isDeadLetterKey } from '../../../base/dead-letter-key.js'

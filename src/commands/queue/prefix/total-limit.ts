@@ -1,7 +1,7 @@
 // Applies MAXTOTALBYTES: moves the cuts of a prefix's streams forward, oldest entries first, until the entries behind
 // the cuts fit. It removes nothing and journals nothing. See docs/internals/delivery.md#the-total-of-a-prefix.
 
-import { SLOT_COUNT } from 'millrace-client/shared/hash-slot'
+import { SLOT_COUNT } from 'millrace-shared/hash-slot'
 import { CorruptionError, unlessCorrupt } from '../../../base/errors.js'
 import type { Keyspace } from '../../../keyspace/keyspace.js'
 import { policyOf } from '../../../types/queue/accessors.js'

@@ -1,6 +1,6 @@
 // Adds the scheduled entries that are due, and moves those that repeat to their next time.
 
-import { JOB_ID_BYTES_MAX } from 'millrace-client/shared/job-limits'
+import { JOB_ID_BYTES_MAX } from 'millrace-shared/job-limits'
 import { DiskLevel } from '../../../base/disk-headroom.js'
 import { CorruptionError } from '../../../base/errors.js'
 import { formatId } from '../../../base/stream-id.js'

@@ -1,6 +1,6 @@
 // XSCHEDULE … NOOVERLAP: which job is the last run of a named schedule, and whether that job is open.
 
-import { JOB_ID_BYTES_MAX } from 'millrace-client/shared/job-limits'
+import { JOB_ID_BYTES_MAX } from 'millrace-shared/job-limits'
 import { ReplyError } from '../../../base/errors.js'
 import { parseOne } from '../../../resp/request-parser.js'
 import { Request } from '../../../resp/request.js'

@@ -2,7 +2,7 @@
 // XADD is journaled with its options and the ID that it answered, also when it found a duplicate: replay finds the
 // same.
 
-import { TIMESTAMP_MIN_MS } from 'millrace-client/shared/clock'
+import { TIMESTAMP_MIN_MS } from 'millrace-shared/clock'
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
 import { compareIds, formatId } from '../../../base/stream-id.js'

@@ -1,7 +1,7 @@
 // A consumer group under a delivery policy. It observes the PEL, so every command that changes a pending entry keeps
 // the scheduler and the timer right. Decisions are made in commands/queue/delivery.
 
-import type { GroupLimit } from 'millrace-client/shared/policy-options'
+import type { GroupLimit } from 'millrace-shared/policy-options'
 import { unlessCorrupt } from '../../../base/errors.js'
 import { formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'

@@ -1,6 +1,6 @@
 // The settings of a consumer group's delivery policy, and its backoff.
 
-import type { GroupOptions, Rate } from 'millrace-client/shared/policy-options'
+import type { GroupOptions, Rate } from 'millrace-shared/policy-options'
 import type { StreamId } from '../../../base/stream-id.js'
 
 /** The property names are stored. Strings are latin1. */

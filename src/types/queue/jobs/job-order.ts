@@ -1,7 +1,7 @@
 // The candidates for a list of the jobs in one state: ended jobs newest first, and open ones oldest first. Jobs far
 // outside a range of times are passed over without being read. The caller applies the exact filter.
 
-import type { JobState } from 'millrace-client/shared/job-limits'
+import type { JobState } from 'millrace-shared/job-limits'
 import { ID_MAX, ID_MIN, idKey, idOf, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { getU48 } from '../../../storage/row.js'

@@ -1,6 +1,6 @@
 // The stored record of one job, and its encoding. Strings are latin1. Layout: docs/format/jobs.md.
 
-import { JOB_ID_BYTES_MAX, PROGRESS_BYTES_MAX, RESULT_BYTES_MAX } from 'millrace-client/shared/job-limits'
+import { JOB_ID_BYTES_MAX, PROGRESS_BYTES_MAX, RESULT_BYTES_MAX } from 'millrace-shared/job-limits'
 import { putLatin1 } from '../../../base/copy-bytes.js'
 import { CorruptionError } from '../../../base/errors.js'
 import { STREAM_ID_BYTES } from '../../../base/stream-id.js'

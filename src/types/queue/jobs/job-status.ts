@@ -1,7 +1,7 @@
 // What clients see of a job: its record, completed from the schedule and the group. A delivery therefore writes no
 // record, and a job whose entry was removed reads as cancelled before the timer has stored that.
 
-import type { JobState } from 'millrace-client/shared/job-limits'
+import type { JobState } from 'millrace-shared/job-limits'
 import { deliveryOf, jobsOf, policyOf } from '../accessors.js'
 import { statusOf } from '../delivery/entry-status.js'
 import type { WireSlice } from '../../stream/entries/entry-run.js'

@@ -2,7 +2,7 @@
 // seconds, or a time in the future. Such a stream marks its last ID with the current time. Only the latest mark of each
 // eighth of MAXAGE, or of the history, is kept, which bounds both their number and how late an entry goes.
 
-import { TIMESTAMP_MIN_MS } from 'millrace-client/shared/clock'
+import { TIMESTAMP_MIN_MS } from 'millrace-shared/clock'
 import { compareIds } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { StreamValue } from '../../stream/stream-value.js'

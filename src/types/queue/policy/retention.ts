@@ -1,6 +1,6 @@
 // Decides which entries a stream's retention policy removes next, in bounded steps. It changes no data.
 
-import { TIMESTAMP_MIN_MS } from 'millrace-client/shared/clock'
+import { TIMESTAMP_MIN_MS } from 'millrace-shared/clock'
 import { compareIds, equalIds, ID_MAX, ID_MIN, idOf } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { finishedAtLeast, hasManyGroups, isAmong, lowestReach, someGroup } from '../../stream/groups/many-groups.js'

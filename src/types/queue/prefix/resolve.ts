@@ -1,6 +1,6 @@
 // Which settings a stream gets: for each option its own, or else that of the longest prefix.
 
-import { deadLetterSuffix } from 'millrace-client/shared/queue-defaults'
+import { deadLetterSuffix } from 'millrace-shared/queue-defaults'
 import { deadLetterKey, isDeadLetterKey } from '../../../base/dead-letter-key.js'
 import { needsIndex, TENANT_SETTINGS, usesDefaultTarget, weightsOf } from '../delivery/group-policy.js'
 import type { GroupPolicy } from '../delivery/group-policy.js'

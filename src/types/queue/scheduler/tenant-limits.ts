@@ -1,7 +1,7 @@
 // The limits of a group's tenants: those that XTENANT SET has given one, and else the group's limits per tenant. Like
 // weights, its own stay while an inherited FAIRBY is gone, but have no effect. Layout: docs/format/delivery.md.
 
-import type { Rate } from 'millrace-client/shared/policy-options'
+import type { Rate } from 'millrace-shared/policy-options'
 import { ByteReader } from '../../../storage/pages/byte-reader.js'
 import { ByteWriter } from '../../../storage/pages/byte-writer.js'
 import { tenantRate } from '../delivery/group-policy.js'

@@ -1,6 +1,6 @@
 // The arithmetic of RATE and RATEPER: a bucket of `count` tokens that refills evenly over the period.
 
-import type { Rate } from 'millrace-client/shared/policy-options'
+import type { Rate } from 'millrace-shared/policy-options'
 
 /** Absorbs the rounding of fractions of a token. */
 const EPSILON = 1e-6

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { checkJournal } from '../../../../src/cli/admin/journal-check.js'
 import { Journal } from '../../../../src/storage/wal/journal.js'
 import { systemFiles } from '../../../../src/storage/wal/journal-segment.js'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { Progress } from '../../../../src/cli/admin/progress.js'
 
 t.test('a line now and then, none for what is quick', async t => {

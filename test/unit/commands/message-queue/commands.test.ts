@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
 import type { Test } from 'tap'
-import { systemClock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-shared/clock'
 import { CorruptionError } from '../../../../src/base/errors.js'
 import type { ConfigValues } from '../../../../src/config/config.js'
 import { MessageStorage, RedisBackend } from '../../../../client/src/queue/index.js'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { SectionPrinter, textOf } from '../../../../src/commands/server/info-text.js'
 import type { MillraceServer } from '../../../../src/server/server.js'
 import { TimerFixture } from '../../../server/delivery/timer-fixture.js'

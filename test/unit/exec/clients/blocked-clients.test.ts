@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { BlockedClients } from '../../../../src/exec/clients/blocked-clients.js'
 import { Waiter } from '../../../../src/exec/clients/wait-queue.js'
 import type { WaitingCommand } from '../../../../src/exec/clients/blocked-clients.js'

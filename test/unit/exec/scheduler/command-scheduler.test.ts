@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { CommandScheduler } from '../../../../src/exec/scheduler/command-scheduler.js'
 
 const turn = () => new Promise(resolve => setImmediate(resolve))

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { Deadlines } from '../../../../src/exec/scheduler/deadlines.js'
 import { seeded } from '../../../support/seeded.js'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { ScanThrottle } from '../../../../src/exec/scheduler/scan-throttle.js'
 
 const [scanner, other] = [{}, {}]

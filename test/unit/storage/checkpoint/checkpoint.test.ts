@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { silentLog } from '../../../../src/base/log.js'
 import { Checkpoints } from '../../../../src/storage/checkpoint/checkpoint.js'
 import type { CheckpointHost, ExtraRow } from '../../../../src/storage/checkpoint/checkpoint.js'

@@ -2,7 +2,7 @@ import { closeSync, ftruncateSync, openSync, readFileSync, statSync, writeSync }
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
-import { systemClock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-shared/clock'
 import { CorruptionError } from '../../../../src/base/errors.js'
 import { NativeRowFile, RowFlag, RowStatus } from '../../../../src/native/row-file.js'
 import { CommandBuffers } from '../../../../src/storage/cache/command-buffers.js'

@@ -4,7 +4,7 @@ import { fstatSync, ftruncateSync, mkdtempSync, readdirSync, rmSync } from 'node
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Test } from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { silentLog } from '../../../../src/base/log.js'
 import { Journal } from '../../../../src/storage/wal/journal.js'
 import type { JournalOptions } from '../../../../src/storage/wal/journal.js'

@@ -1,7 +1,7 @@
 import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { CorruptionError } from '../../../../src/base/errors.js'
 import { LIGHT_BYTES_MAX, QUICK_US_MAX } from '../../../../src/storage/wal/sync-group.js'
 import { readSyncMark } from '../../../../src/storage/wal/sync-mark.js'

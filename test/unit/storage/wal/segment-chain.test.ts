@@ -1,7 +1,7 @@
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { systemClock } from 'millrace-client/shared/clock'
+import { systemClock } from 'millrace-shared/clock'
 import { SyncWatch } from '../../../../src/storage/sync-watch.js'
 import type { Test } from 'tap'
 import { silentLog } from '../../../../src/base/log.js'

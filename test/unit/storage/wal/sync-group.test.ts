@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FakeClock } from 'millrace-client/shared/clock'
+import { FakeClock } from 'millrace-shared/clock'
 import { BLOCKING_US_MAX, LIGHT_BYTES_MAX, QUICK_US_MAX, SyncGroup } from '../../../../src/storage/wal/sync-group.js'
 
 const HEAVY = LIGHT_BYTES_MAX + 1
