@@ -56,7 +56,7 @@ function SelectionDialog(
 }
 
 export function AckDialog(props: Selection): ReactNode {
-  const send = () => post('/api/ack', { ...groupRef(props.group), ids: idsOf(props.rows) })
+  const send = (): Promise<{ count: number }> => post('/api/ack', { ...groupRef(props.group), ids: idsOf(props.rows) })
   return (
     <SelectionDialog {...props} verb="Acknowledge" past="Acknowledged" send={send} destructive>
       <p>Acknowledged entries count as done. This group will not retry them, even if no worker has finished them.</p>
@@ -93,7 +93,7 @@ export function ReleaseDialog(props: Selection): ReactNode {
   const { group, rows } = props
   const hasNoPolicy =
     group.policy !== null && Object.values({ ...group.policy, hold: null }).every(value => value === null)
-  const send = () => post('/api/release', { ...groupRef(group), entries: rows.map(seen) })
+  const send = (): Promise<{ count: number }> => post('/api/release', { ...groupRef(group), entries: rows.map(seen) })
   return (
     <SelectionDialog {...props} verb="Release" past="Released" send={send}>
       <p>

@@ -44,14 +44,15 @@ function PauseButton({ what, action, on, isPaused, send, children }: PauseProps)
 }
 
 export function PauseGroup({ group }: { group: GroupDetail }): ReactNode {
-  const send = (pauseMs: number | null) => post('/api/group-policy', { ...groupRef(group), policy: { pauseMs } })
+  const send = (pauseMs: number | null): Promise<unknown> =>
+    post('/api/group-policy', { ...groupRef(group), policy: { pauseMs } })
   const isPaused = Boolean(group.policy?.pauseMs) || group.limitedBy === 'pause'
   return <PauseButton what="group" action="policy" on={group} isPaused={isPaused} send={send} />
 }
 
 export function PauseTenant(props: { group: GroupDetail; tenant: string; isPaused: boolean }): ReactNode {
   const { group, tenant, isPaused } = props
-  const send = (pauseMs: number | null) =>
+  const send = (pauseMs: number | null): Promise<unknown> =>
     post('/api/tenant-limits', { ...groupRef(group), tenant, limits: { pauseMs } })
   return (
     <PauseButton what="tenant" action="limit-tenant" on={group} isPaused={isPaused} send={send}>

@@ -33,7 +33,12 @@ export function spansOf(timeline: Timeline, faults: Faults = new Map()): Span[] 
   return spans
 }
 
-function reachOf(base: Base, segments: readonly Segment[], readings: Readings, faults: Faults) {
+function reachOf(
+  base: Base,
+  segments: readonly Segment[],
+  readings: Readings,
+  faults: Faults,
+): { toMs: number; end: number } {
   let { sequence, atMs: toMs } = base
   for (const [index, { first, end, path }] of segments.entries()) {
     if (end < sequence || (end === sequence && first < end && faults.has(path))) continue

@@ -61,7 +61,8 @@ function patternOf(expression: string): CronPattern {
   if (expression.length > EXPRESSION_LENGTH_MAX) {
     throw new CronError(`a cron expression has at most ${EXPRESSION_LENGTH_MAX} characters`)
   }
-  const invalid = (reason: string) => new CronError(`invalid cron expression: ${foreignSyntax(expression) ?? reason}`)
+  const invalid = (reason: string): CronError =>
+    new CronError(`invalid cron expression: ${foreignSyntax(expression) ?? reason}`)
   if (!EXPRESSION.test(expression)) throw invalid('empty, or with an illegal character')
   croner ??= createRequire(import.meta.url)('croner') as NonNullable<typeof croner>
   try {

@@ -22,10 +22,15 @@ export interface StartMessage {
 export type ToNode = StartMessage | { readonly kind: 'configure'; readonly settings: Settings } | FromWorker
 export type FromNode = ToWorker | ShardPlace
 
-export type SupervisorChannel = NonNullable<Awaited<ReturnType<typeof connectToSupervisor>>>
+export interface SupervisorChannel {
+  readonly commandLine: CommandLine
+  readonly httpLink: HttpLink | undefined
+  /** Call once the server exists. */
+  attach(server: MillraceServer): void
+}
 
 /** Resolves with undefined if this process has no such supervisor. Call `attach` once the server exists. */
-export async function connectToSupervisor() {
+export async function connectToSupervisor(): Promise<SupervisorChannel | undefined> {
   if (process.env[SUPERVISED_VARIABLE] === undefined || process.send === undefined) return undefined
   delete process.env[SUPERVISED_VARIABLE]
   // SIGKILL, because process.exit() would wait for a running checkpoint. The journal has every acknowledged write.

@@ -46,8 +46,14 @@ const BEAT_MS_MAX = 200
 const EVIDENCE_SYNC_MS = 1000
 const SHUTDOWN_STEP_MS = 2000
 
+export interface AgentSetup {
+  readonly store: ClusterStore
+  readonly identity: Identity
+  readonly evidence: ShardEvidence | undefined
+}
+
 /** The part of startup that can fail; it holds no resources. @throws UsageError */
-export function agentSetup(values: ConfigValues) {
+export function agentSetup(values: ConfigValues): AgentSetup {
   const store = new ClusterStore(storeOptions(values))
   return { store, identity: new Identity(values.dir), evidence: readEvidence(values.dir) }
 }
@@ -82,7 +88,7 @@ export class ClusterAgent implements LocalNode {
   #loggedProblem: string | undefined
   #stopping = false
 
-  constructor(parts: AgentParts, { store, identity, evidence }: ReturnType<typeof agentSetup>) {
+  constructor(parts: AgentParts, { store, identity, evidence }: AgentSetup) {
     this.#parts = parts
     this.#values = parts.config.values
     this.store = store

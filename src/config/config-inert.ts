@@ -7,9 +7,10 @@ import { oomScores, savePoints, titleFault } from './config-special.js'
 import { option, FIXED, MIB, PORT_MAX } from './option.js'
 import type { Option } from './option.js'
 
-const int = (initial: number, why: string, min = 0, max = INT32_MAX) => option(integer(min, max), initial, why)
-const flag = (initial: boolean, why: string, traits = {}) => option(yesNo(), initial, why, traits)
-const word = (initial: string, why: string, traits = {}) => option(text(), initial, why, traits)
+const int = (initial: number, why: string, min = 0, max = INT32_MAX): Option<number> =>
+  option(integer(min, max), initial, why)
+const flag = (initial: boolean, why: string, traits = {}): Option<boolean> => option(yesNo(), initial, why, traits)
+const word = (initial: string, why: string, traits = {}): Option<string> => option(text(), initial, why, traits)
 
 const RDB = 'There are no RDB files: checkpoints go to LMDB.'
 const AOF = 'The journal takes the place of the append-only file and has no rewrite of its own.'

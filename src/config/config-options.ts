@@ -20,6 +20,7 @@ import {
   yesNo,
 } from './config-types.js'
 import { eventLetters, outputLimits, percentiles, releaseVersion } from './config-special.js'
+import type { OptionType } from './config-types.js'
 import { AT_STARTUP, budgetedSize, FIXED, INERT, KIB, MIB, option, PORT_MAX } from './option.js'
 import type { Option } from './option.js'
 import { archive, cluster, durability, replication } from './storage-options.js'
@@ -30,7 +31,7 @@ export function defaultMemoryBudget(limitBytes: number): number {
   return clamp(Math.floor(limitBytes / 2), MEMORY_BUDGET_MIN, 1024 * MIB)
 }
 
-const permission = () => oneOf('no', 'yes', 'local')
+const permission = (): OptionType<'local' | 'no' | 'yes'> => oneOf('no', 'yes', 'local')
 
 const network = {
   port: option(integer(0, PORT_MAX), 6379, 'TCP port; 0 picks a free one, or none beside `tls-port` or `unixsocket`.'),

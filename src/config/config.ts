@@ -174,10 +174,11 @@ export class Config {
         throw refusal(given, error)
       }
     })
-    const isChanged = (name: string) => this.#options.get(name)!.type.format(before.get(name)) !== this.#text(name)
+    const isChanged = (name: string): boolean =>
+      this.#options.get(name)!.type.format(before.get(name)) !== this.#text(name)
     const changed = new Set(names.filter(isChanged))
     const told = new Set<string>()
-    const undo = () => {
+    const undo = (): void => {
       this.#restore(before)
       for (const name of told) this.#tell(name)
     }
@@ -242,7 +243,8 @@ export class Config {
   }
 
   #rewriteText(text: string, wanted: ReadonlyMap<string, readonly string[]>): string {
-    const canonical = (name: string, words: readonly string[]) => settingOf(this.#names.get(name) ?? name, words)
+    const canonical = (name: string, words: readonly string[]): string =>
+      settingOf(this.#names.get(name) ?? name, words)
     return rewriteText(
       text,
       wanted,

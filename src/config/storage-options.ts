@@ -2,9 +2,11 @@
 
 import { count, integer, memory, oneOf, path, someOf, text, yesNo } from './config-types.js'
 import { master } from './config-special.js'
+import type { OptionType } from './config-types.js'
 import { AT_STARTUP, budgetedSize, FIXED, INERT, MIB, option, PORT_MAX } from './option.js'
 
-const signals = () => someOf('default', 'save', 'nosave', 'now', 'force')
+const signals = (): OptionType<readonly ('default' | 'force' | 'nosave' | 'now' | 'save')[]> =>
+  someOf('default', 'save', 'nosave', 'now', 'force')
 const VALKEY_SIGNALS = { supportedPart: (word: string) => word.replace(/^(safe|failover)$/i, 'default') }
 
 export const durability = {

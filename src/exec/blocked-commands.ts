@@ -1,5 +1,6 @@
 // The life of a blocking command after its first run: it waits for keys, then is served, times out or is unblocked.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import { assert } from '../base/assert.js'
 import { requireEntries } from '../base/working-memory.js'
 import { logDenial } from '../commands/acl/log-denial.js'
@@ -25,7 +26,7 @@ const UNBLOCKED = 'UNBLOCKED client unblocked via CLIENT UNBLOCK'
 
 export class BlockedCommands {
   /** The wait that the running command has asked for. */
-  requested: Wait | undefined = undefined
+  readonly requested: Wait | undefined = undefined
   readonly #host: CommandRunner
   readonly #shared: SharedResult = { value: undefined }
 
@@ -34,14 +35,20 @@ export class BlockedCommands {
   }
 
   /** The running command asks to block once it returns. */
-  request(wait: Wait): void {
+  request(this: Mutable<BlockedCommands>, wait: Wait): void {
     requireEntries(this.#host.blocked.keyCount, wait.keys.length)
     assert(this.requested === undefined, 'a command waits once')
     this.requested = wait
   }
 
   /** @param us what the command's first run took */
-  block(session: ClientSession, command: CommandEntry, request: Request, us: number): void {
+  block(
+    this: Mutable<BlockedCommands>,
+    session: ClientSession,
+    command: CommandEntry,
+    request: Request,
+    us: number,
+  ): void {
     const wait = this.requested!
     this.requested = undefined
     const waiter = new Waiter(session, wait, session.databaseIndex, new WaitingCommand(command, request, us))

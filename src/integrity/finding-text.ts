@@ -9,6 +9,6 @@ export function findingText({ database, key, what }: Finding): string {
 
 /** A name with what cannot be printed as escapes. */
 export function quoted(name: string): string {
-  const escape = (character: string) => `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`
+  const escape = (character: string): string => `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`
   return `"${name.replace(/["\\]/g, '\\$&').replace(/[^\x20-\x7e]/g, escape)}"`
 }

@@ -25,8 +25,7 @@ export interface ScrubRequests {
 }
 
 export class Integrity {
-  /** A short printable description of the first finding; undefined when no corruption is known. */
-  corruption: string | undefined
+  #finding: string | undefined
   readonly #parts: IntegrityParts
   readonly #marker: string
   #reports = 0
@@ -38,19 +37,19 @@ export class Integrity {
     this.#parts = parts
     this.#marker = join(parts.dir, MARKER)
     if (!existsSync(this.#marker)) return
-    this.corruption = recordedFinding(this.#marker)
+    this.#finding = recordedFinding(this.#marker)
     this.#scrubWanted = true
   }
 
   /** The server runs. Before this nothing is written, so offline tools leave no marker. */
   start(scrub: ScrubRequests): void {
     this.#scrub = scrub
-    if (this.corruption !== undefined) this.#record(this.corruption)
+    if (this.#finding !== undefined) this.#record(this.#finding)
     if (this.#scrubWanted) scrub.request()
   }
 
   infoFields(): Record<string, string | number> {
-    return { data_corrupt: Number(this.corruption !== undefined), data_corruption: this.corruption ?? '' }
+    return { data_corrupt: Number(this.#finding !== undefined), data_corruption: this.#finding ?? '' }
   }
 
   /** Starts a pass now, at a faster rate. */
@@ -59,15 +58,20 @@ export class Integrity {
     this.#scrub?.request()
   }
 
+  /** A short printable description of the first finding; undefined when no corruption is known. */
+  get corruption(): string | undefined {
+    return this.#finding
+  }
+
   /** Corrupt data was met in this server's own store. */
   report(what: string): void {
     if (this.#replacing) return
     this.#reports++
-    if (this.corruption !== undefined) return
-    this.corruption = shortened(what)
-    this.#parts.log.warning(`The data is corrupt: ${this.corruption}`)
+    if (this.#finding !== undefined) return
+    this.#finding = shortened(what)
+    this.#parts.log.warning(`The data is corrupt: ${this.#finding}`)
     if (this.#scrub === undefined) return
-    this.#record(this.corruption)
+    this.#record(this.#finding)
     this.#scrub.schedule()
   }
 
@@ -98,8 +102,8 @@ export class Integrity {
   }
 
   #clear(reason: string): void {
-    if (this.corruption === undefined) return
-    this.corruption = undefined
+    if (this.#finding === undefined) return
+    this.#finding = undefined
     this.#parts.log.notice(`The data is no longer corrupt: ${reason}.`)
     this.#changeMarker(() => rmSync(this.#marker, { force: true }))
   }

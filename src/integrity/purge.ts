@@ -111,12 +111,19 @@ export class Purge {
       const isFull = (): boolean => isOver() || store.dirtyBytes - before > dirtyBytesMax()
       let slice: Promise<ReturnType<typeof run.runSlice>> | undefined
       // An error that left the slice would stop the server.
-      this.#host.background(() => void (slice = Promise.try(() => run.runSlice(isFull))))
+      this.#host.background(() => {
+        slice = Promise.try(() => run.runSlice(isFull))
+      })
       if (slice === undefined) throw new Error('the server is stopping')
       this.#dirtyBytes = store.dirtyBytes - before
       const rows = await slice
       if (run.isDone) return
-      if (rows !== undefined) await new Promise<void>(resolve => void store.fetch(rows).then((wake = resolve)))
+      if (rows !== undefined) {
+        const fetched = Promise.withResolvers<void>()
+        wake = fetched.resolve
+        void store.fetch(rows).then(wake)
+        await fetched.promise
+      }
       if (this.#dirtyBytes > dirtyBytesMax() || store.congested) await this.checkpoint()
     }
   }

@@ -147,7 +147,7 @@ export class StoreAudit {
     for (const ids of [objects, inspection.trees.keys(), deleted]) {
       for (const id of ids) if (id >= nextId) unallocated.add(id)
     }
-    const known = (id: number) => has(objects, id) || has(deleted, id)
+    const known = (id: number): boolean => has(objects, id) || has(deleted, id)
     for (const table of [Table.Metadata, Table.Parts]) {
       for (const [id, rows] of this.#rowsById(table)) {
         if (id >= nextId) unallocated.add(id)

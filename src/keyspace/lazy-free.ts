@@ -1,6 +1,7 @@
 // Frees dead generations in slices: those of flushed databases, and those made for one large value. The database map
 // stores which are dead, so after a crash the next start queues them again. No lookup finds their keys.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import { assert } from '../base/assert.js'
 import { FETCHED_KEYS_MAX } from './background-reads.js'
 import type { BackgroundReads } from './background-reads.js'
@@ -9,7 +10,7 @@ import type { Generation } from './generation.js'
 export class LazyFree {
   #generations: Generation[] = []
   /** Keys still to be freed. */
-  pending = 0
+  readonly pending: number = 0
   readonly #onEmptied: (generation: Generation) => void
 
   /** @param onEmptied called when the last row of a generation was removed */
@@ -17,7 +18,7 @@ export class LazyFree {
     this.#onEmptied = onEmptied
   }
 
-  add(generation: Generation): void {
+  add(this: Mutable<LazyFree>, generation: Generation): void {
     this.#generations.push(generation)
     this.pending += generation.directory.size
   }
@@ -43,7 +44,7 @@ export class LazyFree {
   }
 
   /** Frees one key, or `max` objects of its value; the next call then finds the same key. Returns how many it freed. */
-  #freeNext(generation: Generation, max: number): number {
+  #freeNext(this: Mutable<LazyFree>, generation: Generation, max: number): number {
     const entry = generation.entryAt(generation.directory.records.tail())
     const chunks = entry.dropEffort
     if (chunks > max) {

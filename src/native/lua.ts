@@ -139,7 +139,7 @@ export class LuaState {
     this.#resume = resume
     this.#control = control
     this.#times = new Float32Array(control.buffer)
-    const bytesAt = (word: number) => word * control.BYTES_PER_ELEMENT
+    const bytesAt = (word: number): number => word * control.BYTES_PER_ELEMENT
     this.argumentIndex = {
       starts: control.subarray(CONTROL.STARTS, CONTROL.LENGTHS),
       lengths: control.subarray(CONTROL.LENGTHS, CONTROL.INTERN_IDS),

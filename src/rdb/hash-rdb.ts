@@ -65,7 +65,7 @@ export const hashCodec: ValueCodec = {
 
   *read(reader, code, rows, packing) {
     const hash = HashValue.create(rows)
-    const set = (field: string, value: string | Buffer, expireAtMs = 0) => {
+    const set = (field: string, value: string | Buffer, expireAtMs = 0): void => {
       reader.spend(field.length + value.length + FIELD_BYTES)
       if (!hash.set(field, value, packing.listpack)) throw new PayloadError('hash with a field twice')
       if (expireAtMs < 0 || expireAtMs > EXPIRE_AT_MS_MAX) throw new PayloadError('field with an impossible expiry')

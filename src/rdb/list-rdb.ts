@@ -40,7 +40,7 @@ export const listCodec: ValueCodec = {
 
   *read(reader, code, rows) {
     const list = ListValue.create(rows)
-    const push = (element: Buffer) => {
+    const push = (element: Buffer): void => {
       reader.spend(element.length + ELEMENT_BYTES)
       list.pushLast(element)
     }

@@ -33,7 +33,7 @@ export const setCodec: ValueCodec = {
 
   *read(reader, code, rows, packing) {
     const set = SetValue.create(rows)
-    const add = (member: string) => {
+    const add = (member: string): void => {
       reader.spend(member.length + MEMBER_BYTES)
       if (!set.add(member, packing.integersMax)) throw new PayloadError('set with a member twice')
     }

@@ -40,7 +40,7 @@ export function* recoverySteps(
   claims.begin()
   const rejected = new RejectedEffects(config.values.dir, store.figures().checkpoints)
   const quarantine = quarantineInto(rejected, parts)
-  const newReplay = () => new Replay(executor, executor.runner.replayContext(), quarantine)
+  const newReplay = (): Replay => new Replay(executor, executor.runner.replayContext(), quarantine)
   const replay = newReplay()
   const deferred = new DeferredReplay(parts, replay, newReplay())
   let records: number

@@ -2,6 +2,7 @@
 // epochs, so that any two servers of a group can later find what they have in common.
 
 import { join } from 'node:path'
+import type { Mutable } from 'millrace-shared/mutable'
 import { assert } from '../base/assert.js'
 import { viewCommand } from '../recovery/replay.js'
 import { Request } from '../resp/request.js'
@@ -29,7 +30,7 @@ export class JournalReceiver implements Receiver {
   readonly #parts: ReplicationParts
   readonly #request = new Request()
   /** The journal's own, until a client writes to this replica. */
-  position: JournalPosition
+  readonly position: JournalPosition
   #isForgotten = false
   #epoch: (Epoch & { readonly name: string }) | undefined
   /** The frame of records that is being applied. */
@@ -88,7 +89,12 @@ export class JournalReceiver implements Receiver {
     }
   }
 
-  async #copyCheckpoint(host: ReceiverHost, fileBytes: number, holeBytes: number): Promise<void> {
+  async #copyCheckpoint(
+    this: Mutable<JournalReceiver>,
+    host: ReceiverHost,
+    fileBytes: number,
+    holeBytes: number,
+  ): Promise<void> {
     const { config, dataset } = this.#parts
     const installed = (): void => {
       this.position = positionIn(dataset.store.sink.journal)

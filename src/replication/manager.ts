@@ -2,6 +2,7 @@
 // commands. See docs/internals/cluster.md#replication.
 
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Mutable } from 'millrace-shared/mutable'
 import { ReplyError } from '../base/errors.js'
 import type {
   Address,
@@ -42,7 +43,7 @@ export class ReplicationManager implements Replication, DatasetObserver {
   holdsExpiry = false
   /** Set in cluster mode. */
   shard: ShardHooks | undefined = undefined
-  link: PrimaryLink | undefined = undefined
+  readonly link: PrimaryLink | undefined = undefined
   readonly replicas: Replicas
   readonly #parts: LinkParts
   readonly #values: ConfigValues
@@ -278,7 +279,12 @@ export class ReplicationManager implements Replication, DatasetObserver {
     }
   }
 
-  #setLink(address: Address | undefined, mayReplaceData = false, handover?: Handover): void {
+  #setLink(
+    this: Mutable<ReplicationManager>,
+    address: Address | undefined,
+    mayReplaceData = false,
+    handover?: Handover,
+  ): void {
     this.link?.stop()
     const parts = { ...this.#parts, install: () => this.#install(), shard: this.shard }
     const link = address && new PrimaryLink(parts, address, handover)

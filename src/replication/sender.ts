@@ -2,6 +2,7 @@
 // socket has taken everything before, so a slow replica costs disk space and no memory.
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { Mutable } from 'millrace-shared/mutable'
 import { assert, stopIfInvariantBroken } from '../base/assert.js'
 import { viewOf } from '../base/copy-bytes.js'
 import type { Handshake } from '../commands/table/replication.js'
@@ -31,7 +32,7 @@ export abstract class Sender {
   syncedOffset = -1
   /** False for SYNC clients, which get no keep-alives either. */
   acknowledges = true
-  isClosed = false
+  readonly isClosed: boolean = false
   readonly host: string
   readonly port: number
 
@@ -136,7 +137,7 @@ export abstract class Sender {
     else if (this.state === 'wait_bgsave' && this.acknowledges && session.outputIsEmpty) this.send('\n')
   }
 
-  close(error?: Error): void {
+  close(this: Mutable<Sender>, error?: Error): void {
     if (this.isClosed) return
     this.isClosed = true
     this.streaming = false

@@ -128,7 +128,7 @@ export function requestOf(args: readonly (Buffer | string | number | bigint)[]):
   const request = new Request(args.length)
   const chunks: Buffer[] = []
   let at = 0
-  const push = (chunk: Buffer) => {
+  const push = (chunk: Buffer): void => {
     chunks.push(chunk)
     at += chunk.length
   }

@@ -263,7 +263,7 @@ export class ScriptHost implements Scripts {
 
   #open(): LuaState {
     if (this.#state !== undefined) return this.#state
-    const serve = (service: number, used: number) => this.#calls.serve(service, used)
+    const serve = (service: number, used: number): number | Buffer => this.#calls.serve(service, used)
     const state = LuaState.open(serve, LUA_BYTES_MAX, this.#parts.deprecatedApi, this.#parts.versionNumber)
     if (state === undefined) throw new ReplyError(NO_LUA)
     this.#calls.attach(state)

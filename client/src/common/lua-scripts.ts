@@ -152,7 +152,12 @@ export class LuaScripts<Name extends string = string> {
   }
 }
 
-function sendCall(connection: Connection, command: 'EVAL' | 'EVALSHA', script: string, call: ScriptCall) {
+function sendCall(
+  connection: Connection,
+  command: 'EVAL' | 'EVALSHA',
+  script: string,
+  call: ScriptCall,
+): Promise<unknown> {
   const send = (): Promise<unknown> => connection.send(command, script, call.keys.length, call.keys, call.args)
   return call.atMostOnce ? connection.atMostOnce(send) : send()
 }

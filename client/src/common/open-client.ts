@@ -150,7 +150,7 @@ function refreshSlotsEvery(cluster: Cluster, ms: number): void {
   })
 }
 
-function nodeOptions(given: Pick<RedisOptions, 'commandTimeout' | 'socketTimeout'>, blockMs: number) {
+function nodeOptions(given: Pick<RedisOptions, 'commandTimeout' | 'socketTimeout'>, blockMs: number): RedisOptions {
   const extended = (ms: number | undefined): number | undefined => (ms ? Number(ms) + blockMs : undefined)
   return {
     autoResendUnfulfilledCommands: false,
@@ -167,7 +167,7 @@ function nodeOptions(given: Pick<RedisOptions, 'commandTimeout' | 'socketTimeout
     blockingTimeout: undefined,
     commandTimeout: extended(given.commandTimeout),
     socketTimeout: extended(given.socketTimeout),
-  } as const
+  }
 }
 
 function reconnectMs(attempt: number): number {

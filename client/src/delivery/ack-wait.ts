@@ -69,7 +69,8 @@ async function ofPrefix(connection: Connection, prefix: string, group: string): 
 
 /** The prefix's own ACKWAIT, or else the ACKWAIT of the longest enclosing prefix that sets one. */
 async function ofPrefixAt(node: Connection, prefix: string, group: string): Promise<number | null> {
-  const ask = async (name: string) => ackWaitIn(await node.text<string[]>('XPREFIXGET', name, 'GROUP', group))
+  const ask = async (name: string): Promise<number | null> =>
+    ackWaitIn(await node.text<string[]>('XPREFIXGET', name, 'GROUP', group))
   await requireMillrace(node, prefix, 'Worker')
   const own = await ask(prefix)
   if (own !== null) return own

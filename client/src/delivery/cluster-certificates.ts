@@ -3,6 +3,7 @@
 
 import { errorMonitor } from 'node:events'
 import type { Cluster, Redis } from 'ioredis'
+import type { Mutable } from 'millrace-shared/mutable'
 import { isCertificateError } from './error-kinds.js'
 import { addressOf } from '../common/redis-client.js'
 
@@ -15,7 +16,7 @@ const watched = new WeakMap<Cluster, ClusterCertificates>()
 
 export class ClusterCertificates {
   /** The number of refusals so far. They say nothing about a later request, since a certificate can be replaced. */
-  count = 0
+  readonly count: number = 0
   /** The latest refusal at each address. */
   readonly #ofNodes = new Map<string, Refusal>()
   /** Of the latest attempt to connect in which every seed was refused. */
@@ -61,7 +62,7 @@ export class ClusterCertificates {
     node.duplicate = ((...args: unknown[]) => duplicate(...args).on(errorMonitor, note)) as Redis['duplicate']
   }
 
-  #note(node: Redis, error: Error): void {
+  #note(this: Mutable<ClusterCertificates>, node: Redis, error: Error): void {
     if (!isCertificateError(error)) return
     const { cluster } = this
     const refusal = { error, number: ++this.count }

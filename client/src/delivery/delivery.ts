@@ -7,6 +7,7 @@
 // returned, because that could end the entry's next delivery.
 
 import assert from 'node:assert'
+import type { Mutable } from 'millrace-shared/mutable'
 import type { Failure } from './arguments.js'
 import { reasonOf } from './error-texts.js'
 
@@ -100,21 +101,20 @@ export class Delivery {
   addedMs: number | undefined = undefined
   /** The error of an invalid nack. The handler may ignore it, but its return is then no success. */
   refusedNack: Error | undefined = undefined
-  // Only the methods of this class change the following fields.
-  state: State = 'waiting'
-  lease: Lease = 'held'
-  number: number
+  readonly state: State = 'waiting'
+  readonly lease: Lease = 'held'
+  readonly number: number
   /** The server's ACKWAIT runs from about this time, by the monotonic clock. */
-  renewedMs: number
+  readonly renewedMs: number
   /** Undefined until the handler has ended, and for a delivery that never started. */
-  verdict: Verdict['kind'] | undefined = undefined
-  failure: { readonly options: Failure; readonly error: Error } | undefined = undefined
+  readonly verdict: Verdict['kind'] | undefined = undefined
+  readonly failure: { readonly options: Failure; readonly error: Error } | undefined = undefined
   /** The request that is due has failed at least once. */
-  isOverdue = false
+  readonly isOverdue: boolean = false
   /** The delivery was lost for another cause than a timeout, so its handler must stop. */
-  isWithdrawn = false
+  readonly isWithdrawn: boolean = false
   /** The server may already have ended this delivery, so the request that is due could meet the next delivery. */
-  mayHaveArrived = false
+  readonly mayHaveArrived: boolean = false
   /** The acknowledgement in flight may have run before the delivery that this one has taken over. */
   #mustAckAgain = false
 
@@ -185,7 +185,7 @@ export class Delivery {
     this.#move(this.#unlessRevoked('returning'))
   }
 
-  finish(verdict: Verdict): void {
+  finish(this: Mutable<Delivery>, verdict: Verdict): void {
     assert(this.state === 'running', 'a delivery has one verdict')
     this.verdict = verdict.kind
     if (verdict.kind === 'succeeded' && this.lease !== 'cancelled') {
@@ -208,7 +208,7 @@ export class Delivery {
   }
 
   /** The request that is due has failed, and will be sent again. */
-  unanswered(mayHaveArrived: boolean): void {
+  unanswered(this: Mutable<Delivery>, mayHaveArrived: boolean): void {
     assert(isUnconfirmed(this.state), 'a failure belongs to a request')
     if (!this.isOverdue) this.stream.unconfirmed.overdue++
     this.isOverdue = true
@@ -216,13 +216,13 @@ export class Delivery {
   }
 
   /** Takes the reply of an XEXTEND that was sent at `sentMs`. */
-  extended(reply: number, sentMs: number): void {
+  extended(this: Mutable<Delivery>, reply: number, sentMs: number): void {
     if (reply !== EXTENDED) return this.revoke(reply === CANCELLED ? 'cancelled' : 'lost')
     this.renewedMs = Math.max(this.renewedMs, sentMs)
     if (this.lease === 'doubted') this.lease = 'held'
   }
 
-  revoke(lease: Exclude<Lease, 'held'>): void {
+  revoke(this: Mutable<Delivery>, lease: Exclude<Lease, 'held'>): void {
     const before = this.lease
     if (this.state === 'settled' || before === 'lost' || before === 'cancelled') return
     this.lease = lease
@@ -231,7 +231,7 @@ export class Delivery {
   }
 
   /** The entry has been delivered again, as `next`. */
-  supersede(next: Delivery): void {
+  supersede(this: Mutable<Delivery>, next: Delivery): void {
     // A timeout raises the number, and the flag tells only how the delivery just before `next` has ended.
     const steps = next.number - this.number
     this.isWithdrawn = steps <= 0 || (steps === 1 && (next.flags & FOLLOWS_TIMEOUT) === 0)
@@ -239,7 +239,7 @@ export class Delivery {
   }
 
   /** A success takes the lease of the entry's next delivery, which then need not run, or run on. */
-  takeOver(next: Delivery): void {
+  takeOver(this: Mutable<Delivery>, next: Mutable<Delivery>): void {
     assert(this.verdict === 'succeeded' && next.verdict === undefined, 'only a success replaces a delivery')
     // Only a rewind delivers an acknowledged entry again, and the count then starts anew.
     this.#mustAckAgain ||= this.state === 'acking' && next.number === 1
@@ -252,7 +252,7 @@ export class Delivery {
 
   /** A running copy, for the application's own answer to a delivery that already has a verdict. */
   reopened(): Delivery {
-    const copy = new Delivery(
+    const copy: Mutable<Delivery> = new Delivery(
       this.owner,
       this.stream,
       this.id,
@@ -271,7 +271,7 @@ export class Delivery {
     return this.lease === 'cancelled' ? 'acking' : this.lease === 'lost' ? 'settled' : state
   }
 
-  #move(to: State): void {
+  #move(this: Mutable<Delivery>, to: State): void {
     const from = this.state
     const hasSucceeded = this.verdict === 'succeeded'
     assert(NEXT[from].includes(to), 'a delivery changes its state only along NEXT')

@@ -43,7 +43,7 @@ function joinedWithin(bytesMax: number, texts: readonly string[], separator: str
 export function reasonOf(error: Error): string {
   const messages: string[] = []
   for (const message of textsOfChain(error, link => messageOf(asError(link)))) {
-    const repeats = (earlier: string) =>
+    const repeats = (earlier: string): boolean =>
       earlier.slice(0, REASON_MAX / CAUSES_MAX).includes(message) || earlier === message
     if (!messages.some(repeats)) messages.push(message)
   }

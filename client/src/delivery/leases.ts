@@ -1,5 +1,6 @@
 // Extends a consumer's deliveries, and tells each delivery what has become of its lease.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import type { Answers } from './answers.js'
 import { unwatchComputations, watchComputations } from './between-computations.js'
 import { streamAndNumberOf } from './consumer-commands.js'
@@ -27,7 +28,7 @@ interface Unanswered {
 export class Leases {
   readonly #unanswered = new WeakMap<Delivery, Unanswered>()
   /** As of the last follow(). */
-  ackWaitMs = Infinity
+  readonly ackWaitMs: number = Infinity
   #periodMs = Infinity
   #tickMs = Infinity
   /** When all deliveries are extended next, by the monotonic clock. */
@@ -45,7 +46,7 @@ export class Leases {
     return this.extendMs !== Infinity
   }
 
-  follow(ackWaitMs: number): void {
+  follow(this: Mutable<Leases>, ackWaitMs: number): void {
     this.ackWaitMs = ackWaitMs
     const usualMs = Math.min(Math.ceil(ackWaitMs / EXTENSIONS_PER_ACK_WAIT), PERIOD_MAX_MS)
     const periodMs = this.extendsHandlers ? (this.extendMs ?? usualMs) : usualMs

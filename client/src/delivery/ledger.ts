@@ -4,6 +4,7 @@
 // Invariant: an entry has at most one current delivery, which is not settled.
 
 import assert from 'node:assert'
+import type { Mutable } from 'millrace-shared/mutable'
 import { isUnconfirmed } from './delivery.js'
 import type { Delivery, DeliveryOwner, State } from './delivery.js'
 
@@ -23,7 +24,7 @@ export class Ledger implements DeliveryOwner {
   #removals = 0
   #outbox: Delivery[] = []
   /** The number of outcomes that the server has yet to confirm. */
-  unconfirmed = 0
+  readonly unconfirmed: number = 0
 
   constructor(private readonly listener: LedgerListener) {}
 
@@ -61,7 +62,7 @@ export class Ledger implements DeliveryOwner {
     return due
   }
 
-  moved(delivery: Delivery, from: State): void {
+  moved(this: Mutable<Ledger>, delivery: Delivery, from: State): void {
     const { state } = delivery
     if (state === 'running') return
     if (state === 'settled') {
@@ -74,7 +75,7 @@ export class Ledger implements DeliveryOwner {
     if (this.#outbox.push(delivery) === 1) this.listener.due()
   }
 
-  #addOutcome(delivery: Delivery): void {
+  #addOutcome(this: Mutable<Ledger>, delivery: Delivery): void {
     this.unconfirmed++
     const other = this.#current.get(delivery.identity)
     if (other === delivery) return

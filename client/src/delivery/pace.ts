@@ -1,12 +1,14 @@
 // Measures how fast a worker's handlers finish entries, and derives how many entries to prefetch.
 
+import type { Mutable } from 'millrace-shared/mutable'
+
 /** How much handler time the prefetch covers. Slower handlers gain little from a saved round trip, and get none. */
 const AHEAD_MS = 10
 /** A measurement ends after this much busy time, or once as many entries have finished as are prefetched. */
 const SAMPLE_MS = 5
 
 export class Pace {
-  ahead = 0
+  readonly ahead: number = 0
   #running = 0
   /** Time counts only while a handler runs, so waits for the server do not lower the rate. */
   #busySinceMs = 0
@@ -40,7 +42,7 @@ export class Pace {
     this.#restart(0)
   }
 
-  #restart(ahead: number): void {
+  #restart(this: Mutable<Pace>, ahead: number): void {
     this.ahead = ahead
     this.#busyMs = this.#entries = this.#runs = this.#runMs = 0
   }

@@ -121,7 +121,12 @@ export function groupArguments(policy: Partial<GroupPolicy>, { keyPrefix = '' } 
  * Sends a change of a policy. The server is checked only after a refusal, so that the request keeps its place among
  * those of the application's client. A prefix is routed as a key would be, which finds a primary.
  */
-export async function sendPolicy(redis: RedisClient, name: Uppercase<string>, key: string, args: Argument[]) {
+export async function sendPolicy(
+  redis: RedisClient,
+  name: Uppercase<string>,
+  key: string,
+  args: Argument[],
+): Promise<unknown> {
   const connection = Connection.borrow(redis)
   try {
     return await connection.textWithKey(name, key, args)

@@ -6,6 +6,7 @@
 
 import type { Cluster, Redis } from 'ioredis'
 import { hashSlotOfBytes } from 'millrace-shared/hash-slot'
+import type { Mutable } from 'millrace-shared/mutable'
 import { Connection } from '../common/connection.js'
 import { CLOSED, selectedDb } from '../common/open-client.js'
 import type { OpenOptions } from '../common/open-client.js'
@@ -55,7 +56,7 @@ export class RenewedConnection {
   readonly #open: () => Connection
   readonly #isBorrowed: boolean
   readonly #slot: number | undefined
-  current: Connection
+  readonly current: Connection
   /** Replaced connections that may still bring a reply. */
   readonly #retired = new Set<Connection>()
   /** In the order of their sending. */
@@ -215,7 +216,7 @@ export class RenewedConnection {
   }
 
   /** @param mayReply keeps the old connection open for a while, because a late reply may hold deliveries */
-  #renew(error: Error, mayReply = false): void {
+  #renew(this: Mutable<RenewedConnection>, error: Error, mayReply = false): void {
     if (this.#isBorrowed) return this.#refreshSlots()
     const old = this.current
     const replies = Promise.allSettled(Array.from(this.#requests, ({ sent }) => sent))

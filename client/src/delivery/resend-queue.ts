@@ -5,6 +5,7 @@
 // none starts until all running ones have ended, and the failed ones then start first.
 
 import assert from 'node:assert'
+import type { Mutable } from 'millrace-shared/mutable'
 import type { Series } from './add-series.js'
 
 export interface Resendable {
@@ -34,7 +35,7 @@ export class ResendQueue<Request extends Resendable> {
   readonly failed: Request[] = []
   /** The number of the first request that must start again. */
   #firstFailed = Infinity
-  pushed = 0
+  readonly pushed: number = 0
 
   constructor(private readonly sender: Sender<Request>) {}
 
@@ -46,7 +47,7 @@ export class ResendQueue<Request extends Resendable> {
     return this.#running.length
   }
 
-  push(request: Request): void {
+  push(this: Mutable<ResendQueue<Request>>, request: Request): void {
     request.number = this.pushed++
     this.#waiting.push(request)
   }

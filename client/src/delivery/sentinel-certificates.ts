@@ -15,8 +15,7 @@ interface Connector {
 const watched = new WeakMap<Redis, SentinelCertificates>()
 
 export class SentinelCertificates {
-  /** The number of refusals so far. */
-  count = 0
+  #count = 0
   readonly #connector: Connector
   /** The latest refusal of each sentinel. */
   readonly #refusals = new WeakMap<Address, { readonly error: Error; readonly number: number }>()
@@ -27,8 +26,13 @@ export class SentinelCertificates {
     if (connect === undefined) return
     connector.connectToSentinel = (address, ...rest) =>
       connect(address, ...rest).on(errorMonitor, (error: Error) => {
-        if (isCertificateError(error)) this.#refusals.set(address, { error, number: ++this.count })
+        if (isCertificateError(error)) this.#refusals.set(address, { error, number: ++this.#count })
       })
+  }
+
+  /** The number of refusals so far. */
+  get count(): number {
+    return this.#count
   }
 
   static of(client: Redis): SentinelCertificates {

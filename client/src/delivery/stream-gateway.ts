@@ -162,7 +162,7 @@ export class StreamGateway extends Events<{ error: Error }> {
   }
 
   #page({ key, position }: Follower): Promise<Page> {
-    const read = () => this.#connection.request(connection => readPage(connection, key, position))
+    const read = (): Promise<Page> => this.#connection.request(connection => readPage(connection, key, position))
     // A pull that is under way may have found the head before the call of follow().
     if (position === undefined) return read()
     const name = `${position} ${key}`

@@ -27,7 +27,11 @@ const AT = {
 const KEY = { WATERMARKS: 0, DISPATCHES: 1, RECIPIENT: 2, EARLIER_DISPATCHES: 6 } as const
 
 /** The calls must come from one store. Returns what runScripts() would. */
-export async function runInBatches(client: RedisClient, calls: readonly MailboxCall[], place: string) {
+export async function runInBatches(
+  client: RedisClient,
+  calls: readonly MailboxCall[],
+  place: string,
+): Promise<unknown[]> {
   const batches = batchesOf(calls)
   const replies = await runScripts(client, batches.map(combine), place)
   return replies.flatMap((reply, i) => repliesOfBatch(reply, batches[i].length, place))

@@ -77,7 +77,7 @@ export function streamsMailbox(client: RedisClient, options: ServerMailboxOption
   return { ...serverParts(client, options), store: new StreamsMailboxStore(client, options) }
 }
 
-function serverParts(client: RedisClient, options: ServerMailboxOptions, usesCommands = false) {
+function serverParts(client: RedisClient, options: ServerMailboxOptions, usesCommands = false): Omit<Mailbox, 'store'> {
   const keys = new MailboxKeys(options.keyPrefix)
   checkOptions(options, OPTIONS)
   const { clock, durability, earlierDispatchesS } = options

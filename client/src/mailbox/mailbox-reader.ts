@@ -94,7 +94,13 @@ export class MailboxReader {
   }
 
   /** An erasure can reach above the watermark. A cursor must not, since a failover may give those offsets out again. */
-  async #cursorAfter(user: string, history: ShardHistory, shard: number, seq: MailboxSeq, knownGap: MailboxSeq) {
+  async #cursorAfter(
+    user: string,
+    history: ShardHistory,
+    shard: number,
+    seq: MailboxSeq,
+    knownGap: MailboxSeq,
+  ): Promise<Cursor> {
     const lastApplied = minSeq(seq, (await this.#visible(shard, laneOf(user))).upTo)
     return { ...cursorBefore(history, shard, history.epoch), lastApplied, knownGap }
   }
@@ -120,7 +126,7 @@ export class MailboxReader {
   gateway(options: GatewayOptions = {}): MailboxGateway {
     const page = this.#page.bind(this)
     const watermarks = this.#watermarks.bind(this)
-    const delivered = (shard: number, seq: MailboxSeq) => this.regressions.reached(`${shard}:${ANY_LANE}`, seq)
+    const delivered = (shard: number, seq: MailboxSeq): void => this.regressions.reached(`${shard}:${ANY_LANE}`, seq)
     return new Gateway({ store: this.#mailbox.store, signer: this.#signer, page, watermarks, delivered }, options)
   }
 

@@ -46,7 +46,12 @@ type Damage = new (message: string) => MailboxError
 export const MAILBOX_SCRIPTS = LuaScripts.from<MailboxScript>(new URL('../../lua/mailbox/', import.meta.url))
 
 /** @throws MailboxError, or the connection's error */
-export async function runScript(client: RedisClient, call: MailboxCall, place: string, damage?: Damage) {
+export async function runScript(
+  client: RedisClient,
+  call: MailboxCall,
+  place: string,
+  damage?: Damage,
+): Promise<unknown> {
   try {
     return await MAILBOX_SCRIPTS.run(client, call.script, call.keys, call.args, isOnce(call))
   } catch (error) {
@@ -55,7 +60,11 @@ export async function runScript(client: RedisClient, call: MailboxCall, place: s
 }
 
 /** Outcomes in the order of the calls; an Error stands where a call was refused. @throws the connection's error */
-export async function runScripts(client: RedisClient, calls: readonly MailboxCall[], place: string) {
+export async function runScripts(
+  client: RedisClient,
+  calls: readonly MailboxCall[],
+  place: string,
+): Promise<unknown[]> {
   const marked = calls.map(call => ({ ...call, atMostOnce: isOnce(call) }))
   const outcomes = await MAILBOX_SCRIPTS.runAll(client, marked)
   return outcomes.map(({ reply, error }) => (error ? errorFromReply(withRights(error), place) : reply))

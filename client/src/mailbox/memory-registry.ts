@@ -3,7 +3,7 @@
 
 import type { Clock } from 'millrace-shared/clock'
 import { EPOCH_ID_BYTES, randomEpochId } from './boundary.js'
-import type { EpochEvent, ShardSplitBoundary } from './boundary.js'
+import type { EpochBoundary, EpochEvent, ShardSplitBoundary } from './boundary.js'
 import { LANES } from './lane.js'
 import { Fenced, Malformed, SeqOverflow } from './mailbox-error.js'
 import { mailboxSeq, SHARD_EPOCH_MAX } from './mailbox-seq.js'
@@ -73,11 +73,11 @@ export class MemoryRegistry implements ShardRegistry {
     return this.#shards.of(shard).boundaries.findLast(boundary => boundary.epoch === epoch)?.id
   }
 
-  async boundaries(shard: number) {
+  async boundaries(shard: number): Promise<EpochBoundary[]> {
     return [...this.#shards.of(shard).boundaries]
   }
 
-  async splits(shard: number) {
+  async splits(shard: number): Promise<ShardSplitBoundary[]> {
     return [...this.#shards.of(shard).splits]
   }
 

@@ -188,7 +188,11 @@ export class MillraceMailboxStore extends ServerStore implements MailboxStore {
     }
   }
 
-  async #append(groups: readonly EventGroup[], epoch: number, place: string) {
+  async #append(
+    groups: readonly EventGroup[],
+    epoch: number,
+    place: string,
+  ): Promise<(MailboxError | AppendOutcome)[]> {
     const batches = appendBatches(groups, epoch, this.#settings)
     const calls = batches.map(({ keys, args }) => ({ script: 'append_batch', keys, args }) as const)
     const replies = await runScripts(this.connection.client, calls, place)

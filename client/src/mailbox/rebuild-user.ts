@@ -176,7 +176,12 @@ async function oldestIfIntact(store: MailboxStore, place: MailboxPlace): Promise
 }
 
 /** The offsets that are whole in an epoch for a user's lane. */
-async function offsetsOf(mailbox: Mailbox, shard: number, user: string, epoch: number) {
+async function offsetsOf(
+  mailbox: Mailbox,
+  shard: number,
+  user: string,
+  epoch: number,
+): Promise<{ first: number; last: number }> {
   const boundaries = await mailbox.registry.boundaries(shard)
   const later = boundaries.filter(boundary => boundary.epoch > epoch)
   const lost = later.find(({ kind }) => kind === 'E3' || kind === 'E4')

@@ -64,7 +64,12 @@ export class RedisWatermarks implements Watermarks {
     return (await this.#run('gc_completed_dispatch', shard, [epoch, offsetNumber(upTo)], keys)) as number
   }
 
-  #run(script: MailboxScript, shard: number, args: (string | number)[], keys: readonly string[] = []) {
+  #run(
+    script: MailboxScript,
+    shard: number,
+    args: (string | number)[],
+    keys: readonly string[] = [],
+  ): Promise<unknown> {
     const call = { script, keys: [this.keys.watermarks(shard), ...keys], args }
     return runScript(this.#client, call, placeOf(shard), CorruptWatermark)
   }

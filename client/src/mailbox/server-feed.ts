@@ -80,7 +80,7 @@ export class ServerFeed<Member extends FeedMember> implements Feed<Member> {
    */
   async #dropUnfed(link: Link<Member>, shard: number, epoch: number, shares: readonly Share<Member>[]): Promise<void> {
     const { connection, keys } = this
-    const ask = <Reply>(name: 'HMGET' | 'EXISTS', key: string, ...fields: string[]) =>
+    const ask = <Reply>(name: 'HMGET' | 'EXISTS', key: string, ...fields: string[]): Promise<Reply> =>
       link.connection.sendAround<Reply>(name, [], Buffer.from(connection.keyPrefix + key), fields)
     const [fields, periods] = await Promise.all([
       ask<(Buffer | null)[]>('HMGET', keys.registry(shard), `id:${epoch}`, 'waiting', 'commands_epoch'),

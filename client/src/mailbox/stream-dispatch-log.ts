@@ -61,7 +61,12 @@ export class StreamDispatchLog implements DispatchLog {
   /**
    * As read(), but waits up to `blockMs` for the first record. The client is busy meanwhile: give it one of its own.
    */
-  async readWaiting(partition: number, afterOffset: number | undefined, count: number, blockMs: number) {
+  async readWaiting(
+    partition: number,
+    afterOffset: number | undefined,
+    count: number,
+    blockMs: number,
+  ): Promise<DispatchRecord[]> {
     this.#appends.flush()
     const key = this.streamKey(partition)
     const id = `${afterOffset ?? ORIGIN - 1}-0`
@@ -77,7 +82,12 @@ export class StreamDispatchLog implements DispatchLog {
   }
 
   /** Fills the holes that erasures have left among the entries. The last record is always in the stream. */
-  async #records(entries: WireEntry[], partition: number, afterOffset: number | undefined, count: number) {
+  async #records(
+    entries: WireEntry[],
+    partition: number,
+    afterOffset: number | undefined,
+    count: number,
+  ): Promise<DispatchRecord[]> {
     const after = Math.max(afterOffset ?? 0, ORIGIN - 1)
     const last = entries.length === 0 ? after : numberOf(entries[entries.length - 1])
     if (last === after + entries.length) return recordsOf(entries, partition)
@@ -113,7 +123,7 @@ export class StreamDispatchLog implements DispatchLog {
 
   /** Where the redacted records begin that lead up to `first` without a hole. A plain XTRIM leaves others behind. */
   async #oldestRedacted(partition: number, first: number): Promise<number> {
-    const countFrom = (offset: number) => this.#countRedacted(partition, offset, first - 1)
+    const countFrom = (offset: number): Promise<number> => this.#countRedacted(partition, offset, first - 1)
     let [low, high] = [first - (await countFrom(0)), first]
     while (low < high) {
       const middle = Math.floor((low + high) / 2)

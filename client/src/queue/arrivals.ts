@@ -5,6 +5,7 @@
 // Invariant: a consumer sleeps only if the subscription was active before its empty fetch was sent, and no
 // notification has come since. So a message that arrives just as the consumer turns idle is fetched or notified.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import { Bell } from '../common/waiting.js'
 
 type Unsubscribe = () => Promise<void>
@@ -17,7 +18,7 @@ export const UNNEEDED_MAX = 16
 export class Arrivals {
   readonly #bell = new Bell()
   /** Changes with every notification and every new subscription. Read it before a fetch, for `wait`. */
-  version = 0
+  readonly version: number = 0
   #subscribing: Promise<void> | undefined
   /** Defined while the subscription is active. */
   #unsubscribe: Unsubscribe | undefined
@@ -46,13 +47,13 @@ export class Arrivals {
     this.#timer?.refresh()
   }
 
-  async #begin(): Promise<void> {
+  async #begin(this: Mutable<Arrivals>): Promise<void> {
     this.#unsubscribe = await this.subscribe(() => this.#hear())
     this.version++
     this.#timer = setTimeout(() => (this.#sleepers > 0 ? this.#timer?.refresh() : this.#end()), KEPT_MS).unref()
   }
 
-  #hear(): void {
+  #hear(this: Mutable<Arrivals>): void {
     this.version++
     if (this.#sleepers > 0) {
       this.#sleepers = 0

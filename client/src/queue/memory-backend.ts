@@ -8,17 +8,23 @@ import type { ExpirationPolicy } from './expiration.js'
 import { MemoryQueue } from './memory-queue.js'
 import { copyMessage, storedMessages } from './message-record.js'
 import type {
+  DeliveredMessage,
   EnqueueBatch,
   EnqueueResult,
+  FetchResult,
   QueueBackend,
+  QueueCounts,
+  QueueExpiry,
   QueueInfo,
   QueueSettings,
+  ReadResult,
   Receipt,
   Route,
+  SettleOutcome,
   SettleStep,
   StorageExpiry,
-  StoredMessage,
   StoreResult,
+  StoredMessage,
   Wake,
 } from './queue-backend.js'
 import type { MessageState } from './queue-errors.js'
@@ -113,7 +119,7 @@ export class MemoryBackend implements QueueBackend {
     this.hub.storages.get(storage)?.producers.delete(producer)
   }
 
-  async read(storage: string, after: number, limit: number) {
+  async read(storage: string, after: number, limit: number): Promise<ReadResult> {
     const { messages, lastUid } = this.#at('read', storage)
     // Uids are given in order and a Map keeps it: the first key is the oldest message there is.
     const oldest = messages.keys().next().value ?? lastUid + 1
@@ -135,7 +141,7 @@ export class MemoryBackend implements QueueBackend {
     return this.#at('messageCount', storage).messages.size
   }
 
-  async declareQueue(storage: string, queue: string, settings: QueueSettings, from: 'start' | 'end') {
+  async declareQueue(storage: string, queue: string, settings: QueueSettings, from: 'start' | 'end'): Promise<boolean> {
     const at = this.#at('declareQueue', storage)
     const old = at.queues.get(queue)
     if (old !== undefined) old.settings = settings
@@ -175,7 +181,7 @@ export class MemoryBackend implements QueueBackend {
     return { moved, watermark: target.watermark }
   }
 
-  async fetch(storage: string, queue: string, count: number, confirms: readonly Receipt[] = []) {
+  async fetch(storage: string, queue: string, count: number, confirms: readonly Receipt[] = []): Promise<FetchResult> {
     const { at, target } = this.#queueAt('fetch', storage, queue)
     const confirmed = confirms.length > 0 ? target.settle('confirm', confirms, this.#tick(at)) : undefined
     const nowUs = this.#tick(at)
@@ -189,7 +195,12 @@ export class MemoryBackend implements QueueBackend {
     }
   }
 
-  async settle(storage: string, queue: string, step: SettleStep, receipts: readonly Receipt[]) {
+  async settle(
+    storage: string,
+    queue: string,
+    step: SettleStep,
+    receipts: readonly Receipt[],
+  ): Promise<SettleOutcome[]> {
     const { at, target } = this.#queueAt('settle', storage, queue)
     const outcomes = target.settle(step, receipts, this.#tick(at))
     if (step === 'release') this.#tell(at, { kind: 'enqueued', queue })
@@ -220,16 +231,22 @@ export class MemoryBackend implements QueueBackend {
     return { removed, undistributed }
   }
 
-  async expireQueue(storage: string, queue: string, policy: ExpirationPolicy, cursor: number, limit: number) {
+  async expireQueue(
+    storage: string,
+    queue: string,
+    policy: ExpirationPolicy,
+    cursor: number,
+    limit: number,
+  ): Promise<QueueExpiry> {
     const { at, target } = this.#queueAt('expireQueue', storage, queue)
     return target.expire(policy, cursor, limit, this.#tick(at))
   }
 
-  async counts(storage: string, queue: string) {
+  async counts(storage: string, queue: string): Promise<QueueCounts> {
     return this.#queueAt('counts', storage, queue).target.counts()
   }
 
-  async list(storage: string, queue: string, state: MessageState, limit: number) {
+  async list(storage: string, queue: string, state: MessageState, limit: number): Promise<DeliveredMessage[]> {
     return this.#queueAt('list', storage, queue).target.list(state, limit)
   }
 

@@ -8,14 +8,24 @@ import type { StoredMessage, StoreResult } from './queue-backend.js'
 
 const NEWLINE = 10
 
+export interface StoredRecord {
+  readonly publishedUs: number
+  readonly body: Buffer
+}
+
 /** @throws Error naming `what` when the head is not ours */
-export function storedRecord(what: string, bytes: Buffer) {
+export function storedRecord(what: string, bytes: Buffer): StoredRecord {
   const { numbers, body } = split(what, bytes, 1)
   return { publishedUs: numbers[0], body }
 }
 
+export interface QueuedRecord extends StoredRecord {
+  readonly storageUid: number
+  readonly enqueuedUs: number
+}
+
 /** @throws Error naming `what` when the head is not ours */
-export function queuedRecord(what: string, bytes: Buffer) {
+export function queuedRecord(what: string, bytes: Buffer): QueuedRecord {
   const { numbers, body } = split(what, bytes, 3)
   return { publishedUs: numbers[0], storageUid: numbers[1], enqueuedUs: numbers[2], body }
 }

@@ -18,7 +18,18 @@ export function checkName(kind: 'storage' | 'queue', name: string): string {
   return name
 }
 
-export function storageKeys(storage: string) {
+export interface StorageKeys {
+  readonly meta: string
+  readonly msgs: string
+  readonly counter: string
+  readonly byTime: string
+  readonly queues: string
+  readonly watermark: string
+  /** Channel that says that messages were stored (the largest uid) or that queues changed (`queues`). */
+  readonly channel: string
+}
+
+export function storageKeys(storage: string): StorageKeys {
   const at = `{mq:${storage}}:`
   return {
     meta: `${at}meta`,
@@ -32,7 +43,19 @@ export function storageKeys(storage: string) {
   }
 }
 
-export function queueKeys(storage: string, queue: string) {
+export interface QueueKeys {
+  readonly msgs: string
+  readonly counter: string
+  readonly idle: string
+  readonly consuming: string
+  readonly confirmed: string
+  readonly dropped: string
+  readonly deliveries: string
+  /** Channel that says that messages became idle. */
+  readonly channel: string
+}
+
+export function queueKeys(storage: string, queue: string): QueueKeys {
   const at = `{mq:${storage}}:q:${queue}:`
   return {
     msgs: `${at}msgs`,

@@ -26,6 +26,7 @@ import type {
   FetchResult,
   QueueBackend,
   QueueCounts,
+  QueueExpiry,
   QueueInfo,
   QueueSettings,
   ReadResult,
@@ -34,8 +35,8 @@ import type {
   SettleOutcome,
   SettleStep,
   StorageExpiry,
-  StoredMessage,
   StoreResult,
+  StoredMessage,
   Wake,
 } from './queue-backend.js'
 import type { FoundState, MessageState } from './queue-errors.js'
@@ -139,7 +140,8 @@ export class RedisBackend implements QueueBackend {
     bodies: readonly Buffer[],
     routes: readonly Route[] = [],
   ): Promise<StoreResult> {
-    const send = (served: readonly Route[]) => this.#store(storage, [producer, sequence], bodies, served)
+    const send = (served: readonly Route[]): Promise<(number | Buffer)[]> =>
+      this.#store(storage, [producer, sequence], bodies, served)
     const [firstUid, publishedUs, ...marks] = await send(routes).catch((error: unknown) => {
       // A server can refuse a whole script for one queue's keys: by ACL, in quarantine, or while their slot moves.
       if (routes.length === 0 || !(error instanceof StorageFailure) || error.uncertain) throw error
@@ -152,7 +154,12 @@ export class RedisBackend implements QueueBackend {
     return { firstUid: Number(firstUid), publishedUs: Number(publishedUs), enqueued }
   }
 
-  async #store(storage: string, batchId: readonly Argument[], bodies: readonly Buffer[], routes: readonly Route[]) {
+  async #store(
+    storage: string,
+    batchId: readonly Argument[],
+    bodies: readonly Buffer[],
+    routes: readonly Route[],
+  ): Promise<(number | Buffer)[]> {
     const { meta, msgs, counter, byTime, queues, watermark, channel } = storageKeys(storage)
     const keys = [meta, msgs, counter, byTime]
     const args: Argument[] = [this.#channel(channel), ...batchId, routes.length]
@@ -207,7 +214,7 @@ export class RedisBackend implements QueueBackend {
     return this.#call('messageCount', redis => redis.text<number>('HLEN', storageKeys(storage).msgs))
   }
 
-  async declareQueue(storage: string, queue: string, settings: QueueSettings, from: 'start' | 'end') {
+  async declareQueue(storage: string, queue: string, settings: QueueSettings, from: 'start' | 'end'): Promise<boolean> {
     const { meta, queues, watermark, counter, channel } = storageKeys(storage)
     const keys = [meta, queues, watermark, counter]
     const args = [queue, JSON.stringify(settings), from, this.#channel(channel)]
@@ -278,7 +285,12 @@ export class RedisBackend implements QueueBackend {
     return { ...fetchResult(msgs, fetched), confirmed }
   }
 
-  async settle(storage: string, queue: string, step: SettleStep, receipts: readonly Receipt[]) {
+  async settle(
+    storage: string,
+    queue: string,
+    step: SettleStep,
+    receipts: readonly Receipt[],
+  ): Promise<SettleOutcome[]> {
     const hasCommand = step === 'confirm' && this.#hasFetchFor(receipts)
     const answer = hasCommand ? await this.#tryFetch(storage, queue, 0, receipts) : null
     if (answer !== null) return allDone(receipts, answer)
@@ -289,7 +301,7 @@ export class RedisBackend implements QueueBackend {
     return this.#commands.has('MQFETCH') && confirms.every(({ fallbackCount }) => !fallbackCount)
   }
 
-  #tryFetch(storage: string, queue: string, count: number, confirms: readonly Receipt[]) {
+  #tryFetch(storage: string, queue: string, count: number, confirms: readonly Receipt[]): Promise<FetchAnswer | null> {
     const { meta, queues } = storageKeys(storage)
     const { msgs, idle, consuming, confirmed, deliveries } = queueKeys(storage, queue)
     const args: Argument[] = [queue, count]
@@ -298,7 +310,13 @@ export class RedisBackend implements QueueBackend {
     return this.#try(confirms.length > 0 ? 'settle' : 'fetch', 'MQFETCH', keys, args) as Promise<FetchAnswer | null>
   }
 
-  #settle(storage: string, queue: string, step: SettleStep, receipts: readonly Receipt[], fetchCount: number) {
+  #settle(
+    storage: string,
+    queue: string,
+    step: SettleStep,
+    receipts: readonly Receipt[],
+    fetchCount: number,
+  ): Promise<[Buffer[], FetchAnswer?]> {
     const { meta, queues } = storageKeys(storage)
     const { msgs, idle, consuming, confirmed, dropped, deliveries, channel } = queueKeys(storage, queue)
     const args: Argument[] = [step, queue, this.#channel(channel), fetchCount]
@@ -323,7 +341,13 @@ export class RedisBackend implements QueueBackend {
     return { removed, undistributed }
   }
 
-  async expireQueue(storage: string, queue: string, policy: ExpirationPolicy, cursor: number, limit: number) {
+  async expireQueue(
+    storage: string,
+    queue: string,
+    policy: ExpirationPolicy,
+    cursor: number,
+    limit: number,
+  ): Promise<QueueExpiry> {
     if (policy.kind === 'never') return { removed: 0, next: undefined }
     const keys = [storageKeys(storage).meta, ...ownKeys(storage, queue)]
     const args = [queue, ...policyWords(policy), cursor, limit]
@@ -358,7 +382,11 @@ export class RedisBackend implements QueueBackend {
     })
   }
 
-  async subscribe(storage: string, queue: string | undefined, wake: (wake: Wake) => void) {
+  async subscribe(
+    storage: string,
+    queue: string | undefined,
+    wake: (wake: Wake) => void,
+  ): Promise<() => Promise<void>> {
     const { channel } = queue === undefined ? storageKeys(storage) : queueKeys(storage, queue)
     return this.#call('subscribe', () =>
       this.#channels.listen(this.#channel(channel), text => {
@@ -384,7 +412,12 @@ export class RedisBackend implements QueueBackend {
    * Null if the script must decide. That also holds for a refusal: a script may still consume on a full server. A
    * corrupt page is final, because only the command reads all its pages before it writes.
    */
-  async #try(operation: string, command: QueueCommand, keys: readonly string[], args: readonly Argument[]) {
+  async #try(
+    operation: string,
+    command: QueueCommand,
+    keys: readonly string[],
+    args: readonly Argument[],
+  ): Promise<unknown> {
     try {
       return await this.#call(operation, redis => redis.sendWithCountedKeys(command, keys, args))
     } catch (error) {
@@ -397,7 +430,7 @@ export class RedisBackend implements QueueBackend {
     }
   }
 
-  #run(operation: string, script: QueueScript, keys: readonly string[], args: readonly Argument[]) {
+  #run(operation: string, script: QueueScript, keys: readonly string[], args: readonly Argument[]): Promise<unknown> {
     return this.#call(operation, redis => SCRIPTS.run(redis, script, keys, args))
   }
 
@@ -462,7 +495,13 @@ function allDone(receipts: readonly Receipt[], [time]: FetchAnswer): SettleOutco
   return receipts.map(() => ({ done: true, receiptUs }))
 }
 
-function delivered(key: string, uid: number, receiptUs: number, record: Buffer, deliveryCount: number) {
+function delivered(
+  key: string,
+  uid: number,
+  receiptUs: number,
+  record: Buffer,
+  deliveryCount: number,
+): DeliveredMessage {
   return { uid, receiptUs, deliveryCount, ...queuedRecord(`message ${uid} of ${key}`, record) }
 }
 

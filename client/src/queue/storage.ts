@@ -114,7 +114,8 @@ export class MessageStorage extends Events<StorageEvents> {
 
   /** One attempt to store a batch. If possible, a distribution of this process enqueues the batch in the same step. */
   async #store(sequence: number, bodies: readonly Buffer[]): Promise<StoreResult> {
-    const send = (routes?: readonly Route[]) => this.#backend.store(this.name, this.#producer, sequence, bodies, routes)
+    const send = (routes?: readonly Route[]): Promise<StoreResult> =>
+      this.#backend.store(this.name, this.#producer, sequence, bodies, routes)
     const router = [...this.#distributions].find(({ canRoute }) => canRoute)
     const stored = await (router?.store(bodies, send) ?? send())
     for (const other of this.#distributions) if (other !== router) other.offer(storedMessages(bodies, stored))
@@ -122,7 +123,7 @@ export class MessageStorage extends Events<StorageEvents> {
   }
 
   /** Stored messages from `after` on, oldest first, to the last one there is; for replay and inspection. */
-  async *messages(options: { after?: number; signal?: AbortSignal } = {}) {
+  async *messages(options: { after?: number; signal?: AbortSignal } = {}): AsyncGenerator<StoredMessage, void> {
     checkNames(options, ['after', 'signal'])
     const { after = 0, signal } = options
     for (let at = after; !signal?.aborted;) {

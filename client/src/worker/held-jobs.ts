@@ -1,6 +1,7 @@
 // The jobs a worker holds: being looked up at the authority, waiting for a handler, running, or waiting to be tried
 // again. Invariant: an entry is held once, in one state; what is held is kept alive by heartbeats.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import type { Job } from './job.js'
 
 export interface HeldJob {
@@ -26,8 +27,8 @@ export class HeldJobs {
   readonly #byEntry = new Map<string, HeldJob>()
   readonly #waiting: HeldJob[] = []
   readonly #jobIds = new Map<string, number>()
-  running = 0
-  delayed = 0
+  readonly running: number = 0
+  readonly delayed: number = 0
 
   get waiting(): number {
     return this.#byEntry.size - this.running - this.delayed
@@ -65,7 +66,7 @@ export class HeldJobs {
   }
 
   /** The next one, now running. */
-  begin(): HeldJob | undefined {
+  begin(this: Mutable<HeldJobs>): HeldJob | undefined {
     const held = this.#waiting.shift()
     if (held === undefined) return undefined
     held.state = 'running'
@@ -73,7 +74,7 @@ export class HeldJobs {
     return held
   }
 
-  delay(held: HeldJob, ms: number, then: () => void): void {
+  delay(this: Mutable<HeldJobs>, held: HeldJob, ms: number, then: () => void): void {
     if (this.#byEntry.get(held.job.entryId) !== held) return
     this.#leaveState(held)
     held.state = 'delayed'
@@ -90,7 +91,7 @@ export class HeldJobs {
     this.#leaveState(held)
   }
 
-  #leaveState(held: HeldJob): void {
+  #leaveState(this: Mutable<HeldJobs>, held: HeldJob): void {
     clearTimeout(held.timer)
     if (held.state === 'running') this.running--
     if (held.state === 'delayed') this.delayed--

@@ -68,7 +68,7 @@ export class RedisAuthority implements CompletionAuthority {
     this.#done = `{${name}}:done`
     this.#dead = `{${name}}:dead`
     this.#first = `{${name}}:first`
-    const store = (records: (readonly [string, string])[]) =>
+    const store = (records: (readonly [string, string])[]): Promise<unknown[]> =>
       this.#run('authority-done', [this.#jobs, this.#streams, this.#done], records.flat()) as Promise<unknown[]>
     this.#completions = new GroupCommit(store, { itemsMax: BATCH_MAX })
   }
@@ -124,7 +124,12 @@ export class RedisAuthority implements CompletionAuthority {
    * Runs commands and records the job as done in one step, unless it is done already: an effect on this server that no
    * crash repeats or loses. @param keys those the commands touch. @returns whether it was done now
    */
-  async effect(jobId: string, result: unknown, keys: readonly string[], commands: readonly EffectCommand[]) {
+  async effect(
+    jobId: string,
+    result: unknown,
+    keys: readonly string[],
+    commands: readonly EffectCommand[],
+  ): Promise<boolean> {
     const words = commands.flatMap(command => {
       const sent = this.#prefixed(command, keys)
       return [sent.length, ...sent]

@@ -26,6 +26,14 @@ export type Renewed = { entries: Entry[]; lost: string[]; gone: string[] }
 
 const NEVER_IDLE_MS = 10 ** 13
 
+export interface Claimed {
+  /** '0-0' when the end was reached. */
+  readonly cursor: string
+  readonly entries: readonly Entry[]
+  /** Pending entries whose payload was deleted or trimmed; they are not pending any more. */
+  readonly gone: readonly string[]
+}
+
 export class StreamGroup {
   readonly redis: Connection
   /** Whether the server retries entries, under a policy that this worker has stored. */
@@ -107,7 +115,7 @@ export class StreamGroup {
   }
 
   /** The cursor is '0-0' at the end. `gone` were pending with a deleted or trimmed payload, and are not any more. */
-  async claim(idleMs: number, cursor: string, count: number) {
+  async claim(idleMs: number, cursor: string, count: number): Promise<Claimed> {
     const reply = await this.#run('claim', [this.stream], [this.group, this.consumer, idleMs, cursor, count])
     const [next, entries, gone] = reply as [Buffer, RawEntry[], Buffer[]]
     return { cursor: next.toString(), entries: entries.map(entryFrom), gone: gone.map(String) }
@@ -153,7 +161,12 @@ export class StreamGroup {
   }
 
   /** @returns the dead letter's id; undefined when the entry is not ours any more */
-  async deadLetter(key: string, { id, deliveries, words }: Entry, reason: string, job: string) {
+  async deadLetter(
+    key: string,
+    { id, deliveries, words }: Entry,
+    reason: string,
+    job: string,
+  ): Promise<string | undefined> {
     const { stream, group, consumer, redis } = this
     const header = { stream: redis.keyPrefix + stream, id, group, consumer, deliveries, reason, job }
     const fields = [...Object.entries(header).flatMap(([name, value]) => [`dead.${name}`, value]), ...words]

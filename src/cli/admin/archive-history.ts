@@ -122,8 +122,14 @@ async function printHistory(timelines: Timeline[], key: string, options: Options
   throw new CorruptionError(`The list may be incomplete. ${messages.join(' ')} ${reach}`)
 }
 
+interface PlacedSegment {
+  readonly timeline: Timeline
+  readonly segment: Segment
+  readonly orderMs: number
+}
+
 /** Each with a time that keeps them in their order whatever the clock did. */
-function segmentsIn(timeline: Timeline, { sinceMs, untilMs }: Period) {
+function segmentsIn(timeline: Timeline, { sinceMs, untilMs }: Period): PlacedSegment[] {
   let orderMs = Infinity
   const startMs = Math.min(firstMsOf(timeline), lastMsOf(timeline))
   const wanted = timeline.segments.toReversed().flatMap(segment => {

@@ -24,7 +24,12 @@ import { Progress } from './progress.js'
 const CHECKPOINT_REPORT_MS = 2000
 
 /** Fills the empty directory `dir`, and says what it holds. @throws CorruptionError naming the last reachable time */
-export async function restorePoint(point: FoundPoint, dir: string, flags: PointFlags, output: ToolOutput) {
+export async function restorePoint(
+  point: FoundPoint,
+  dir: string,
+  flags: PointFlags,
+  output: ToolOutput,
+): Promise<string> {
   const { memoryBudget, check } = flags
   const { values } = Config.fromCommandLine(memoryBudget === undefined ? [] : ['--memory-budget', memoryBudget])
   const config = new Config({ dir, memoryBudget: values.memoryBudget })
@@ -77,7 +82,13 @@ function basesOf({ timeline, end }: View, { untilMs }: FoundPoint): Base[] {
 }
 
 /** Brings the journal into the store, without expiry or timers. Returns the number of keys. */
-async function replay(dir: string, { path }: Base, config: Config, checks: boolean, output: ToolOutput) {
+async function replay(
+  dir: string,
+  { path }: Base,
+  config: Config,
+  checks: boolean,
+  output: ToolOutput,
+): Promise<number> {
   new DataDirectory(dir, () => true).release()
   if (checks && !isUsable(await checkDirectory(dir, output))) {
     throw new ArchiveFault(`The store in ${path} was corrupt when it was archived.`, path)

@@ -116,7 +116,7 @@ export class SlotOwnership {
     { sequence, timeMs, name }: { readonly sequence: number; readonly timeMs: number; readonly name: string },
   ): boolean {
     if (!this.#timelines.includes(timeline)) return false
-    const at = (record: number, ms: number) => this.#evidence(timeline, segment, record, ms)
+    const at = (record: number, ms: number): ShardEvidence | undefined => this.#evidence(timeline, segment, record, ms)
     if (this.#last?.segment !== segment) {
       const [first, last] = [at(segment.first, segment.minMs), at(segment.end - 1, segment.maxMs)]
       this.#last = { segment, steady: isDeepStrictEqual(first, last) && first }

@@ -82,7 +82,14 @@ async function currentStore(dir: string, copy: string, options: Options, output:
   return placesIn(copy).store
 }
 
-function write(environment: UncachedEnvironment, file: string, options: Options, output: ToolOutput) {
+interface Report {
+  readonly keys: number
+  readonly version: number
+  readonly bytes: number
+  readonly omitted: string[]
+}
+
+function write(environment: UncachedEnvironment, file: string, options: Options, output: ToolOutput): Report {
   requireWholeRecords(environment)
   const omitted = new Set<string>()
   const onLoss = (what: string, where: string): void => {

@@ -6,9 +6,10 @@ import { UsageError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
 import { Config } from '../../config/config.js'
 import type { Directive } from '../../config/config-file.js'
+import type { ConfigValues } from '../../config/config-options.js'
 import { utf8Bytes } from '../../http/names.js'
 import { importFiles } from '../../server/import/import-files.js'
-import type { ImportOptions } from '../../server/import/import-files.js'
+import type { ImportOptions, ImportReport } from '../../server/import/import-files.js'
 import { Progress } from './progress.js'
 import type { Flags } from './tool-arguments.js'
 
@@ -21,10 +22,19 @@ export const IMPORT_OPTIONS = {
 
 type ImportFlags = Flags<typeof IMPORT_OPTIONS>
 
-export type ImportRun = ReturnType<typeof importRun>
+export interface ImportRun {
+  readonly bytes: number
+  readonly values: ConfigValues
+  readonly into: (dir: string, signal: AbortSignal) => Promise<ImportReport>
+}
 
 /** `values` are the defaults, with the given memory budget. @throws UsageError */
-export function importRun(files: string[], flags: ImportFlags, output: ToolOutput, origin?: ImportOptions['origin']) {
+export function importRun(
+  files: string[],
+  flags: ImportFlags,
+  output: ToolOutput,
+  origin?: ImportOptions['origin'],
+): ImportRun {
   const { memoryBudget, skipModules, allowTruncated, renameCommand = [] } = flags
   const { values } = Config.fromCommandLine(memoryBudget === undefined ? [] : ['--memory-budget', memoryBudget])
   const bytes = files.reduce((sum, path) => sum + statSync(path).size, 0)

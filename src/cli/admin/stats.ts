@@ -17,6 +17,7 @@ import { listSegments } from '../../storage/wal/journal-segment.js'
 import { TABLE_NAMES } from '../../storage/lmdb/table-name.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import { quoted } from '../../integrity/finding-text.js'
+import type { Size } from '../../keyspace/stream-sizes.js'
 import { ReadRows } from '../../storage/read-rows.js'
 import { tool } from './tool-arguments.js'
 
@@ -43,7 +44,7 @@ export const statsTool = tool('stats', {
 })
 
 /** @param under latin1 */
-export async function statsOf(folder: string, top: number, under = '') {
+export async function statsOf(folder: string, top: number, under = ''): Promise<DirectoryStats> {
   const places = placesIn(folder)
   const segments = listSegments(places.journal)
   const journalBytes = segments.reduce((sum, { path }) => sum + fileBytes(path), 0)
@@ -62,11 +63,34 @@ export async function statsOf(folder: string, top: number, under = '') {
   })
 }
 
+interface DirectoryStats {
+  readonly folder: string
+  readonly inUse: boolean
+  /** Per database number, keys by type. */
+  readonly keys: Readonly<Record<string, Readonly<Record<string, number>>>>
+  /** The largest ones, those with the most bytes on the disk first. */
+  readonly streams: readonly StreamStats[]
+  /** For each database: the sum of all its streams that were asked for, and then the largest sums by key prefix. */
+  readonly prefixes: readonly (Size & { readonly database: number; readonly prefix: string })[]
+  readonly tables: Readonly<Record<string, { readonly rows: number; readonly bytes: number }>>
+  readonly fileBytes: number
+  /** Of the file: free pages, which the next checkpoints use. */
+  readonly reclaimableBytes: number
+  /** The part of `reclaimableBytes` that is holes, whose blocks were returned to the file system. */
+  readonly returnedBytes: number
+  readonly journalBytes: number
+  readonly journalSegments: number
+}
+
 /**
  * `keys` counts by database and type. `streams` are the largest on the disk, largest first. `prefixes` has for each
  * database the sum of all its streams that were asked for, and then the largest sums by key prefix.
  */
-function countKeys(environment: Environment, top: number, under: string) {
+function countKeys(
+  environment: Environment,
+  top: number,
+  under: string,
+): Pick<DirectoryStats, 'keys' | 'streams' | 'prefixes'> {
   const rows = new ReadRows(environment)
   const keys: Record<string, Record<string, number>> = {}
   const tallies = new Map<number, SizeTally<Measured>>()
@@ -90,8 +114,21 @@ function countKeys(environment: Environment, top: number, under: string) {
   return { keys, streams: largest.flatMap(stream => streamStats(stream) ?? []), prefixes }
 }
 
+interface StreamStats {
+  readonly database: number
+  /** latin1 */
+  readonly key: string
+  readonly entries: number
+  readonly groups: number
+  readonly pending: number
+  /** Bytes of its pages before compression. */
+  readonly bytes: number
+  /** An estimate, after compression. */
+  readonly diskBytes: number
+}
+
 /** Undefined when its head or groups are corrupt. `bytes` are those of its pages before compression. */
-function streamStats({ load, ...measured }: Measured) {
+function streamStats({ load, ...measured }: Measured): StreamStats | undefined {
   return unlessCorrupt(() => {
     const stream = load() as StreamValue
     let pending = 0
@@ -102,7 +139,7 @@ function streamStats({ load, ...measured }: Measured) {
 
 const onDisk = (bytes: number): string => `about ${bytes} bytes on disk`
 
-function print(stats: Awaited<ReturnType<typeof statsOf>>, output: ToolOutput): void {
+function print(stats: DirectoryStats, output: ToolOutput): void {
   for (const [database, counts] of Object.entries(stats.keys)) {
     const words = Object.entries(counts).map(([type, count]) => `${count} ${type}`)
     output.out(`database ${database}: ${words.join(', ')}\n`)

@@ -127,7 +127,8 @@ function checkHead(fd: number, path: string): void {
 }
 
 function readSection(fd: number, at: number, size: number, path: string): Section & { bytes: number } {
-  const corrupt = (why: string) => new CorruptionError(`The file ${path} is damaged at byte ${at}: ${why}.`)
+  const corrupt = (why: string): CorruptionError =>
+    new CorruptionError(`The file ${path} is damaged at byte ${at}: ${why}.`)
   const head = readAt(fd, at, SECTION_HEAD_BYTES)
   if (head.length < SECTION_HEAD_BYTES) throw corrupt('it ends before its end section')
   const kind = head.latin1Slice(0, 1)

@@ -38,7 +38,7 @@ export interface StreamBase {
   readonly hasGroups: boolean
 }
 
-type Heading = ReturnType<typeof readHeading> & {
+interface Heading extends BasicHeading {
   /** The value of the stream's option COMPRESSION. */
   readonly compression?: Buffer | undefined
   /** The number of IDs that were known, and a payload for RESTORE with nothing but them and their limits. */
@@ -117,8 +117,19 @@ function disordered(path: string): CorruptionError {
   return new CorruptionError(`The file ${path} contradicts itself: its sections are not those that it counts.`)
 }
 
+interface BasicHeading {
+  readonly key: string
+  readonly database: number
+  readonly expireAtMs: number
+  readonly lastId: string
+  readonly maxDeletedId: string
+  readonly entriesAdded: string
+  readonly length: number
+  readonly groups: number
+}
+
 /** The key is latin1. */
-function readHeading(body: ByteReader) {
+function readHeading(body: ByteReader): BasicHeading {
   const text = (): string => body.sizedText()
   return {
     key: text(),
@@ -404,7 +415,8 @@ export class StreamLoad {
     this.#batch = this.#client.pipeline()
     this.#queued = 0
     // EXECABORT does not say which command was refused, or why.
-    const cause = (error: Error & { previousErrors?: Error[] }) => Promise.reject(error.previousErrors?.[0] ?? error)
+    const cause = (error: Error & { previousErrors?: Error[] }): Promise<never> =>
+      Promise.reject(error.previousErrors?.[0] ?? error)
     const replies = (await batch.exec().catch(cause)) ?? []
     for (const [error] of replies) if (error !== null) throw error
     return replies.at(-1)?.[1]

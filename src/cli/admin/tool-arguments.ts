@@ -41,10 +41,14 @@ export type Flags<Table> = { readonly [Key in keyof Table as NameOf<Key>]?: Valu
   readonly [Key in keyof Table as NameOf<IfSet<Key, Table[Key]>>]: ValueOf<Key, Table[Key]>
 }
 
+interface Definition<Table extends Syntax> {
+  action(run: (args: string[], flags: Flags<Table>, output: ToolOutput) => Promise<number | undefined>): ToolRun
+}
+
 /** The action runs unless help was asked for. It resolves with the exit status, or with nothing for 0. */
-export function tool<Table extends Syntax>(name: string, syntax: Table) {
+export function tool<Table extends Syntax>(name: string, syntax: Table): Definition<Table> {
   return {
-    action(run: (args: string[], flags: Flags<Table>, output: ToolOutput) => Promise<number | undefined>): ToolRun {
+    action(run) {
       return async (argv, output) => {
         const command = commandOf(name, syntax, output)
         try {

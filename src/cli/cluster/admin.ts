@@ -5,7 +5,7 @@ import type { Redis } from 'ioredis'
 import { systemClock } from 'millrace-shared/clock'
 import { UsageError } from '../../base/errors.js'
 import { printable } from '../../base/printable.js'
-import type { ToolOutput } from '../../base/tool.js'
+import type { ToolOutput, ToolRun } from '../../base/tool.js'
 import { EtcdError } from '../../cluster/etcd/gateway.js'
 import type { NodeAccount } from '../../cluster/evidence/account.js'
 import { objectionsIn, RECOVER_ADVICE } from '../../cluster/evidence/guard.js'
@@ -44,9 +44,21 @@ const ADMIN_OPTIONS = {
 
 type AdminFlags = Partial<Flags<typeof ADMIN_OPTIONS>> & { readonly etcd: string }
 
+type Act<Table extends Syntax> = (
+  admin: ClusterAdmin,
+  args: string[],
+  flags: Flags<Table>,
+) => Promise<number | undefined>
+
+export interface Subcommand {
+  readonly name: string
+  readonly summary: string
+  readonly run: ToolRun
+}
+
 /** As tool(), with the options that all subcommands have. A failure is reported in one line. */
-export function subcommand<Table extends Syntax>(name: string, syntax: Table) {
-  const action = (act: (admin: ClusterAdmin, args: string[], flags: Flags<Table>) => Promise<number | undefined>) => {
+export function subcommand<Table extends Syntax>(name: string, syntax: Table): { action(act: Act<Table>): Subcommand } {
+  const action = (act: Act<Table>): Subcommand => {
     const whole: Syntax & typeof ADMIN_OPTIONS = { ...syntax, ...ADMIN_OPTIONS }
     const run = tool(`cluster ${name}`, whole).action(async (args, flags, output) => {
       let admin: ClusterAdmin | undefined

@@ -3,6 +3,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { mkdirSync, mkdtempDisposableSync } from 'node:fs'
+import type { DisposableTempDir } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { UsageError } from '../../base/errors.js'
@@ -38,7 +39,7 @@ export const importCommand = subcommand('import', {
     return await use(cluster)
   }
   if (!replace) await withCluster(refuseData)
-  const makeScratch = () => mkdtempDisposableSync(join(tempDir, 'millrace-import-'))
+  const makeScratch = (): DisposableTempDir => mkdtempDisposableSync(join(tempDir, 'millrace-import-'))
   using scratch = orExplain(makeScratch, why => `--temp-dir: ${why}`)
   const dir = join(scratch.path, 'data')
   mkdirSync(dir)

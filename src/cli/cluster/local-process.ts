@@ -6,6 +6,7 @@ import { existsSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { delimiter, join } from 'node:path'
 import { createInterface } from 'node:readline'
+import type { Mutable } from 'millrace-shared/mutable'
 import { UsageError } from '../../base/errors.js'
 
 export const LOOPBACK = '127.0.0.1'
@@ -88,7 +89,7 @@ export class LocalProcess {
   /** The exit status or signal with which the process last ended. */
   ending: number | NodeJS.Signals | undefined
   /** Resolves once the process is not running. */
-  closed: Promise<void> = Promise.resolve()
+  readonly closed: Promise<void> = Promise.resolve()
   #child: ChildProcess | undefined
 
   constructor(
@@ -104,7 +105,7 @@ export class LocalProcess {
   }
 
   /** Resolves when it is ready. @throws UsageError with its last output if it exits first */
-  async start(): Promise<void> {
+  async start(this: Mutable<LocalProcess>): Promise<void> {
     if (this.#child !== undefined) return
     // setpriv makes the kernel end the child even if this process gets SIGKILL.
     const setpriv = findOnPath('setpriv')

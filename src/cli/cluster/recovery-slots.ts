@@ -1,6 +1,7 @@
 // Which shard of a recovered cluster gets each slot, and what becomes of keys in slots that their shard does not get.
 
 import { compareVersions, mapVersionOf, newestOf } from '../../cluster/evidence/shard-evidence.js'
+import type { ShardEvidence } from '../../cluster/evidence/shard-evidence.js'
 import { SLOT_COUNT } from '../../cluster/records.js'
 import type { SlotRange } from '../../cluster/records.js'
 import { formatSpans, rangesOfOwners, slotsIn, spansOf } from '../../cluster/reshard/plan.js'
@@ -17,8 +18,18 @@ export interface RecoveredSlots {
   readonly risks: readonly string[]
 }
 
+interface Holder {
+  readonly id: string
+  readonly name: string
+  readonly evidence: ShardEvidence | undefined
+  readonly keys: Map<number, number>
+  readonly held: Set<number>
+  readonly moving: Set<number>
+  readonly isCurrent: boolean
+}
+
 /** A shard, by what the data of its primary says. */
-function holderOf({ record: { id }, best }: RecoveredShard) {
+function holderOf({ record: { id }, best }: RecoveredShard): Holder {
   const evidence = best.evidence?.shard.id === id ? best.evidence : undefined
   const [held, moving] = [evidence?.held, evidence?.move].map(part => new Set(slotsIn(part?.slots ?? [])))
   // It has taken part in every move, whether or not it has seen the end.
@@ -48,7 +59,7 @@ export function recoverSlots(topology: Topology, shards: readonly RecoveredShard
     const named = holders.find(({ id }) => id === mapped[slot])
     const proven = named?.isCurrent === true ? named : byAge.find(({ held }) => held.has(slot))
     const having = holders.filter(({ keys }) => keys.has(slot)).sort((a, b) => b.keys.get(slot)! - a.keys.get(slot)!)
-    const isLeftover = ({ held, moving }: ReturnType<typeof holderOf>): boolean =>
+    const isLeftover = ({ held, moving }: Holder): boolean =>
       proven !== undefined && (held.has(slot) || moving.has(slot))
     const expected = proven ?? named
     const unexplained = expected?.keys.has(slot) === true ? undefined : having.find(one => !isLeftover(one))

@@ -18,7 +18,19 @@ const POLL_MS = 100
 const LINE_PAUSE_US = 1_000_000
 const MIB = 1024 * 1024
 
-type ReshardingStatus = NonNullable<Awaited<ReturnType<typeof readResharding>>>
+export interface ReshardingStatus {
+  readonly movedSlots: number
+  readonly totalSlots: number
+  /** The current move, in words. */
+  readonly move: string
+  readonly state: string
+  readonly keys: number
+  readonly copiedKeys: number
+  readonly sentBytes: number
+  readonly backlogBytes: number
+  /** Why the move's last attempt failed. */
+  readonly error?: string
+}
 
 export class MovesCancelled extends UsageError {}
 /** The nodes have cancelled the moves, because one did not fit its target. */
@@ -35,7 +47,7 @@ export function describeMove(admin: ClusterAdmin, topology: Topology, { slots, s
 }
 
 /** Undefined when no slots are being moved. `error` says why the last attempt of the current move failed. */
-export async function readResharding(admin: ClusterAdmin, topology: Topology) {
+export async function readResharding(admin: ClusterAdmin, topology: Topology): Promise<ReshardingStatus | undefined> {
   const plan = planOf(topology)
   if (plan === undefined) return undefined
   const fields = await moveStatus(admin, shardName(admin, topology, actorOf(plan)))
@@ -131,7 +143,7 @@ export async function untilMade(admin: ClusterAdmin, moves: readonly Move[]): Pr
   throw new MovesStopped(`the moves were stopped with ${countSlots(left)} slots left. ${reason}`)
 }
 
-async function moveStatus(admin: ClusterAdmin, address: string) {
+async function moveStatus(admin: ClusterAdmin, address: string): Promise<Partial<Record<string, Reply>>> {
   const unreachable = ({ message }: Error): Reply => ['state', 'unreachable', 'last-error', message]
   return fieldsOf(await admin.call<Reply>(address, ['SLOTMOVE', 'STATUS']).catch(unreachable))
 }

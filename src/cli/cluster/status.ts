@@ -10,6 +10,7 @@ import { subcommand } from './admin.js'
 import type { ClusterAdmin } from './admin.js'
 import { corruptPrimaryAdvice } from './corrupt-primary.js'
 import { formatResharding, readResharding } from './slot-moves.js'
+import type { ReshardingStatus } from './slot-moves.js'
 
 /** Degraded: writes are accepted, but a node or etcd has a problem. Down: some writes are not. */
 type Health = 'ok' | 'degraded' | 'down'
@@ -37,7 +38,26 @@ export interface NodeStatus {
   readonly error?: string
 }
 
-export type ClusterStatus = Awaited<ReturnType<typeof readStatus>>
+interface ShardStatus {
+  readonly id: string
+  readonly state: Health
+  readonly epoch: number
+  readonly slots: readonly (readonly [from: number, to: number])[]
+  /** The primary is first. */
+  readonly nodes: readonly NodeStatus[]
+  /** What to run, if the shard will not recover by itself. */
+  readonly advice?: string
+}
+
+export interface ClusterStatus {
+  readonly state: Health
+  readonly slotsServed: number
+  /** Read-only: no failover is possible. */
+  readonly etcd: 'up' | 'read-only'
+  readonly shards: readonly ShardStatus[]
+  readonly spares: readonly NodeStatus[]
+  readonly resharding?: ReshardingStatus
+}
 
 export const statusCommand = subcommand('status', {
   summary: 'Shows shards, slots, roles and lag; exits with 2 if any slot takes no writes.',
@@ -82,7 +102,7 @@ function isWhole({ inSync, online, error }: NodeStatus): boolean {
  * A shard's primary is its first node, and `advice` says what to run if it will not recover by itself. While etcd is
  * read-only, no failover is possible.
  */
-export async function readStatus(admin: ClusterAdmin) {
+export async function readStatus(admin: ClusterAdmin): Promise<ClusterStatus> {
   const topology = await admin.topology()
   if (admin.flags.tls !== true && [...topology.nodes.values()].every(({ port }) => port === 0)) {
     throw new UsageError('the nodes accept only TLS; use --tls')

@@ -6,9 +6,14 @@ export type SampleQueue = keyof typeof JOB_NAMES
 
 const TENANTS = ['acme', 'globex', 'initech', 'acme-eu', 'acme', 'umbrella', 'globex']
 
-export type SampleJob = ReturnType<typeof sampleJob>
+export interface SampleJob {
+  readonly id: string
+  readonly name: string
+  readonly tenant: string
+  readonly data: { readonly order: number; readonly cents: number; readonly orderedAt: Date }
+}
 
-export function sampleJob(queue: SampleQueue, order: number, nowMs: number) {
+export function sampleJob(queue: SampleQueue, order: number, nowMs: number): SampleJob {
   return {
     id: `${queue.slice(0, -1)}-${order}`,
     name: JOB_NAMES[queue][Number(order % 5 === 0)],

@@ -35,10 +35,17 @@ function prefixRange(prefix: string): { key: string; range_end: string } {
   return { key: encode(prefix), range_end: end.toString('base64') }
 }
 
+export interface Range {
+  readonly revision: number
+  /** All keys with the prefix, changed or not. */
+  readonly count: number
+  readonly changed: readonly KeyValue[]
+}
+
 /** Methods reject with EtcdError. */
 export class EtcdClient extends Gateway {
   /** A linearizable read of the keys that changed after revision `since`. `count` includes the others. */
-  async range(prefix: string, since = 0) {
+  async range(prefix: string, since = 0): Promise<Range> {
     const request = { ...prefixRange(prefix), min_mod_revision: String(since + 1) }
     const { header, count = 0, kvs = [] } = await this.call<RangeReply>('kv/range', request, true)
     const changed = kvs.map(kv => ({ key: decode(kv.key), value: decode(kv.value), revision: Number(kv.mod_revision) }))

@@ -1,5 +1,6 @@
 // The byte stream of a slot move: effects, each after its length and its clock. It may be cut anywhere.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import { viewCommand } from '../../recovery/replay.js'
 import { Request } from '../../resp/request.js'
 
@@ -9,11 +10,11 @@ const TIME_BYTES = HEADER.BYTES - HEADER.NOW_MS
 export const CHUNK_BYTES = 256 * 1024
 
 export class FrameWriter {
-  bytes = 0
+  readonly bytes: number = 0
   #chunks: Buffer[] = []
 
   /** `effect` must not change before take(). */
-  add(nowMs: number, effect: Buffer): void {
+  add(this: Mutable<FrameWriter>, nowMs: number, effect: Buffer): void {
     const header = Buffer.allocUnsafe(HEADER.BYTES)
     header.writeUInt32LE(effect.length, HEADER.LENGTH)
     header.writeUIntLE(nowMs, HEADER.NOW_MS, TIME_BYTES)
@@ -21,7 +22,7 @@ export class FrameWriter {
     this.bytes += HEADER.BYTES + effect.length
   }
 
-  take(): Buffer {
+  take(this: Mutable<FrameWriter>): Buffer {
     const frames = Buffer.concat(this.#chunks, this.bytes)
     this.#chunks = []
     this.bytes = 0
@@ -31,12 +32,12 @@ export class FrameWriter {
 
 export class FrameReader {
   /** Received, and not yet part of a whole frame. */
-  bytes = 0
+  readonly bytes: number = 0
   readonly #chunks: Buffer[] = []
   #header: Buffer | undefined
 
   /** Takes `chunk` over. */
-  feed(chunk: Buffer): void {
+  feed(this: Mutable<FrameReader>, chunk: Buffer): void {
     if (chunk.length > 0) this.#chunks.push(chunk)
     this.bytes += chunk.length
   }
@@ -52,7 +53,7 @@ export class FrameReader {
     return { nowMs: header.readUIntLE(HEADER.NOW_MS, TIME_BYTES), effect }
   }
 
-  #take(length: number): Buffer | undefined {
+  #take(this: Mutable<FrameReader>, length: number): Buffer | undefined {
     if (length > this.bytes) return undefined
     this.bytes -= length
     const chunks: Buffer[] = []

@@ -46,6 +46,13 @@ const OPEN_ENDED = /^(?:[^\\[]|\\[^]|\[(?:[^\\\]]|\\[^])*[^-\\\]]\])*\*$/
 const READ = 1
 const WRITE = 2
 
+/** What GETUSER tells of a selector. */
+export type SelectorTexts = {
+  readonly commands: string
+  readonly keys: string
+  readonly channels: string
+}
+
 export class AclSelector {
   allCommands = false
   allKeys = false
@@ -162,7 +169,7 @@ export class AclSelector {
   }
 
   /** What GETUSER tells of it. */
-  describe() {
+  describe(): SelectorTexts {
     return {
       commands: this.#commandRules().join(' '),
       keys: this.#keyRules().join(' '),

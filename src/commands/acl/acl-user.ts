@@ -67,7 +67,7 @@ export class AclUser {
   /** Why the request is denied; undefined when it is allowed. Of several selectors the one that goes furthest tells. */
   check(command: CommandEntry, request: Request, accesses?: readonly KeyAccess[]): Denial | undefined {
     if (this.unrestricted) return undefined
-    const keys = () => (accesses ??= keyAccesses(command.spec, request))
+    const keys = (): readonly KeyAccess[] => (accesses ??= keyAccesses(command.spec, request))
     let worst: Denial = { reason: Denied.Command, at: 0 }
     for (const selector of this.selectors) {
       const denial = selector.check(command, request, keys)
@@ -79,7 +79,7 @@ export class AclUser {
 
   /** Whether it may run the command and, besides, read every key: for what reads keys that it does not name. */
   readsEveryKeyWith(command: CommandEntry, request: Request): boolean {
-    const keys = () => keyAccesses(command.spec, request)
+    const keys = (): KeyAccess[] => keyAccesses(command.spec, request)
     return this.selectors.some(
       selector => selector.readsEveryKey && selector.check(command, request, keys) === undefined,
     )

@@ -72,7 +72,7 @@ function endListeners(ctx: CommandContext, user: AclUser): void {
   for (const session of Array.from(ctx.server.sessions())) {
     if (session.account !== user || !session.subscriber || session.closing) continue
     const { channel, pattern, shard } = session.subscribed
-    const opens = (names: ReadonlySet<string>, asPattern: boolean) =>
+    const opens = (names: ReadonlySet<string>, asPattern: boolean): boolean =>
       [...names].every(name => user.opensChannel(name, asPattern))
     if (!opens(channel, false) || !opens(shard, false) || !opens(pattern, true)) end(ctx, session)
   }

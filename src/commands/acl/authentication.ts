@@ -69,7 +69,13 @@ export function checkName(name: string, what = 'Client names'): void {
   }
 }
 
-function parseHello(args: Args) {
+interface Hello {
+  readonly protocol: 2 | 3 | undefined
+  readonly credentials: Credentials | undefined
+  readonly name: string | undefined
+}
+
+function parseHello(args: Args): Hello {
   if (args.remaining === 0) return { protocol: undefined, credentials: undefined, name: undefined }
   const protocol = args.integer('ERR Protocol version is not an integer or out of range')
   if (protocol !== 2 && protocol !== 3) throw new ReplyError('NOPROTO unsupported protocol version')
@@ -94,7 +100,7 @@ function helloSecrets(request: Request): readonly number[] {
   return []
 }
 
-function hello(ctx: CommandContext, { protocol, credentials, name }: ReturnType<typeof parseHello>): void {
+function hello(ctx: CommandContext, { protocol, credentials, name }: Hello): void {
   const { session, reply } = ctx
   if (credentials !== undefined) authenticate(ctx, credentials)
   if (!session.authenticated) throw new ReplyError(HELLO_NOAUTH)

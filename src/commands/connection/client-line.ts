@@ -52,7 +52,7 @@ function trackingFlags({ broken, broadcast }: TrackingState): string {
  * @param requestBytes bytes of the command being executed, for the client that asks; 0 for others
  */
 export function clientLine(server: Server, session: Session, requestBytes: number): string {
-  const seconds = (sinceMs: number) => Math.max(0, Math.floor((server.clock.nowMs() - sinceMs) / 1000))
+  const seconds = (sinceMs: number): number => Math.max(0, Math.floor((server.clock.nowMs() - sinceMs) / 1000))
   const traffic = session.transport?.traffic ?? NO_TRAFFIC
   const isAsking = requestBytes > 0
   const unfinished = Math.max(session.multiCount, 0) + Number(isAsking || session.blocked)

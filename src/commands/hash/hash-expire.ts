@@ -37,7 +37,7 @@ function runExpire(
   hash: HashValue | undefined,
   options: ExpireOptions,
   atMs: number,
-) {
+): void {
   const { condition, fields } = options
   const set: string[] = []
   const removed: string[] = []

@@ -49,7 +49,11 @@ function flush(ctx: CommandContext, databases: readonly Database[]): void {
   ctx.reply.ok()
 }
 
-function flushCommand(name: string, summary: string, databasesOf: (ctx: CommandContext) => readonly Database[]) {
+function flushCommand(
+  name: string,
+  summary: string,
+  databasesOf: (ctx: CommandContext) => readonly Database[],
+): CommandSpec<never> {
   return defineServerCommand({
     name,
     arity: -1,

@@ -1,5 +1,6 @@
 // DUMP: a value as the bytes of Redis' RDB format, or of Millrace's own where Redis' would lose state.
 
+import type { ConfigValues } from '../../config/config-options.js'
 import { dumpFor } from '../../rdb/dump-payload.js'
 import { lossesOf } from '../../rdb/losses.js'
 import { backLengthsFor, LOSSLESS, OWN_DIALECT } from '../../rdb/rdb-dialect.js'
@@ -20,7 +21,7 @@ export const dump = defineKeyCommand({
   run(ctx, key) {
     const entry = ctx.db.findToRead(key)
     if (entry === undefined) return ctx.reply.nullBulk()
-    const values = () => ctx.server.config.values
+    const values = (): ConfigValues => ctx.server.config.values
     const reader = (): BackLengths => backLengthsFor(values().replRedisVersion)
     const isPlain = lossesOf(entry.value, LOSSLESS, ctx.nowMs).length === 0
     const dialect = isPlain || (values().replAllowLoss && values().replRedisVersion !== 'auto') ? LOSSLESS : OWN_DIALECT

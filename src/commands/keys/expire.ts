@@ -6,14 +6,22 @@ import type { KeyEntry } from '../../keyspace/keyspace.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { expireAtMsOf, isPast, wholeMs } from '../shared/expire-time.js'
+import type { ExpireTime } from '../shared/expire-time.js'
 import { announce, commitChange } from '../shared/key-events.js'
 import { defineKeyCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { removeKey } from './keys.js'
 
-type ExpireOptions = ReturnType<typeof parseExpire>
+interface ExpireOptions {
+  readonly key: string
+  readonly time: ExpireTime
+  readonly nx: boolean
+  readonly xx: boolean
+  readonly gt: boolean
+  readonly lt: boolean
+}
 
-function parseExpire(args: Args, unit: 's' | 'ms', absolute: boolean) {
+function parseExpire(args: Args, unit: 's' | 'ms', absolute: boolean): ExpireOptions {
   const key = args.key()
   // The options are judged before the time, so the time is read last.
   const timeAt = args.at++

@@ -29,7 +29,18 @@ const FAILURES: Record<NonNullable<ExchangeResult['failed']>, string> = {
   reading: 'IOERR error or timeout reading to target instance',
 }
 
-type MigrateOptions = ReturnType<typeof parseMigrate>
+interface MigrateOptions {
+  readonly host: string
+  readonly port: number
+  readonly database: number
+  readonly timeoutMs: number
+  readonly copy: boolean
+  readonly replace: boolean
+  readonly allowsLoss: boolean
+  /** Arguments of AUTH: a password, or a user and a password. */
+  readonly auth: readonly string[]
+  readonly keys: readonly string[]
+}
 
 /** Where the keys behind KEYS begin; 0 when there are none. Passwords may look like options. */
 function keysFrom(request: Request): number {
@@ -61,7 +72,7 @@ function secretPositions(request: Request): number[] {
   return []
 }
 
-function parseMigrate(args: Args) {
+function parseMigrate(args: Args): MigrateOptions {
   const host = args.text()
   // As atoi() reads it: what is no number is port 0, where nobody listens.
   const port = Number.parseInt(args.text(), 10) || 0

@@ -34,7 +34,17 @@ const FREQUENCY_MAX = 255
 /** A payload may unpack to this many times the longest string that may be sent. */
 const UNPACKED_RATIO = 4
 
-function parseRestore(args: Args) {
+interface RestoreOptions {
+  readonly key: string
+  /** Judged after a look at the key, as in Redis. */
+  readonly ttl: number | bigint | ReplyError
+  readonly replace: boolean
+  readonly absolute: boolean
+  readonly idleS: number
+  readonly frequency: number | undefined
+}
+
+function parseRestore(args: Args): RestoreOptions {
   const key = args.key()
   // Judged after a look at the key, as in Redis.
   const ttl = tryParse(args, parseTtl)

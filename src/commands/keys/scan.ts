@@ -21,13 +21,21 @@ export function parseCursor(text: string): bigint {
   return BigInt(digits)
 }
 
-export type ScanOptions = ReturnType<typeof parseScanOptions>
+export interface ScanOptions {
+  readonly count: number
+  /** Undefined when every name matches. */
+  readonly pattern: string | undefined
+  /** Lower case. SCAN only. */
+  readonly type: string | undefined
+  /** NOVALUES. HSCAN only. */
+  readonly fieldsOnly: boolean
+}
 
 /** What only one of the scans knows. */
 type OwnOption = 'TYPE' | 'NOVALUES'
 
 /** `[MATCH pattern] [COUNT count] [<own>]` to the end. @param own elsewhere an error */
-export function parseScanOptions(args: Args, own?: OwnOption) {
+export function parseScanOptions(args: Args, own?: OwnOption): ScanOptions {
   let count = COUNT_DEFAULT
   /** Undefined when every name matches. */
   let pattern: string | undefined

@@ -28,9 +28,22 @@ import { removeKey } from './keys.js'
 
 const NO_SCORE = "ERR One or more scores can't be converted into double"
 
-type SortOptions = ReturnType<typeof parseSort>
+interface SortOptions {
+  readonly key: string
+  alpha: boolean
+  descending: boolean
+  offset: number
+  /** Negative: all. */
+  limit: number
+  /** BY: the pattern of keys whose values are the weights. */
+  by: string | undefined
+  /** BY a pattern without a star: the elements stay as they come. */
+  unsorted: boolean
+  readonly get: string[]
+  store: string | undefined
+}
 
-function parseSort(args: Args, mayStore: boolean) {
+function parseSort(args: Args, mayStore: boolean): SortOptions {
   const options = {
     key: args.key(),
     alpha: false,
@@ -160,7 +173,7 @@ function sorted(
 ): string[] {
   const { by } = options
   const lookUp = budgetedLookup(ctx, SCORED_BYTES)
-  const weightOf = (element: string) => (by === undefined ? element : lookUp(by, element))
+  const weightOf = (element: string): string | undefined => (by === undefined ? element : lookUp(by, element))
   const sign = options.descending ? -1 : 1
   if (options.alpha) {
     const weighed = elements.map(element => ({ element, weight: weightOf(element) }))

@@ -46,8 +46,20 @@ function parseManyMove(args: Args): ManyMove {
   return takeAmount(args, takeMove(args))
 }
 
+interface Plan {
+  readonly source: ListValue
+  readonly target: ListValue | undefined
+  /** As they will stand in the destination, from left to right. */
+  readonly elements: readonly Buffer[]
+  readonly pushEnd: End
+  /** The same in the order in which they are pushed. */
+  readonly pushed: readonly Buffer[]
+  readonly popsFirst: boolean
+  readonly effects: Effects
+}
+
 /** Changes nothing. Undefined when there is too little to move. @throws ReplyError WRONGTYPE, OOM */
-function planMove(db: Database, move: ManyMove, replaying: boolean) {
+function planMove(db: Database, move: ManyMove, replaying: boolean): Plan | undefined {
   const { from, to, fromEnd, toEnd } = move
   const source = db.valueToWrite<ListValue>(from, 'list')
   if (source === undefined || source.count < move.countMin) return undefined

@@ -67,9 +67,19 @@ const COUNT_NEGATIVE = "ERR COUNT can't be negative"
 const MAXLEN_NEGATIVE = "ERR MAXLEN can't be negative"
 const RANK_MIN = -(2n ** 63n)
 
-type PositionOptions = ReturnType<typeof parsePosition>
+interface PositionOptions {
+  readonly key: string
+  readonly value: Buffer
+  /** Matches passed over, and whether the search begins at the tail. */
+  skip: number
+  backwards: boolean
+  /** Matches wanted; undefined for the first alone, as a number and not an array. */
+  count: number | undefined
+  /** Elements looked at. */
+  lengthMax: number
+}
 
-function parsePosition(args: Args) {
+function parsePosition(args: Args): PositionOptions {
   const options = {
     key: args.key(),
     value: args.bytes(),

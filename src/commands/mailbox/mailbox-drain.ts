@@ -21,18 +21,24 @@ import { DispatchIds } from './dispatch-ids.js'
 import { promoteInSteps } from './group-entries.js'
 import { LANES } from './lane-watermark.js'
 import { decodeRecord } from './log-record.js'
-import type { LogRecord } from './log-record.js'
+import type { LogRecord, Mailboxes } from './log-record.js'
 import { EFFECT_FRAMING_BYTES, GROUPS_MAX, preloadGroups, takeRetention, writeGroup } from './mailbox-append.js'
 import type { Group, Groups } from './mailbox-append.js'
 import { checkAhead, defineMailboxCommand, OFFSET_MAX, takeAhead, takeEpoch, takeOffset } from './mailbox-arguments.js'
 import { fencedWatermarks, SHARD_KEYS, shardKeysOf } from './mailbox-materialize.js'
+import type { Owner } from './mailbox-materialize.js'
 
 const COUNT_DEFAULT = 256
 /** A call takes no further record once it has this much. */
 const STEP_MAX = { events: 1024, bytes: 256 * 1024 }
 const FIRST_OFFSET = 1
 
-type Drain = ReturnType<typeof parse>
+interface Drain extends Owner, Mailboxes {
+  readonly logKey: string
+  readonly retentionS: number
+  readonly count: number
+  readonly aheadS: number
+}
 
 /** 'end': the log has no further record. 'more': call again. 'stuck': the owner must handle the next record itself. */
 type Stop = 'end' | 'more' | 'stuck'
@@ -47,7 +53,7 @@ const COUNTED_AS = {
   replaced: 'replayed',
 } as const
 
-function parse(a: Args) {
+function parse(a: Args): Drain {
   const keys = Array.from({ length: SHARD_KEYS + 3 }, () => a.key())
   const [logKey, statePrefix, streamPrefix] = keys.slice(SHARD_KEYS)
   for (const [i, key] of keys.entries()) {

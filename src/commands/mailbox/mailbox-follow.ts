@@ -36,7 +36,13 @@ import type { Place } from './mailbox-arguments.js'
 import { pageOf } from './mailbox-read.js'
 import { Mailbox, preloadMailbox } from './mailbox.js'
 
-type Request = ReturnType<typeof parse>
+interface Request {
+  readonly watermarksKey: string
+  readonly epoch: number
+  readonly clientId: number | undefined
+  readonly aheadS: number
+  readonly positions: readonly (Place & { readonly lane: number; readonly after: number })[]
+}
 
 /** @throws ReplyError unless the shard is in this epoch */
 function watermarksOf(ctx: CommandContext, key: string, epoch: number): Watermarks {
@@ -206,7 +212,7 @@ class MailboxTurn implements Turn {
   }
 }
 
-function parse(a: Args) {
+function parse(a: Args): Request {
   const [watermarksKey, ...keys] = takeKeys(a, 1)
   if (keys.includes(watermarksKey)) throw new ReplyError('MBXMALFORMED a key of the shard is named twice')
   const [epoch, clientId, aheadS] = [takeEpoch(a), takeClientId(a), takeAhead(a)]

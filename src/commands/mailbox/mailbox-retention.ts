@@ -5,9 +5,16 @@ import { takeBetween } from '../stream/arguments.js'
 import type { Args } from '../table/args.js'
 import { Flag, keysAt } from '../table/spec.js'
 import { checkAhead, defineMailboxCommand, OFFSET_MAX, takeAhead, takePlace } from './mailbox-arguments.js'
+import type { Place } from './mailbox-arguments.js'
 import { Mailbox, preloadMailbox } from './mailbox.js'
 
-function parse(a: Args, takesBefore: boolean) {
+interface Options {
+  readonly place: Place
+  readonly before: number
+  readonly aheadS: number
+}
+
+function parse(a: Args, takesBefore: boolean): Options {
   const place = takePlace(a)
   const before = takesBefore && a.take('BEFORE') ? takeBetween(a, 'BEFORE', 0, OFFSET_MAX) : 0
   const aheadS = takeAhead(a)

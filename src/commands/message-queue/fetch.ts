@@ -17,7 +17,20 @@ import { MESSAGE_FRAMING_BYTES, StorageAccess, wholeNumber } from './storage-acc
 const KEYS = 7
 const LEASE = /"leaseMs":(\d+)/
 
-type Fetch = ReturnType<typeof parse>
+interface Fetch {
+  readonly meta: Key
+  readonly queues: Key
+  readonly msgs: Key
+  readonly idle: Key
+  readonly consuming: Key
+  readonly confirmed: Key
+  readonly deliveries: Key
+  readonly queue: string
+  readonly count: number
+  /** The deliveries to confirm, and the receipt of each. */
+  readonly uids: string[]
+  readonly receiptsUs: readonly number[]
+}
 
 /** Messages that go from one state to another at one time. */
 interface Move {
@@ -27,7 +40,7 @@ interface Move {
   readonly timesUs: readonly number[]
 }
 
-function parse(a: Args) {
+function parse(a: Args): Fetch {
   const [meta, queues, msgs, idle, consuming, confirmed, deliveries] = takeKeys(a, KEYS, KEYS)
   const queue = a.text()
   const count = takeBetween(a, 'count', 0, MESSAGES_MAX)

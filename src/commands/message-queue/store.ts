@@ -38,7 +38,17 @@ interface Route extends Log {
   readonly verdicts: string
 }
 
-type Store = ReturnType<typeof parse>
+interface Store {
+  readonly meta: Key
+  readonly log: Log
+  readonly queues: Key
+  readonly watermarks: Key
+  readonly producerField: string
+  readonly sequence: string
+  readonly routes: readonly Route[]
+  /** The position of the first body in the request. The others follow it to the end. */
+  readonly bodiesAt: number
+}
 
 /** The messages that a log will get. */
 interface Addition {
@@ -56,7 +66,7 @@ interface Routing {
   readonly lastUs: number
 }
 
-function parse(a: Args) {
+function parse(a: Args): Store {
   const keys = takeKeys(a, STORAGE_KEYS, KEYS_BEFORE_ROUTES + ROUTE_KEYS * ROUTES_MAX)
   const log = { msgs: keys[1], counter: keys[2], times: keys[3], channel: a.text() }
   const [producerField, sequence] = [`p:${a.text()}`, a.text()]

@@ -17,7 +17,14 @@ import type { CommandSpec } from '../table/spec.js'
 
 const SHUTDOWN_WORDS = { SAVE: 'save', NOSAVE: 'nosave', NOW: 'now', FORCE: 'force', ABORT: 'abort' } as const
 
-function parseShutdown(args: Args) {
+interface Shutdown {
+  readonly save: boolean
+  readonly now: boolean
+  readonly force: boolean
+  readonly abort: boolean
+}
+
+function parseShutdown(args: Args): Shutdown {
   const given = { save: false, nosave: false, now: false, force: false, abort: false }
   while (args.remaining > 0) given[args.choice(SHUTDOWN_WORDS)] = true
   const others = given.save || given.nosave || given.now || given.force

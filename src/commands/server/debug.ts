@@ -138,7 +138,7 @@ function describeObject({ reply, db, nowMs }: CommandContext, [key]: readonly st
 function tableFigures({ reply, keyspace }: CommandContext, [number]: readonly string[]): void {
   const db = /^\d{1,9}$/.test(number) ? keyspace.databases[Number(number)] : undefined
   if (db === undefined) throw new ReplyError('ERR Out of range database')
-  const part = (title: string, size: number) =>
+  const part = (title: string, size: number): string =>
     `[${title}]\n${size === 0 ? 'No stats available for empty dictionaries\n' : ` number of elements: ${size}\n`}`
   reply.verbatim('txt', part('Dictionary HT', db.size) + part('Expires HT', db.expirer.expiringCount))
 }

@@ -5,8 +5,21 @@ import type { Server } from '../table/server.js'
 /** A client counts as active for this long after a command. */
 const ACTIVE_MS = 512
 
+export interface ClientCounts {
+  connected: number
+  active: number
+  subscribers: number
+  watching: number
+  /** Blocked with a timeout. */
+  timed: number
+  /** Keys whose deletion would end a wait: those of XREADGROUP. */
+  groupReadKeys: number
+  inputBytesMax: number
+  outputBytesMax: number
+}
+
 /** `timed` are blocked with a timeout. `groupReadKeys` are those whose deletion would end a wait: of XREADGROUP. */
-export function clientCounts(server: Server) {
+export function clientCounts(server: Server): ClientCounts {
   const counts = { connected: 0, active: 0, subscribers: 0, watching: 0, timed: 0, inputBytesMax: 0, outputBytesMax: 0 }
   const keysByDatabase: Set<string>[] = []
   const activeSinceMs = server.clock.nowMs() - ACTIVE_MS

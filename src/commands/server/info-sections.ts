@@ -108,8 +108,8 @@ export function memoryFields(server: Server, readings: Readings): Fields[] {
     readings.sampled(sampleMemory),
   )
   const { maxmemory, maxmemoryPolicy } = server.config.values
-  const percent = (part: number, whole: number) => `${(whole === 0 ? 0 : (part / whole) * 100).toFixed(2)}%`
-  const ratio = (name: string) => stats[name].toFixed(2)
+  const percent = (part: number, whole: number): string => `${(whole === 0 ? 0 : (part / whole) * 100).toFixed(2)}%`
+  const ratio = (name: string): string => stats[name].toFixed(2)
   const fields = {
     used_memory: used,
     used_memory_human: humanBytes(used),
@@ -408,7 +408,7 @@ function loopFields({ loopDelay }: Server): Fields {
 export function cpuFields(): Fields {
   const { user, system } = process.cpuUsage()
   const thread = process.threadCpuUsage()
-  const seconds = (us: number) => (us / 1e6).toFixed(6)
+  const seconds = (us: number): string => (us / 1e6).toFixed(6)
   return {
     used_cpu_sys: seconds(system),
     used_cpu_user: seconds(user),

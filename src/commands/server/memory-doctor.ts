@@ -5,9 +5,33 @@ import type { Server } from '../table/server.js'
 import { humanBytes, memoryFigures } from './memory-figures.js'
 
 /** Bytes, except where the name says otherwise. */
-export type DoctorFigures = ReturnType<typeof doctorFigures>
+export interface DoctorFigures {
+  readonly usedBytes: number
+  readonly maxmemory: number
+  readonly rssBytes: number
+  readonly baseBytes: number
+  readonly clientsBytes: number
+  readonly clients: number
+  readonly luaBytes: number
+  readonly cachedBytes: number
+  readonly cacheBytesMax: number
+  readonly coldReads: number
+  readonly lookups: number
+  readonly pinnedBytes: number
+  readonly dirtyBytes: number
+  readonly dirtyBytesDue: number
+  readonly checkpointOk: boolean
+  readonly writeFault: string | undefined
+  readonly journalBytes: number
+  readonly journalBytesDue: number
+  readonly retiredObjects: number
+  readonly fileBytes: number
+  readonly reclaimableBytes: number
+  readonly returnedBytes: number
+  readonly corruptRows: number
+}
 
-export function doctorFigures(server: Server) {
+export function doctorFigures(server: Server): DoctorFigures {
   const { loaded, stats } = memoryFigures(server)
   const { values } = server.config
   const store = server.durability.figures()

@@ -6,8 +6,15 @@ import type { Server } from '../table/server.js'
 /** Highest reading per server: the engine keeps none. */
 const peaks = new WeakMap<Server, { peak: number; startup: number }>()
 
+export interface MemorySample extends NodeJS.MemoryUsage, Pick<MemoryFigures, 'breakdown'> {
+  /** Bytes of all clients. */
+  readonly clients: number
+  /** The part of `clients` that is unsent replies. */
+  readonly output: number
+}
+
 /** What the kernel, V8 and each client say, which takes far longer to ask than the server's own counts. */
-export function sampleMemory(server: Server) {
+export function sampleMemory(server: Server): MemorySample {
   let clients = 0
   /** The part of `clients` that is unsent replies. */
   let output = 0
@@ -19,11 +26,23 @@ export function sampleMemory(server: Server) {
   return { ...usage, clients, output, breakdown: server.memory?.breakdown(usage.arrayBuffers) ?? {} }
 }
 
+export interface MemoryFigures {
+  readonly used: number
+  readonly rss: number
+  readonly peak: number
+  readonly startup: number
+  /** As MemoryParts.breakdown. */
+  readonly breakdown: Readonly<Record<string, number>>
+  /** Redis' fields of MEMORY STATS, in its order. */
+  readonly stats: Readonly<Record<string, number>>
+  readonly loaded: number
+}
+
 export function memoryFigures(
   server: Server,
   fields = server.infoFields?.(),
   { rss, heapUsed, heapTotal, external, clients, output, breakdown } = sampleMemory(server),
-) {
+): MemoryFigures {
   const known = fields?.get('used_memory')
   const used = typeof known === 'number' ? known : heapUsed + external
   /** Clean data is not in `used`, but it is no fragmentation either. */
@@ -77,10 +96,7 @@ export function memoryFigures(
 }
 
 /** Ours, behind those of Redis: where the data are, in memory and on the disk. */
-export function ownStats(
-  { durability, longReplies }: Server,
-  { breakdown }: ReturnType<typeof memoryFigures>,
-): Record<string, number> {
+export function ownStats({ durability, longReplies }: Server, { breakdown }: MemoryFigures): Record<string, number> {
   const figures = durability.figures()
   return {
     'pages.cached.bytes': figures.cachedBytes,

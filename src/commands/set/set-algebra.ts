@@ -97,7 +97,7 @@ function replyResult(ctx: CommandContext, operation: Operation, keys: readonly s
   for (const member of members) ctx.reply.latin1(member)
 }
 
-function store(ctx: CommandContext, name: string, operation: Operation, to: string, keys: readonly string[]) {
+function store(ctx: CommandContext, name: string, operation: Operation, to: string, keys: readonly string[]): void {
   const sets = setsAt(ctx, keys)
   const most = operation === subtract && leavesHashtable(sets, integersMax(ctx)) ? 0 : integersMax(ctx)
   let result: SetValue | undefined

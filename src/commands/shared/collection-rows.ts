@@ -12,7 +12,12 @@ import { preloadMembers, readMembersFirst, settleRemoval } from './fields-store.
 type Row<O> = CommandRow<O, 'group' | 'since'>
 type Counted = (ctx: CommandContext, key: string) => { readonly count: number } | undefined
 
-export function parseKeyAndMembers(args: Args): { readonly key: string; readonly members: readonly string[] } {
+interface KeyAndMembers {
+  readonly key: string
+  readonly members: readonly string[]
+}
+
+export function parseKeyAndMembers(args: Args): KeyAndMembers {
   return { key: args.key(), members: args.texts() }
 }
 
@@ -30,7 +35,7 @@ export function countRow(name: string, summary: string, valueAt: Counted): Row<s
 }
 
 /** HDEL, SREM or ZREM. */
-export function removalRow(name: string, type: 'hash' | 'set' | 'zset', summary: string) {
+export function removalRow(name: string, type: 'hash' | 'set' | 'zset', summary: string): Row<KeyAndMembers> {
   const kind = type[0] as 'h' | 's' | 'z'
   return {
     name,
@@ -51,7 +56,7 @@ export function removalRow(name: string, type: 'hash' | 'set' | 'zset', summary:
       ctx.changed(removed.length)
       settleRemoval(ctx, key, value, kind, name, type === 'hash' ? removed : undefined)
     },
-  } satisfies Row<ReturnType<typeof parseKeyAndMembers>>
+  }
 }
 
 const VARYING_READ = { flags: Flag.ReadOnly, keys: keysAt(['RO', 'access'], 1), tips: ['nondeterministic_output'] }

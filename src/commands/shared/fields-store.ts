@@ -9,8 +9,17 @@ import type { CommandContext } from '../table/context.js'
 import { announce, notifyOverwrite } from './key-events.js'
 import { reserveValue } from './room.js'
 
+export interface Lookups<V> {
+  readonly toRead: (ctx: CommandContext, key: string) => V | undefined
+  readonly toWrite: (ctx: CommandContext, key: string) => V | undefined
+  readonly create: (ctx: CommandContext, key: string, first?: string) => V
+}
+
 /** How commands reach the collections of a type. The look-ups throw ReplyError WRONGTYPE. */
-export function lookupsOf<V extends KeyValue>(type: TypeName, make: (rows: Keyspace['rows'], first?: string) => V) {
+export function lookupsOf<V extends KeyValue>(
+  type: TypeName,
+  make: (rows: Keyspace['rows'], first?: string) => V,
+): Lookups<V> {
   return {
     /** As Redis' reading commands do. */
     toRead: (ctx: CommandContext, key: string) => ctx.db.valueToRead<V>(key, type),

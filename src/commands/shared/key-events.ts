@@ -5,7 +5,13 @@ import type { TypeName } from '../../types/key-value.js'
 import type { CommandContext } from '../table/context.js'
 
 /** For a key of the selected database. The arguments are those of ctx.notify(). */
-export function announce(ctx: CommandContext, kind: string, event: string, key: string, subkeys?: readonly string[]) {
+export function announce(
+  ctx: CommandContext,
+  kind: string,
+  event: string,
+  key: string,
+  subkeys?: readonly string[],
+): void {
   ctx.signalModified(key)
   ctx.notify(kind, event, key, ctx.db, subkeys)
 }

@@ -31,7 +31,12 @@ interface Operation extends Field {
   readonly operand: bigint
 }
 
-type BitfieldOptions = ReturnType<typeof parseBitfield>
+interface BitfieldOptions {
+  readonly key: string
+  readonly operations: readonly Operation[]
+  /** The length that the string needs for all writes; 0 if there are none. */
+  readonly writtenBytes: number
+}
 
 function parseField(args: Args): Field {
   const type = args.text()
@@ -45,7 +50,7 @@ function parseField(args: Args): Field {
   return { signed, bits, offset }
 }
 
-function parseBitfield(args: Args) {
+function parseBitfield(args: Args): BitfieldOptions {
   const key = args.key()
   const operations: Operation[] = []
   let overflow: Operation['overflow'] = 'WRAP'
@@ -72,7 +77,10 @@ function wrap({ signed, bits }: Field, integer: bigint): bigint {
 }
 
 /** The whole bytes that hold a field, as a big-endian integer in which `shift` bits follow the field. */
-function readBytes(value: AnyString, { offset, bits }: Field) {
+function readBytes(
+  value: AnyString,
+  { offset, bits }: Field,
+): { word: bigint; shift: bigint; from: number; to: number } {
   const from = Math.floor(offset / 8)
   const to = Math.ceil((offset + bits) / 8)
   let word = 0n

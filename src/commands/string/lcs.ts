@@ -9,7 +9,14 @@ import { defineStringCommand, Flag, keysAt } from '../table/spec.js'
 import { tryParse, unwrap } from '../stream/arguments.js'
 import { stringOf } from './string-store.js'
 
-function parseOptions(args: Args) {
+interface LcsOptions {
+  readonly length: boolean
+  readonly index: boolean
+  readonly matchLengths: boolean
+  readonly matchLengthMin: number
+}
+
+function parseOptions(args: Args): LcsOptions {
   let length = false
   let index = false
   let matchLengths = false

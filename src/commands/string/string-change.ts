@@ -104,7 +104,12 @@ export function numberIn(value: AnyString): LongDouble | undefined {
   return value.length > NUMBER_CHARS_MAX ? undefined : LongDouble.parse(value.bytes().latin1Slice())
 }
 
-function incrementCommand(name: string, arity: number, summary: string, takeDelta: (args: Args) => number | bigint) {
+function incrementCommand(
+  name: string,
+  arity: number,
+  summary: string,
+  takeDelta: (args: Args) => number | bigint,
+): CommandSpec<never> {
   return defineStringCommand({
     name,
     arity,

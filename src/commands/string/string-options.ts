@@ -8,9 +8,18 @@ import { COMPARISONS } from './string-condition.js'
 import type { StringCondition } from './string-condition.js'
 import { givenContent } from './string-store.js'
 
-export type StringOptions = ReturnType<typeof noOptions>
+export interface StringOptions {
+  nx: boolean
+  xx: boolean
+  condition: StringCondition | undefined
+  get: boolean
+  keepTtl: boolean
+  persist: boolean
+  expire: ExpireTime | undefined
+  fault: ReplyError | undefined
+}
 
-function noOptions() {
+function noOptions(): StringOptions {
   return {
     nx: false,
     xx: false,

@@ -18,8 +18,15 @@ import { COMPARISONS, hasWord, satisfies } from './string-condition.js'
 import type { Request } from '../../resp/request.js'
 import type { KeyEntry } from '../../keyspace/keyspace.js'
 
+interface SetOptions {
+  readonly key: string
+  readonly content: GivenContent
+  /** Undefined for the plain SET, which is nearly every one. */
+  readonly options: StringOptions | undefined
+}
+
 /** The plain SET, which is nearly every one, has no `options`. */
-function parseSet(args: Args) {
+function parseSet(args: Args): SetOptions {
   const key = args.key()
   const content = givenContent(args)
   return { key, content, options: args.remaining === 0 ? undefined : parseStringOptions(args, 'set') }
@@ -39,7 +46,7 @@ function overwrite(
   return stored
 }
 
-function runSet(ctx: CommandContext, { key, content, options }: ReturnType<typeof parseSet>): void {
+function runSet(ctx: CommandContext, { key, content, options }: SetOptions): void {
   if (options !== undefined) return runSetWith(ctx, key, content, options)
   overwrite(ctx, key, ctx.db.findToWrite(key), content)
   commitChange(ctx, '$', 'set', key)

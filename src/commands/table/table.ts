@@ -262,8 +262,10 @@ function keyCountAt({ buffer, starts, lengths }: Request, at: number): number {
   return count
 }
 
+type KeyRange = { readonly first: number; readonly last: number }
+
 /** Undefined when the request does not fit. */
-function keyRange(find: Exclude<KeySpec['find'], 'unknown'>, request: Request, begin: number) {
+function keyRange(find: Exclude<KeySpec['find'], 'unknown'>, request: Request, begin: number): KeyRange | undefined {
   let first = begin
   let last: number
   if ('lastKey' in find) {

@@ -13,13 +13,23 @@ import { createZset, zsetLimits, zsetToWrite } from './zset-store.js'
 export const NX_WITH_XX = 'ERR XX and NX options at the same time are not compatible'
 const NAN_RESULT = 'ERR resulting score is not a number (NaN)'
 
-export type AddOptions = ReturnType<typeof parseAddOptions>
+export interface AddOptions {
+  readonly key: string
+  readonly onlyNew: boolean
+  readonly onlyOld: boolean
+  readonly onlyUp: boolean
+  readonly onlyDown: boolean
+  readonly countChanged: boolean
+  readonly increment: boolean
+  scores: readonly number[]
+  members: readonly string[]
+}
 
 const NO_SCORES: readonly number[] = []
 const NO_MEMBERS: readonly string[] = []
 
 /** The key and the options before the members. GEOADD has only NX, XX and CH. */
-export function parseAddOptions(args: Args, command: 'zadd' | 'zincrby' | 'geoadd') {
+export function parseAddOptions(args: Args, command: 'zadd' | 'zincrby' | 'geoadd'): AddOptions {
   const options = {
     key: args.key(),
     /** NX: members that are there stay as they are. */

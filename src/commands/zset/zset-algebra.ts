@@ -19,7 +19,7 @@ import { storeMembers } from './zset-store.js'
 interface Combination {
   readonly keys: readonly string[]
   /** Redis looks at the keys before it complains about these. */
-  readonly options: ReturnType<typeof parseOptions> | ReplyError
+  readonly options: CombineOptions | ReplyError
 }
 
 type Operation = 'union' | 'inter' | 'diff'
@@ -32,7 +32,14 @@ function parseCountedKeys(args: Args, name: string): string[] {
   return args.keys(count)
 }
 
-function parseOptions(args: Args, keyCount: number, operation: Operation, stores: boolean) {
+interface CombineOptions {
+  /** One for each key, or undefined when all are 1. */
+  readonly weights: readonly number[] | undefined
+  readonly aggregate: Aggregate
+  readonly withScores: boolean
+}
+
+function parseOptions(args: Args, keyCount: number, operation: Operation, stores: boolean): CombineOptions {
   /** One for each key, or undefined when all are 1. */
   let weights: number[] | undefined
   let aggregate: Aggregate = 'sum'

@@ -45,7 +45,12 @@ interface ZsetMove {
   select(source: ZsetValue, target: ZsetValue | undefined, memory: WorkingMemory): Selection
 }
 
-function membersIn(source: ZsetValue, { from, to }: Window, isDescending: boolean, memory: WorkingMemory) {
+function membersIn(
+  source: ZsetValue,
+  { from, to }: Window,
+  isDescending: boolean,
+  memory: WorkingMemory,
+): { members: string[]; scores: number[] } {
   const members: string[] = []
   const scores: number[] = []
   const visit = (member: string, score: number): void => {
@@ -143,8 +148,14 @@ function takeMembers(args: Args): string[] {
   return Array.from({ length: count }, () => args.text())
 }
 
+interface Plan extends Selection {
+  readonly source: ZsetValue
+  readonly target: ZsetValue | undefined
+  readonly effects: Effects
+}
+
 /** Changes nothing. Undefined when no member moves. @throws ReplyError WRONGTYPE, OOM */
-function planMove(db: Database, move: ZsetMove, replaying: boolean) {
+function planMove(db: Database, move: ZsetMove, replaying: boolean): Plan | undefined {
   const source = db.valueToWrite<ZsetValue>(move.from, 'zset')
   if (source === undefined || move.from === move.to) return undefined
   const target = db.valueToWrite<ZsetValue>(move.to, 'zset')

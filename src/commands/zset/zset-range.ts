@@ -11,7 +11,7 @@ import { replyMembersHead } from '../shared/random-sample.js'
 import { defineZsetCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { parseNameRange, parseRankRange, parseScoreRange } from './zset-bounds.js'
-import type { Window } from './zset-bounds.js'
+import type { MemberRange, Window } from './zset-bounds.js'
 import { storeMembers, zsetAt } from './zset-store.js'
 
 const LIMIT_BY_RANK = 'ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX'
@@ -32,9 +32,16 @@ interface Grammar {
   readonly stores?: boolean
 }
 
-type RangeOptions = ReturnType<typeof parseRange>
+interface RangeOptions {
+  readonly key: string
+  readonly range: MemberRange
+  readonly isDescending: boolean
+  readonly offset: number
+  readonly limit: number
+  readonly withScores: boolean
+}
 
-function parseRange(args: Args, grammar: Grammar) {
+function parseRange(args: Args, grammar: Grammar): RangeOptions {
   const key = args.key()
   const bounds = args.at
   args.at += 2
@@ -96,7 +103,7 @@ function runRange(ctx: CommandContext, options: RangeOptions): void {
     if (withScores) reply.double(score)
   }
   if (zset.eachInPlace(from, to, isDescending, copy)) return
-  const visit = (member: string, score: number) => replyMember(reply, member, score, withScores)
+  const visit = (member: string, score: number): void => replyMember(reply, member, score, withScores)
   if (isDescending) zset.eachDown(visit, from, to)
   else zset.each(visit, from, to)
 }

@@ -107,7 +107,7 @@ export const zrandmember = defineZsetCommand({
   parse: args => parseRandom(args, 'WITHSCORES'),
   run(ctx, options) {
     const zset = zsetAt(ctx, options.key)
-    const write = (member: string, score: number) => replyMember(ctx.reply, member, score, options.inPairs)
+    const write = (member: string, score: number): void => replyMember(ctx.reply, member, score, options.inPairs)
     replyRandom(ctx, options, zset?.count ?? 0, {
       all: () => zset!.eachDown(write), // as Redis does
       atRanks: ranks => ranks.forEach(rank => zset!.each(write, rank, rank + 1)),

@@ -9,7 +9,12 @@ import { parseNameRange, parseRankRange, parseScoreRange } from './zset-bounds.j
 import type { MemberRange } from './zset-bounds.js'
 import { zsetToWrite } from './zset-store.js'
 
-function removing(name: string, since: string, summary: string, parse: (args: Args) => MemberRange) {
+function removing(
+  name: string,
+  since: string,
+  summary: string,
+  parse: (args: Args) => MemberRange,
+): CommandSpec<never> {
   return defineZsetCommand({
     name,
     arity: 4,

@@ -6,6 +6,7 @@
 //
 // Invariants: a waiter stands in the queue of each of its keys or in none; a client has at most one waiter.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import { assert } from '../../base/assert.js'
 import type { Wait } from '../../commands/table/context.js'
 import type { Deadlines } from '../scheduler/deadlines.js'
@@ -41,7 +42,7 @@ export class BlockedClients<S> {
    */
   readonly #yielded = new Set<Waiter<S>>()
   /** serveReady() has something to do. */
-  hasReady = false
+  readonly hasReady: boolean = false
   /** Clients that wait. */
   count = 0
   /** Keys somebody waits for. */
@@ -99,7 +100,7 @@ export class BlockedClients<S> {
   }
 
   /** The time has come for `waiter`, which serveReady() will serve. */
-  makeDue(waiter: Waiter<S>): void {
+  makeDue(this: Mutable<BlockedClients<S>>, waiter: Waiter<S>): void {
     if (waiter.waiting) this.hasReady = this.#due.push(waiter) > 0
   }
 
@@ -159,7 +160,11 @@ export class BlockedClients<S> {
    * @param serve tries one waiter and says whether it was served; may touch keys
    * @param gaugesOf if omitted, thresholds are ignored
    */
-  serveReady(serve: (waiter: Waiter<S>, key: string) => Served, gaugesOf?: GaugesOf<S>): void {
+  serveReady(
+    this: Mutable<BlockedClients<S>>,
+    serve: (waiter: Waiter<S>, key: string) => Served,
+    gaugesOf?: GaugesOf<S>,
+  ): void {
     while (this.hasReady) {
       if (this.#due.length > 0) for (const waiter of this.#due.splice(0)) this.#serveDue(waiter, serve)
       const ready = this.#ready
@@ -225,7 +230,7 @@ export class BlockedClients<S> {
     })
   }
 
-  #makeReady(queue: WaitQueue<S>): void {
+  #makeReady(this: Mutable<BlockedClients<S>>, queue: WaitQueue<S>): void {
     if (queue.isReady || queue.size === 0) return
     queue.isReady = this.hasReady = true
     this.#ready.push(queue)

@@ -5,6 +5,7 @@
 // Invariants: (1) what runs here touches no key and records nothing; (2) the running command finds its context as it
 // left it; (3) a reply leaves at once only if nothing of its client waits to leave before it.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import { Flag } from '../../commands/table/spec.js'
 import type { CommandEntry } from '../../commands/table/table.js'
 import type { Request } from '../../resp/request.js'
@@ -14,7 +15,7 @@ import type { Executor } from '../executor.js'
 
 export class BusyClients {
   /** A script is being waited for. */
-  active = false
+  readonly active: boolean = false
   /** What clients are answered then. */
   #text = ''
   readonly #host: Executor
@@ -24,7 +25,7 @@ export class BusyClients {
   }
 
   /** Hears clients: `look` brings their requests to execute(). `client` is the one whose command runs. */
-  hear(client: ClientSession, text: string, poll: () => void): void {
+  hear(this: Mutable<BusyClients>, client: ClientSession, text: string, poll: () => void): void {
     const { tick } = this.#host
     const { context } = this.#host.runner
     // Those answered in this tick before the script began must not wait for its end. What it has recorded already

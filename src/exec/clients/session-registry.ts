@@ -1,12 +1,13 @@
 // All connected clients by id, in order of connection. Ids are never given out twice.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import type { ClientSession } from './session.js'
 
 export class SessionRegistry implements Iterable<ClientSession> {
   readonly #sessions = new Map<number, ClientSession>()
-  lastId = 0
+  readonly lastId: number = 0
 
-  newId(): number {
+  newId(this: Mutable<SessionRegistry>): number {
     return ++this.lastId
   }
 

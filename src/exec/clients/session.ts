@@ -5,6 +5,7 @@
 // is stopped; (2) output is sent in the order in which it was sealed; (3) after a client hangs up, its commands still
 // run, up to the first command that waits for other clients.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import { assert } from '../../base/assert.js'
 import { replyErrors } from '../../base/errors.js'
 import type { AclUser } from '../../commands/acl/acl-user.js'
@@ -99,7 +100,7 @@ export class ClientSession implements Session, ClientHandler {
   /** In a cluster: its next output answers a command that used data. */
   showsData = false
   /** Only beginWait() and endWait() change it from outside. */
-  wait: SessionWait<ClientSession> | undefined = undefined
+  readonly wait: SessionWait<ClientSession> | undefined = undefined
   /** The Tick.stableRun in which Executor has found that its requests need no special handling. */
   plainInRun = -1
   /** The same for Admission. */
@@ -240,13 +241,13 @@ export class ClientSession implements Session, ClientHandler {
     return this.wait?.kind === kind
   }
 
-  beginWait(wait: SessionWait<ClientSession>): void {
+  beginWait(this: Mutable<ClientSession>, wait: SessionWait<ClientSession>): void {
     assert(this.wait === undefined, 'a session has one wait at a time')
     this.wait = wait
   }
 
   /** Does nothing if closing the session has cancelled the wait. */
-  endWait(kind: WaitKind): void {
+  endWait(this: Mutable<ClientSession>, kind: WaitKind): void {
     assert(this.wait === undefined || this.wait.kind === kind, 'a wait is ended by its owner')
     this.wait = undefined
   }
@@ -459,7 +460,7 @@ export class ClientSession implements Session, ClientHandler {
     if (!this.closing) this.#runAgain(this.wait.read.request, this.wait.read)
   }
 
-  #runAgain(request: Request, retried: ColdRead | undefined): void {
+  #runAgain(this: Mutable<ClientSession>, request: Request, retried: ColdRead | undefined): void {
     this.wait = undefined
     this.retried = retried
     if (isToBeStaged(request)) this.#host.large.execute(this, request)

@@ -173,7 +173,13 @@ export class ColdReads {
   }
 
   /** Returns what queues the command, once `refs` can be read without waiting for the disk. */
-  #resumption(session: ClientSession, cold: ColdRead, refs: readonly RowRef[], lane: Lane, onEnd: () => void) {
+  #resumption(
+    session: ClientSession,
+    cold: ColdRead,
+    refs: readonly RowRef[],
+    lane: Lane,
+    onEnd: () => void,
+  ): () => void {
     const host = this.#host
     // The store at the time of the miss; a reload replaces it.
     const { rows } = host.keyspace

@@ -59,8 +59,20 @@ function healthOf(ctx: RequestContext, tracker: GroupTracker, db: number, queue:
   return describeQueue(figures, stuckMsOf(ctx), ackWaitMs, !ctx.server.replication.isReplica, isRated)
 }
 
+interface Listing {
+  readonly queues: { readonly health: PrefixQueue; readonly queue: ReadyQueue }[]
+  readonly plain: PrefixRef[]
+  readonly omitted: number
+  readonly isCut: boolean
+}
+
 /** The first `count` queues that the user may see, worst first, and as many prefixes without a group. */
-function* list(ctx: RequestContext, tracker: GroupTracker, count: number, isWanted = (_prefix: string) => true) {
+function* list(
+  ctx: RequestContext,
+  tracker: GroupTracker,
+  count: number,
+  isWanted = (_prefix: string) => true,
+): Task<Listing> {
   const { client } = ctx
   const all: { health: PrefixQueue; queue: ReadyQueue }[] = []
   const plain: PrefixRef[] = []
@@ -137,11 +149,23 @@ function* totalsOf(
   return sizes
 }
 
+export interface PrefixSeries {
+  readonly queues: readonly PrefixQueue[]
+  readonly worst: readonly (PrefixRef & { group: Name; stream: Name; entries: number; waitedMs: number })[]
+  readonly omitted: number
+  readonly totals: PrefixSize[]
+}
+
 /**
  * At most `count` queues, and as many streams and totals.
  * @param patterns latin1 globs, of which a prefix must match one
  */
-export function* prefixSeries(ctx: RequestContext, tracker: GroupTracker, count: number, patterns?: readonly string[]) {
+export function* prefixSeries(
+  ctx: RequestContext,
+  tracker: GroupTracker,
+  count: number,
+  patterns?: readonly string[],
+): Task<PrefixSeries> {
   const isWanted = (prefix: string): boolean => patterns?.some(pattern => globMatch(pattern, prefix)) ?? true
   const { queues, omitted } = yield* list(ctx, tracker, count, isWanted)
   const worst: (PrefixGroupRef & { stream: Name; entries: number; waitedMs: number })[] = []

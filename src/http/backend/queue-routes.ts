@@ -60,7 +60,12 @@ async function runSteps<Result>(
 }
 
 /** A worker may start the first retried job before the next has returned. The commands report a missing queue. */
-function toRetry<Job extends { job: Name }>(ctx: RequestContext, db: number, key: string, chosen: readonly Job[]) {
+function toRetry<Job extends { job: Name }>(
+  ctx: RequestContext,
+  db: number,
+  key: string,
+  chosen: readonly Job[],
+): Promise<readonly Job[]> | readonly Job[] {
   if (!ctx.client.may([COMMANDS.retry, key, 0, 'STATE', 'dead'])) return chosen
   const ordered = readStream(ctx, db, key, stream =>
     stepwise(stream, () => inRetryOrder(jobsOf(stream) ?? notFound('queue'), chosen, ({ job }) => fromName(job))),

@@ -38,7 +38,19 @@ interface Selection {
   readonly by?: Distance
 }
 
-export async function rankGroups(ctx: RequestContext, tracker: GroupTracker, count: number, selection: Selection) {
+export interface GroupSeries {
+  readonly groups: GroupHealth[]
+  readonly omitted: number
+  readonly scanning: boolean
+  readonly oldestObservationMs: number
+}
+
+export async function rankGroups(
+  ctx: RequestContext,
+  tracker: GroupTracker,
+  count: number,
+  selection: Selection,
+): Promise<GroupSeries> {
   const { patterns, queues, by, isWanted } = selection
   const { client, reader } = ctx
   const isVisible = ({ db, key, jobs }: Observation): boolean =>

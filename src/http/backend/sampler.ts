@@ -9,8 +9,18 @@ import { LATENCY_BOUNDS_US, sharedClockMs } from '../messages.js'
 
 const SAMPLES_MAX = 600
 
+export interface CommandFigures {
+  readonly name: string
+  readonly calls: number
+  readonly failed: number
+  readonly rejected: number
+  readonly totalUs: number
+  /** Calls in each of LATENCY_BOUNDS_US, not cumulative. */
+  readonly buckets: readonly number[]
+}
+
 /** `buckets` has the calls in each of LATENCY_BOUNDS_US, not cumulative. */
-export function commandFigures({ stats, latency }: Server) {
+export function commandFigures({ stats, latency }: Server): CommandFigures[] {
   return Array.from(stats.commands, ([name, { calls, usec, failedCalls, rejectedCalls }]) => {
     const buckets = LATENCY_BOUNDS_US.map(() => 0)
     let below = 0
@@ -25,7 +35,7 @@ export function commandFigures({ stats, latency }: Server) {
 export class Sampler {
   readonly samples: Sample[] = []
   readonly #server: Server
-  #previous: ReturnType<typeof totalsOf> | undefined
+  #previous: Totals | undefined
 
   constructor(server: Server) {
     this.#server = server
@@ -62,7 +72,23 @@ export class Sampler {
   }
 }
 
-function totalsOf(server: Server, figures: Record<string, number>) {
+interface Totals {
+  readonly atMs: number
+  readonly counts: {
+    commands: number
+    adds: number
+    reads: number
+    acks: number
+    errors: number
+    coldReads: number
+    blockingColdReads: number
+    coldReadBytes: number
+  }
+  readonly buckets: number[]
+  readonly coldBuckets: number[]
+}
+
+function totalsOf(server: Server, figures: Record<string, number>): Totals {
   const { stats, durability } = server
   const calls = (name: string): number => stats.commands.get(name)?.calls ?? 0
   const commands = commandFigures(server)

@@ -2,7 +2,7 @@
 
 import { infoText } from '../../commands/server/info.js'
 import type { Server } from '../../commands/table/server.js'
-import type { Health } from '../api.js'
+import type { ClusterView, Health } from '../api.js'
 import type { StreamReader } from '../health/stream-reader.js'
 import { HttpError } from '../http-error.js'
 import { queuesOf } from '../../commands/queue/queues-of.js'
@@ -14,7 +14,9 @@ import { listMailboxShards } from './mailbox-routes.js'
 import { GET_PREFIX, prefixSeries } from './prefix-routes.js'
 import { LIST_GROUPS, rankGroups } from './rankings.js'
 import { commandFigures } from './sampler.js'
+import type { CommandFigures } from './sampler.js'
 import { clusterView, replicaFigures, writeRefusalOf } from './topology.js'
+import type { ReplicaFigures } from './topology.js'
 
 const SECTIONS = ['server', 'clients', 'memory', 'storage', 'delivery', 'stats', 'replication', 'cpu']
 
@@ -51,15 +53,25 @@ function stateOf(reader: StreamReader): Health {
   return { state: 'ready', message: 'The server is ready.' }
 }
 
-function databasesOf({ keyspace }: Server) {
+function databasesOf({ keyspace }: Server): ServerFigures['databases'] {
   return keyspace.databases.filter(db => db.size > 0).map(db => ({ db: db.index, keys: db.size }))
 }
 
 /** A part is missing while the data load, or if the user may not see it. */
 export type MetricsSnapshot = Awaited<ReturnType<(typeof serverHandlers)['/metrics']>>
 
-/** `fields` are by their names in INFO. */
-function serverFigures(server: Server) {
+interface ServerFigures {
+  /** By their names in INFO. */
+  readonly fields: Readonly<Record<string, string | number>>
+  readonly databases: readonly { readonly db: number; readonly keys: number }[]
+  readonly commands: readonly CommandFigures[]
+  /** As Durability.coldReadBuckets(). */
+  readonly coldReadBuckets: readonly number[]
+  readonly replicas: readonly ReplicaFigures[]
+  readonly cluster: ClusterView
+}
+
+function serverFigures(server: Server): ServerFigures {
   const lines = infoText(server, SECTIONS).matchAll(/^(\w+):(.*)/gm)
   return {
     fields: Object.fromEntries(Array.from(lines, ([, name, value]) => [name, value])),

@@ -9,7 +9,15 @@ import { toName } from '../names.js'
 
 type Topology = Omit<ClusterView, 'writeRefusal'>
 
-export function replicaFigures({ replication }: Server) {
+export interface ReplicaFigures {
+  readonly address: string
+  readonly online: boolean
+  readonly lag: number
+  readonly lagUnit: 'records' | 'bytes'
+  readonly lagSeconds: number
+}
+
+export function replicaFigures({ replication }: Server): ReplicaFigures[] {
   const lags = replication.replicaLags?.() ?? []
   // A replica that has reconnected is listed twice until its old link times out.
   const byAddress = new Map(lags.map(({ host, port, ...figures }) => [toName(`${host}:${port}`), figures]))

@@ -31,7 +31,13 @@ export interface ShardObservation extends Omit<MailboxShard, 'isStalled' | 'seve
   readonly log: 'intact' | 'lost' | 'absent'
 }
 
-export function shardKeys({ prefix, shard }: Pick<ShardObservation, 'prefix' | 'shard'>) {
+export interface ShardKeys {
+  readonly registry: string
+  readonly watermarks: string
+  readonly log: string
+}
+
+export function shardKeys({ prefix, shard }: Pick<ShardObservation, 'prefix' | 'shard'>): ShardKeys {
   const key = (kind: string): string => `${prefix}${kind}:{${shard}}`
   return { registry: key('mbregistry'), watermarks: key('wm'), log: key('mblog') }
 }

@@ -144,7 +144,11 @@ export class Survey {
 
   #troubleOf(queue: number): QueueTrouble | undefined {
     if (queue === NO_QUEUE) return undefined
-    const none = () => ({ streams: SEVERITIES.map(() => 0), oldestMs: 0, worst: new Shortlist(this.#worstMax) })
+    const none = (): QueueTrouble => ({
+      streams: SEVERITIES.map(() => 0),
+      oldestMs: 0,
+      worst: new Shortlist(this.#worstMax),
+    })
     return this.queues.getOrInsertComputed(queue, none)
   }
 }

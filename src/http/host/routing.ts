@@ -1,7 +1,7 @@
 // Routes a request to a host's shards: to the shard that has the stream, to all at once, or to each in turn.
 
 import { hashSlot } from 'millrace-shared/hash-slot'
-import type { Gathered, Name } from '../api.js'
+import type { Gathered, Name, Page } from '../api.js'
 import { PAGE_ITEMS } from '../backend/context.js'
 import type { MetricsSnapshot } from '../backend/server-routes.js'
 import { HttpError } from '../http-error.js'
@@ -125,7 +125,7 @@ async function pageOf<Route extends '/api/jobs' | '/api/prefix-letters'>(
   route: Route,
   caller: Caller,
   input: Input<Route>,
-) {
+): Promise<Page<Output<Route>['items'][number]>> {
   const { cursor, count = PAGE_ITEMS } = input
   const cursorAt = ({ index }: ShardLink, inner = ''): string => inner + String(index).padStart(INDEX_DIGITS, '0')
   const first = cursor === undefined ? 0 : shards.findIndex(shard => cursor.endsWith(cursorAt(shard)))
@@ -148,7 +148,7 @@ async function pageOf<Route extends '/api/jobs' | '/api/prefix-letters'>(
 const HANDLERS: Handlers = {
   async '/metrics'(shards, caller, input): Promise<HostMetrics> {
     const answers = await gather(shards, '/metrics', caller, input)
-    const snapshotOf = (index: number) =>
+    const snapshotOf = (index: number): MetricsSnapshot | undefined =>
       answers.find(({ shard }) => shard === index)?.output as MetricsSnapshot | undefined
     return shards.map(({ index, restarts }) => ({ snapshot: snapshotOf(index), restarts }))
   },

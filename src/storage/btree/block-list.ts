@@ -2,6 +2,7 @@
 // first block that changed since they were used, so that appends cost nothing and a rank costs one pass over what
 // changed.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import { assert } from '../../base/assert.js'
 import type { Page, PageCodec } from '../pages/page.js'
 import type { Rows } from '../rows.js'
@@ -17,12 +18,12 @@ const NO_SUMS = new Float64Array(1)
 const NO_BLOCKS: never[] = []
 
 export class BlockList<K, P extends Page<K>> {
-  blocks: DescriptorBlock<K, P>[] = NO_BLOCKS
+  readonly blocks: DescriptorBlock<K, P>[] = NO_BLOCKS
   /** before[i] is the number of items in blocks [0, i); right for i <= #valid. */
   #before = NO_SUMS
   #valid = 0
 
-  insert(at: number, block: DescriptorBlock<K, P>): void {
+  insert(this: Mutable<BlockList<K, P>>, at: number, block: DescriptorBlock<K, P>): void {
     // An array of just one: of very many small trees most never have another, and a push makes room for seventeen.
     if (this.blocks.length === 0) this.blocks = [block]
     else this.blocks.splice(at, 0, block)
@@ -44,7 +45,7 @@ export class BlockList<K, P extends Page<K>> {
     this.blocks[old.index] = block
   }
 
-  clear(): void {
+  clear(this: Mutable<BlockList<K, P>>): void {
     this.blocks = NO_BLOCKS
     this.#before = NO_SUMS
     this.#valid = 0

@@ -10,6 +10,7 @@
 // A node is valid until its page is removed, which changed() does to an empty or merged page. Every change invalidates
 // the indexes of items.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import { assert } from '../../base/assert.js'
 import { deleteChunk } from '../chunks.js'
 import { NO_CHUNK } from '../deltas/stored-chunk.js'
@@ -298,7 +299,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
    * Removes everything, O(pages resident); rows are deleted by the store in the background. The tree goes on under a
    * new id, so that those deletions cannot meet new pages.
    */
-  clear(): void {
+  clear(this: Mutable<OrderedPages<K, P>>): void {
     // An emptied tree may still have pages in the store, whose deletion would be skipped if its owner were dropped.
     if (this.nextPageNo === FIRST_NO) return
     this.#onRootChange()
@@ -370,7 +371,13 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     node.pin = undefined
   }
 
-  #setSizes(body: BlockBody<K, P>, node: PageNode<K, P>, count: number, bodyBytes: number): void {
+  #setSizes(
+    this: Mutable<OrderedPages<K, P>>,
+    body: BlockBody<K, P>,
+    node: PageNode<K, P>,
+    count: number,
+    bodyBytes: number,
+  ): void {
     const { block } = body
     const countDelta = count - node.count
     if (countDelta !== 0) {
@@ -426,7 +433,13 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   }
 
   /** Puts the node of a new page at place `at` of `body`, which is dirty and has room. A chunk has no `page`. */
-  #insertAt(body: BlockBody<K, P>, at: number, firstKey: K, page: P | undefined): PageNode<K, P> {
+  #insertAt(
+    this: Mutable<OrderedPages<K, P>>,
+    body: BlockBody<K, P>,
+    at: number,
+    firstKey: K,
+    page: P | undefined,
+  ): PageNode<K, P> {
     const node = this.#spares.pop() ?? this.#newNode(firstKey)
     if (page !== undefined) this.rows.markDirty(node)
     node.reuse(firstKey)
@@ -483,7 +496,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   }
 
   /** Takes a dirty node out of the tree. */
-  #remove(node: PageNode<K, P>): void {
+  #remove(this: Mutable<OrderedPages<K, P>>, node: PageNode<K, P>): void {
     const body = this.blockBodyOf(node)
     const { block } = body
     const { cache } = this.rows

@@ -32,13 +32,13 @@ export interface Position<K, P extends Page<K>> {
 export abstract class PageTree<K, P extends Page<K>> {
   readonly rows: Rows
   readonly codec: PageCodec<K, P>
-  identity: TreeIdentity<K, P>
+  readonly identity: TreeIdentity<K, P>
   readonly list = new BlockList<K, P>()
   /** Live items in all pages. */
-  count = 0
+  readonly count: number = 0
   /** Encoded bytes of all pages. */
-  bodyBytes = 0
-  pageCount = 0
+  readonly bodyBytes: number = 0
+  readonly pageCount: number = 0
   released = false
   /** Numbers are never given to a second node, so that a removed page's row is never mistaken for another's. */
   protected nextPageNo: number = FIRST_NO

@@ -42,14 +42,17 @@ export function checkTree<K, P extends Page<K>>(
   const lost = ({ count, firstKey }: { count: number; firstKey: K }, to: K | undefined): string => {
     const words = `; ${count} ${check.items}`
     if (tree.codec.keyless === true) return `${words} are lost`
-    const show = (key: K) => check.show?.(key) ?? tree.codec.encodeKey(key).toString('hex')
+    const show = (key: K): string => check.show?.(key) ?? tree.codec.encodeKey(key).toString('hex')
     return `${words} from ${show(firstKey)} ${to === undefined ? 'on' : `up to ${show(to)}`} are lost`
   }
   for (const [i, block] of blocks.entries()) {
     const nextKey = blocks[i + 1]?.firstKey
     let nodes: readonly PageNode<K, P>[] = []
     const isSkipped = selected?.has(block.number) === false
-    if (isSkipped || !inspection.attempt(() => (nodes = tree.nodesOf(block)), lost(block, nextKey))) isWhole = false
+    const readNodes = (): void => {
+      nodes = tree.nodesOf(block)
+    }
+    if (isSkipped || !inspection.attempt(readNodes, lost(block, nextKey))) isWhole = false
     for (const [j, node] of nodes.entries()) {
       const limit = nodes[j + 1]?.firstKey ?? nextKey
       if (!inspection.attempt(() => checkPage(node, limit), lost(node, limit))) isWhole = false

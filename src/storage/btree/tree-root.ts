@@ -52,8 +52,19 @@ function readChunkIds(reader: ByteReader): number[] {
   return ids
 }
 
+export interface Root<K, P extends Page<K>> {
+  readonly tree: TreeIdentity<K, P>
+  readonly nextPageNo: number
+  readonly nextBlockNo: number
+  readonly blocks: readonly DescriptorBlock<K, P>[]
+}
+
 /** @throws CorruptionError */
-export function decodeRoot<K, P extends Page<K>>(bytes: Buffer, codec: PageCodec<K, P>, owner: StoreObject) {
+export function decodeRoot<K, P extends Page<K>>(
+  bytes: Buffer,
+  codec: PageCodec<K, P>,
+  owner: StoreObject,
+): Root<K, P> {
   const reader = new ByteReader(bytes, `a tree root of object ${owner.id}`)
   const version = reader.u8()
   if (version !== VERSION) throw new CorruptionError(`${reader.what} has version ${version}, not ${VERSION}`)

@@ -8,6 +8,7 @@
 // current tick is not evicted, so a command can change a page that it has just loaded. The cache's tick ends with the
 // server's, or once a quarter of the budget was admitted in it, which bounds one huge command too.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import { assert } from '../../base/assert.js'
 import { LongList } from '../../base/long-list.js'
 import type { Evictable, PartHolder } from '../rows.js'
@@ -40,7 +41,7 @@ export class ClockCache {
   /** Holders add and remove themselves. */
   readonly partHolders = new Set<PartHolder>()
   /** The part of `bytesMax` that is left for evictable items. */
-  roomBytes: number
+  readonly roomBytes: number
   #bytesMax: number
   #reservedBytes = 0
   // An array, because a Set whose items keep coming and going fills up with deleted slots.
@@ -85,7 +86,7 @@ export class ClockCache {
   }
 
   /** Reserves part of the budget, a third at most, for copies of pages that are held elsewhere. */
-  reserve(bytes: number): void {
+  reserve(this: Mutable<ClockCache>, bytes: number): void {
     this.#reservedBytes = bytes
     this.roomBytes = this.#bytesMax - Math.min(bytes, Math.floor(this.#bytesMax * RESERVED_SHARE_MAX))
   }

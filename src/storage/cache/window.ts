@@ -3,6 +3,7 @@
 //
 // Invariant: the bytes of a ready window never change, and whoever uses them holds the window or borrows its buffer.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import { assert } from '../../base/assert.js'
 import { capacityFor, Holder, PooledBuffer } from '../../base/buffer-pool.js'
 import type { EntryFilter } from '../../native/entry-filter.js'
@@ -73,7 +74,7 @@ export class Window {
   readonly pages: WindowPage[] = []
   /** It was planned for a search, and has room for a mark for each entry. */
   readonly isSearched: boolean
-  bodyBytes = 0
+  readonly bodyBytes: number = 0
   /** A reader waits for it, or is about to use it. */
   isAwaited = false
   /** It was read before any reader needed it. */
@@ -139,7 +140,7 @@ export class Window {
   }
 
   /** False if the page belongs in another window. Pages are added in the order of their IDs. */
-  add(page: WindowPage): boolean {
+  add(this: Mutable<Window>, page: WindowPage): boolean {
     const { pages } = this
     const entries = this.#count + page.count
     const [markBytes, bytesMax] = this.isSearched ? [entries, SEARCH_WINDOW_BYTES] : [0, WINDOW_BYTES]

@@ -1,6 +1,7 @@
 // Decides when a checkpoint starts, and keeps the journal, the cache and the stored position in step with it.
 
 import type { Clock } from 'millrace-shared/clock'
+import type { Mutable } from 'millrace-shared/mutable'
 import { CorruptionError, StoreError } from '../../base/errors.js'
 import type { Log } from '../../base/log.js'
 import { Backlog } from './backlog.js'
@@ -112,7 +113,7 @@ export class CheckpointCoordinator {
   /** As Store.checkpointOverdue. */
   overdue = false
   /** Of the last committed checkpoint. */
-  position: StorePosition
+  readonly position: StorePosition
 
   readonly #parts: CoordinatorParts
   #snapshotPosition: StorePosition
@@ -525,7 +526,7 @@ export class CheckpointCoordinator {
     ]
   }
 
-  #committed(): void {
+  #committed(this: Mutable<CheckpointCoordinator>): void {
     const journal = this.#parts.sink.opened
     this.#parts.refreshReaders()
     this.#parts.ids.committed()

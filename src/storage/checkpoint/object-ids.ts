@@ -1,5 +1,6 @@
 // Allocates the ids of objects and trees, and queues dropped ones for deletion by a checkpoint.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import type { ExtraRow } from './checkpoint.js'
 import type { DeletionKind } from '../lmdb/pending-deletions.js'
 import { idKey, Table } from '../row.js'
@@ -7,7 +8,7 @@ import { idKey, Table } from '../row.js'
 export class ObjectIds {
   /** Dropped ids that are recorded in LMDB and whose records are not deleted yet. */
   pendingDeletionCount: number
-  next: number
+  readonly next: number
   #nextAtSnapshot: number
   /** Deletion markers for the next checkpoint, and those of the running one. */
   #queued: ExtraRow[] = []
@@ -22,7 +23,7 @@ export class ObjectIds {
     return this.#queued.length
   }
 
-  allocate(): number {
+  allocate(this: Mutable<ObjectIds>): number {
     return this.next++
   }
 

@@ -11,6 +11,7 @@
 // (4) during a write fault, ticks with records are held until a retry has synced them or a checkpoint contains them.
 
 import type { Clock } from 'millrace-shared/clock'
+import type { Mutable } from 'millrace-shared/mutable'
 import { assert } from '../../base/assert.js'
 import type { Log } from '../../base/log.js'
 import { SyncWatch } from '../sync-watch.js'
@@ -67,7 +68,7 @@ export class Journal {
   /** Sequence number of the next record. */
   nextSequence: number
   /** The records below it were written, and can be read from the segments. */
-  writtenSequence: number
+  readonly writtenSequence: number
   /** Syncs that succeeded. */
   syncs = 0
   /** As nextSequence, but goes up for each command, also when it shares a record. */
@@ -228,7 +229,7 @@ export class Journal {
   }
 
   /** On failure the records stay in memory, and the write fault is set. */
-  #writeRecords(): boolean {
+  #writeRecords(this: Mutable<Journal>): boolean {
     const { records } = this
     const first = records.used === this.#written ? this.nextSequence : records.sequenceAt(this.#written)
     assert(first === this.writtenSequence, 'records are written without a gap')
@@ -399,7 +400,7 @@ export class Journal {
   }
 
   /** During a write fault, a checkpoint that contains every record makes them durable, so the journal can restart. */
-  #restartEmpty(): void {
+  #restartEmpty(this: Mutable<Journal>): void {
     this.#segments.rotate()
     this.#segments.deleteBelow(this.nextSequence, this.nextSequence)
     this.records.clear()
@@ -438,7 +439,7 @@ export class Journal {
     const fault = this.writeFault
     if (fault !== undefined && !this.#syncRunning) this.#waiting.releaseAll(fault)
     else {
-      const mark = () => this.#health.needsCheckpoint || this.#segments.mark(this.writtenSequence)
+      const mark = (): void => void (this.#health.needsCheckpoint || this.#segments.mark(this.writtenSequence))
       await this.synced().then(mark, () => undefined) // A failure is already reported and logged.
     }
     this.#segments.close()

@@ -16,13 +16,13 @@ function precisionFor({ center: { latitude }, reach }: Area): number {
   return Math.max(1, Math.min(doublings - 1 - polarCorrection, STEPS))
 }
 
+interface Axis {
+  readonly covers: boolean
+  at(offset: number): number | undefined
+}
+
 /** One axis of the grid around `degrees`. */
-function gridAxis(
-  degrees: number,
-  [from, to]: Span,
-  max: number,
-  bits: number,
-): { covers: boolean; at(offset: number): number | undefined } {
+function gridAxis(degrees: number, [from, to]: Span, max: number, bits: number): Axis {
   const own = cell(degrees, max, bits)
   const neighbor = (offset: number): number => (offset === 0 ? own : (own + offset) & (2 ** bits - 1))
   const edge = (index: number): number => cellEdge(index, max, bits)
@@ -40,7 +40,7 @@ export function coveringRanges(area: Area): Map<number, number> {
   const { center, longitudes, latitudes } = area
   // A polygon's center may lie nearer to a pole than any cell.
   const latitude = Math.max(-LATITUDE_MAX, Math.min(center.latitude, LATITUDE_MAX))
-  const axes = (bits: number) => [
+  const axes = (bits: number): Axis[] => [
     gridAxis(center.longitude, longitudes, LONGITUDE_MAX, bits),
     gridAxis(latitude, latitudes, LATITUDE_MAX, bits),
   ]

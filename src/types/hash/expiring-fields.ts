@@ -168,7 +168,7 @@ export class ExpiringFields implements Contents {
   #check(trees: Trees, others: Trees, inspection: Inspection): boolean {
     const fieldsWhole = trees.check(inspection)
     const expiriesWhole = others.check(inspection)
-    const strange = (field: string) => !this.fields.has(field)
+    const strange = (field: string): boolean => !this.fields.has(field)
     if (!fieldsWhole || !expiriesWhole || !this.#expiries.some(strange)) return fieldsWhole && expiriesWhole
     inspection.found('a field expires that the hash does not have')
     return false

@@ -8,6 +8,7 @@
 //      8     8  entries added with an ID, ever     28     4  producer rows
 
 import { createHash } from 'node:crypto'
+import type { Mutable } from 'millrace-shared/mutable'
 import { CorruptionError } from '../../base/errors.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { StoreObject } from '../../storage/row.js'
@@ -65,7 +66,7 @@ export class Idempotence implements IdempotenceWindow {
   lastWasDuplicate = false
   readonly #onChange: () => void
   /** Undefined until the first use; then they are the stream's own. */
-  limits: IdempotenceLimits | undefined = undefined
+  readonly limits: IdempotenceLimits | undefined = undefined
   #added = 0
   #duplicates = 0
   #nextProducer = 1
@@ -127,7 +128,7 @@ export class Idempotence implements IdempotenceWindow {
     this.#producers.expire(addedMsMin(this.limits!, nowMs))
   }
 
-  adopt(limits: IdempotenceLimits, added: number, duplicates: number): void {
+  adopt(this: Mutable<Idempotence>, limits: IdempotenceLimits, added: number, duplicates: number): void {
     this.#onChange()
     this.limits = limits
     this.#added = added
@@ -150,7 +151,14 @@ export class Idempotence implements IdempotenceWindow {
     this.lastWasDuplicate = true
   }
 
-  add(name: string, digest: string, id: StreamId, addedMs: number, defaults: IdempotenceLimits): void {
+  add(
+    this: Mutable<Idempotence>,
+    name: string,
+    digest: string,
+    id: StreamId,
+    addedMs: number,
+    defaults: IdempotenceLimits,
+  ): void {
     const known = this.#producers.get(name)
     this.#onChange()
     const limits = (this.limits ??= { ...defaults })
@@ -162,7 +170,7 @@ export class Idempotence implements IdempotenceWindow {
     this.lastWasDuplicate = false
   }
 
-  configure(limits: Partial<IdempotenceLimits>, defaults: IdempotenceLimits): boolean {
+  configure(this: Mutable<Idempotence>, limits: Partial<IdempotenceLimits>, defaults: IdempotenceLimits): boolean {
     const { durationS, sizeMax } = this.limits ?? defaults
     const wanted = { durationS: limits.durationS ?? durationS, sizeMax: limits.sizeMax ?? sizeMax }
     const differs = wanted.durationS !== durationS || wanted.sizeMax !== sizeMax

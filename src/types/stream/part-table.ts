@@ -5,6 +5,7 @@
 // Invariants: (1) no part is changed before the scan has ended, except to drop it; (2) a part that was handed out
 // stays loaded until its command ends, and for as long as the stream is pinned. visit() hands nothing out.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import { assert } from '../../base/assert.js'
 import { CorruptionError, unlessCorrupt } from '../../base/errors.js'
 import { WorkingMemory } from '../../base/working-memory.js'
@@ -41,7 +42,7 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   readonly #loaded = new LoadedParts<T>()
   /** Undefined while it would be empty. */
   #unloaded: PartIndex | undefined
-  size: number
+  readonly size: number
   #state: 'scanning' | 'open' | 'dropping'
   #scannedUpTo: Buffer | undefined
   /** Where loading all of them, and unloading, resume. */
@@ -281,14 +282,14 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   }
 
   /** A new part, whose name get() did not find. */
-  protected insert(part: T): void {
+  protected insert(this: Mutable<PartTable<T, O>>, part: T): void {
     assert(this.#state === 'open', 'a part is added to an open table')
     this.size++
     this.#keep(part)
   }
 
   /** A loaded part. The caller sees to its row and its memory. */
-  protected erase(part: T): void {
+  protected erase(this: Mutable<PartTable<T, O>>, part: T): void {
     this.size--
     this.#forget(part)
   }
@@ -321,7 +322,7 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   }
 
   /** After all that drain() gave were deleted: corrupt rows go with the owner. */
-  drained(): void {
+  drained(this: Mutable<PartTable<T, O>>): void {
     this.size = 0
   }
 

@@ -1,7 +1,16 @@
 // What a stream keeps for replay, and what for deliveries.
 
 /** Bytes are those of encoded pages and records, whether they are in memory or on the disk. */
-export type StreamCapacity = Readonly<ReturnType<typeof capacityOf>>
+export interface StreamCapacity {
+  readonly payloadEntries: number
+  readonly payloadBytes: number
+  /** Of payloadBytes, those in pages that are in memory. */
+  readonly payloadBytesCached: number
+  readonly groups: number
+  readonly consumers: number
+  readonly pending: number
+  readonly deliveryBytes: number
+}
 
 export class GroupSums {
   groups = 0
@@ -21,7 +30,7 @@ export function capacityOf(
   stream: { readonly length: number; readonly entryBytes: number },
   payloadBytesCached: number,
   { groups, consumers, pending, deliveryBytes }: GroupSums,
-) {
+): StreamCapacity {
   return {
     payloadEntries: stream.length,
     payloadBytes: stream.entryBytes,

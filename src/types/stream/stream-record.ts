@@ -1,6 +1,7 @@
 // The stored state of a stream: its counters and the roots of its trees, as one record of the table Metadata.
 // markDirty() must precede every change of what encodeRow() reads. Groups have records of their own.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import { assert } from '../../base/assert.js'
 import { unlessCorrupt } from '../../base/errors.js'
 import { ID_MIN } from '../../base/stream-id.js'
@@ -44,8 +45,8 @@ export abstract class StreamRecord extends Row implements MetadataRow {
   extension: PagedExtension | undefined = undefined
   /** For a copy, whose extension follows its entries. Never stored. */
   sourceCompression: Compression | undefined = undefined
-  maxDeletedId: StreamId = ID_MIN
-  entriesAdded: Count = 0
+  readonly maxDeletedId: StreamId = ID_MIN
+  readonly entriesAdded: Count = 0
   readonly entries: Entries
   protected readonly topId = new LastId()
   readonly nodes: MacroNodes
@@ -177,7 +178,7 @@ export abstract class StreamRecord extends Row implements MetadataRow {
   }
 
   /** Completes a copy that has the entries and the closed nodes of `source`. */
-  copyCounters(source: StreamRecord): void {
+  copyCounters(this: Mutable<StreamRecord>, source: StreamRecord): void {
     this.markDirty()
     this.topId.set(source.lastId)
     this.entriesAdded = source.entriesAdded

@@ -6,8 +6,10 @@
 // `lost-<number>`.
 
 import { unlessCorrupt } from '../../base/errors.js'
+import type { StreamId } from '../../base/stream-id.js'
 import { OrderedPages } from '../../storage/btree/ordered-pages.js'
 import { intactPages } from '../../storage/btree/intact-pages.js'
+import type { RecordPage } from '../../storage/pages/record-page.js'
 import type { EncodedEntries } from './entries/entry-run.js'
 import { extensionType } from './extension-type.js'
 import type { Consumer } from './groups/consumer.js'
@@ -60,7 +62,8 @@ function* recorded(
   { rows, object, storedPelRoot }: ConsumerGroup,
   consumers: Map<number, Consumer>,
 ): Generator<Claim[]> {
-  const open = () => storedPelRoot && new OrderedPages(rows, object, pelCodec, () => undefined, storedPelRoot)
+  const open = (): OrderedPages<StreamId, RecordPage> | undefined =>
+    storedPelRoot && new OrderedPages(rows, object, pelCodec, () => undefined, storedPelRoot)
   const tree = unlessCorrupt(open, undefined)
   for (const page of tree === undefined ? [] : intactPages(tree)) {
     const claims: Claim[] = []

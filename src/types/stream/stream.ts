@@ -2,6 +2,7 @@
 // Invariants: (1) the macro nodes' live counts add up to the length; (2) every ID is <= lastId; (3) the metadata record
 // is marked dirty before anything that it holds changes.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import { assert } from '../../base/assert.js'
 import { CorruptionError, unlessCorrupt } from '../../base/errors.js'
 import { compareIds, equalIds, ID_MAX, ID_MIN } from '../../base/stream-id.js'
@@ -54,7 +55,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   /** Set by whoever wants to learn of deletions. */
   deletions: { add(id: StreamId): void } | undefined
   /** Derived, never stored: the first entry's ID, once somebody asked. */
-  cachedFirstId: StreamId | undefined = undefined
+  readonly cachedFirstId: StreamId | undefined = undefined
   #usedGroups: Groups | undefined
 
   private constructor(rows: Rows, object: StoreObject, metadata: StreamMetadata | undefined) {
@@ -97,7 +98,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   /** ID of the first live entry, 0-0 when empty. */
   get firstId(): StreamId {
-    return (this.cachedFirstId ??= this.entries.firstId() ?? ID_MIN)
+    return ((this as Mutable<StreamValue>).cachedFirstId ??= this.entries.firstId() ?? ID_MIN)
   }
 
   /** Macro nodes, as XINFO's radix-tree-keys shows them. */
@@ -110,7 +111,15 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
    * @param pairs number of field-value pairs
    * The ID must be above lastId (asserted).
    */
-  append(id: StreamId, pairs: number, fields: Buffer, from: number, to: number, limits: NodeLimits): void {
+  append(
+    this: Mutable<Stream>,
+    id: StreamId,
+    pairs: number,
+    fields: Buffer,
+    from: number,
+    to: number,
+    limits: NodeLimits,
+  ): void {
     assert(this.topId.isBelow(id), 'an ID is above the last one')
     this.entries.prepareAppend(to - from)
     this.nodes.prepareAppend(to - from, limits)
@@ -173,7 +182,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   }
 
   /** Appends the entries of a chunk, as addRun() would, without reading them. */
-  adoptChunk(chunk: ChunkPage<StreamId>): void {
+  adoptChunk(this: Mutable<Stream>, chunk: ChunkPage<StreamId>): void {
     this.markDirty()
     if (this.length === 0) this.cachedFirstId = chunk.firstKey
     this.object.noteEviction()
@@ -197,7 +206,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     }
   }
 
-  #addEntry(id: StreamId, pairs: number, fields: Buffer, from: number, to: number): void {
+  #addEntry(this: Mutable<Stream>, id: StreamId, pairs: number, fields: Buffer, from: number, to: number): void {
     assert(this.topId.isBelow(id), 'an ID is above the last one')
     this.markDirty()
     this.entries.append(id, pairs, fields, from, to)
@@ -306,7 +315,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     return deleted
   }
 
-  #noteDeleted(id: StreamId): void {
+  #noteDeleted(this: Mutable<Stream>, id: StreamId): void {
     this.nodes.remove(id)
     this.deletions?.add(id)
     if (this.watchers !== undefined) for (const watcher of this.watchers) watcher.deleted(id)
@@ -315,7 +324,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   }
 
   /** Returns the number of entries removed. */
-  trim(trim: Trim): number {
+  trim(this: Mutable<Stream>, trim: Trim): number {
     const { length } = this
     if (trim.by === 'maxlen' && length <= trim.length) return 0
     const plan = this.nodes.plan(trim, length)
@@ -331,7 +340,12 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   }
 
   /** XSETID (checked by the caller). */
-  setId(lastId: StreamId, entriesAdded: Count | undefined, maxDeletedId: StreamId | undefined): void {
+  setId(
+    this: Mutable<Stream>,
+    lastId: StreamId,
+    entriesAdded: Count | undefined,
+    maxDeletedId: StreamId | undefined,
+  ): void {
     const { groupTable } = this
     const isLower = compareIds(lastId, this.lastId) < 0
     const lowersCount = entriesAdded !== undefined && entriesAdded < this.entriesAdded

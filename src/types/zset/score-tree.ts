@@ -344,7 +344,7 @@ export class ScoreTree implements ScoredMembers, Trees {
     return writer.done()
   }
 
-  #positionOf(key: Buffer) {
+  #positionOf(key: Buffer): Position<Buffer, ItemPage> {
     const found = this.#byScore.find(key)
     if (found === undefined) throw new CorruptionError(`the trees of a sorted set differ about ${scoreIn(key)}`)
     return found

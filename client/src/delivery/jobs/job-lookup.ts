@@ -76,7 +76,7 @@ export async function lookUpJobs<Result>(
   ids: readonly string[],
   isDisposable = false,
 ): Promise<(JobInfo<Result> | undefined)[]> {
-  const send = (node: Connection) =>
+  const send = (node: Connection): Promise<(StoredJob | undefined)[]> =>
     readRecords(node, calls.key, ids).catch((error: unknown) => {
       if (!isMissingQueue(error)) throw error
       return ids.map(() => undefined)

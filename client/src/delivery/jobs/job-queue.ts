@@ -34,7 +34,7 @@ import { QueueCalls } from './queue-calls.js'
 import { QueueChanges } from './queue-changes.js'
 import { QueueRoute } from './queue-route.js'
 import { checkQueueOptions, isMissingQueue, setUpQueue } from './queue-setup.js'
-import type { JobQueueOptions } from './queue-setup.js'
+import type { JobQueueOptions, QueueLayout } from './queue-setup.js'
 import { awaitHandlers, endWaits, releaseQueue } from './shutdown.js'
 
 /** All but 'abandoned' tell of this object's own workers. */
@@ -123,7 +123,7 @@ export class JobQueue<Data = unknown, Result = unknown> extends Events<JobQueueE
     checkNames(options, WORK_OPTIONS)
     const source = { ...options, redis: this.#calls.route.source, key: this.name }
     checkWorkerOptions({ ...source, group: '', handler } as never)
-    const run = (call: Call) =>
+    const run = (call: Call): Promise<{ layout: QueueLayout; ackWaitMs: number }> =>
       call.read(async node => {
         const { layout } = call
         await node.textWithKey('XJOBENDED', this.name, '$')

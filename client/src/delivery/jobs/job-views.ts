@@ -69,7 +69,7 @@ export class JobViews<Data, Result> {
 
   /** The group counts its retries. That count includes entries without a job ID, which are no waiting jobs. */
   async countsWithRetries(): Promise<JobCounts & { readonly retrying: number }> {
-    const run = (call: Call) =>
+    const run = (call: Call): Promise<unknown[]> =>
       call.read(async node => {
         // The error of XCFGGET would not tell that the queue has been deleted.
         await node.textWithKey('XJOBENDED', this.calls.key, '$')
@@ -107,7 +107,7 @@ export class JobViews<Data, Result> {
   async #read<Reply>({ setsUp }: { setsUp: boolean }, name: Uppercase<string>, args: Argument[]): Promise<Reply> {
     const { timeoutMs, failsFast } = this.calls.route.limits
     const deadlineMs = performance.now() + timeoutMs
-    const run = (call: Call) =>
+    const run = (call: Call): Promise<unknown> =>
       call
         .read(node => node.textWithKey(name, this.calls.key, args))
         .catch((error: Error) => {

@@ -2,12 +2,14 @@
 // It takes no part in data commands.
 
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { TlsOptions } from 'node:tls'
 import { systemClock } from 'millrace-shared/clock'
 import { UsageError } from '../../../base/errors.js'
 import type { Log, LogDestination } from '../../../base/log.js'
 import { printable } from '../../../base/printable.js'
 import { memoryLimit } from '../../../base/process-limits.js'
 import { MILLRACE_VERSION } from '../../../base/version.js'
+import type { Topology } from '../../../cluster/topology.js'
 import { MIB } from '../../../config/option.js'
 import { HostBackend } from '../../../http/host/host-backend.js'
 import { ShardLink } from '../../../http/host/shard-link.js'
@@ -66,7 +68,7 @@ export class Host {
     this.#shards = links.map(link => this.#newShard(link, logDestination, supervision))
     this.#backend = new HostBackend(links, systemClock)
     this.#tls = new TlsControl({ ...values, tlsPort: 0 }, log)
-    const tlsOptions = () => this.#tls.httpOptions
+    const tlsOptions = (): TlsOptions | undefined => this.#tls.httpOptions
     this.#http = new HttpService({ values, log, openBackend: () => this.#backend, tlsOptions })
   }
 
@@ -81,7 +83,7 @@ export class Host {
     await this.#http.start()
     this.#tls.start()
     await this.#startEtcd()
-    const read = () => this.#admin.store.refresh()
+    const read = (): Promise<Topology> => this.#admin.store.refresh()
     const topology = await (isNew && this.#etcd === undefined ? read() : this.#repeat(read))
     this.#layout.checkStart(topology)
     if (this.#etcd !== undefined) this.#layout.acceptCopy(topology)

@@ -31,9 +31,13 @@ import { idsOfBlock, takeIdBlock } from '../../stream/write/reference-policy.js'
 export const IDS_ERRORS = { notPositive: streamErrors.nackIdsNotPositive, mismatch: streamErrors.nackIdsMismatch }
 const Answer = { Finished: 0, Waiting: 1, InFlight: 2 } as const
 
-type GroupEntries = ReturnType<typeof parseEntries>
+interface GroupEntries {
+  readonly key: string
+  readonly group: string
+  readonly ids: readonly StreamId[]
+}
 
-function parseEntries(a: Args) {
+function parseEntries(a: Args): GroupEntries {
   const names = { key: a.key(), group: a.text() }
   if (!a.take('IDS')) throw new ReplyError(streamErrors.nackIdsMissing)
   const block = takeIdBlock(a, IDS_ERRORS)

@@ -2,6 +2,7 @@
 
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { STREAM_ID_TEXT_BYTES_MAX } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
 import { wordsOf } from '../../../types/queue/delivery/entry-fields.js'
 import { preloadEntries } from '../../../types/stream/preload.js'
 import { pagedStream } from '../../stream/forms.js'
@@ -21,9 +22,13 @@ import { PolicyOutcome } from './policy-outcome.js'
 /** The most bytes that an ID takes in the journal. */
 const ID_BYTES = STREAM_ID_TEXT_BYTES_MAX + 16
 
-type Deletion = ReturnType<typeof parseDeletion>
+interface Deletion {
+  readonly key: string
+  readonly name: string
+  readonly letterIds: readonly StreamId[]
+}
 
-function parseDeletion(a: Args) {
+function parseDeletion(a: Args): Deletion {
   const [key, name] = [a.key(), a.text()]
   if (!a.take('LETTERS')) throw new ReplyError(replyErrors.syntax)
   const letterIds = takeIdList(a, 'LETTERS')

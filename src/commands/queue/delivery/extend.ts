@@ -3,8 +3,10 @@
 import { DiskLevel } from '../../../base/disk-headroom.js'
 import { ReplyError } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
+import type { StreamId } from '../../../base/stream-id.js'
 import { deliveryOf } from '../../../types/queue/accessors.js'
 import { preloadMarks } from '../../../types/queue/scheduler/preload-turns.js'
+import type { Count } from '../../../types/stream/count.js'
 import type { Pending } from '../../../types/stream/pel/pending.js'
 import { preloadPending } from '../../../types/stream/preload.js'
 import { writeValue } from '../../shared/reply-fields.js'
@@ -31,9 +33,19 @@ import { idsOfBlock, takeIdBlock } from '../../stream/write/reference-policy.js'
 const PROGRESS_MISMATCH = 'ERR PROGRESS needs one value for each ID'
 const Answer = { Cancelled: -1, Lost: 0, Extended: 1 } as const
 
-type Extend = ReturnType<typeof parseExtend>
+interface Extend {
+  readonly key: string
+  readonly group: string
+  readonly consumer: string
+  readonly ids: readonly StreamId[]
+  /** DELIVERY: the command applies only to deliveries with this number. */
+  readonly number: Count | undefined
+  /** PROGRESS: one value for each ID. */
+  readonly progress: readonly string[] | undefined
+  readonly token: string | undefined
+}
 
-function parseExtend(a: Args) {
+function parseExtend(a: Args): Extend {
   const names = { key: a.key(), group: a.text(), consumer: a.text() }
   if (!a.take('IDS')) throw new ReplyError(streamErrors.nackIdsMissing)
   const block = takeIdBlock(a, IDS_ERRORS)

@@ -321,7 +321,13 @@ function routeBytes(route: Route): Buffer | null {
   return route === '' ? null : Buffer.from(route, 'latin1')
 }
 
-function parseGroupState(a: Args) {
+interface GroupState {
+  readonly key: string
+  readonly group: string
+  readonly changes: readonly Change[]
+}
+
+function parseGroupState(a: Args): GroupState {
   try {
     return { key: a.text(), group: a.text(), changes: Array.from(packr.unpack(a.bytes()) as Change[]) }
   } catch {

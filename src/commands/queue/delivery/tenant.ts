@@ -53,7 +53,13 @@ function takeScope(a: Args): PurgeScope {
   return { withRetries, retryIds, upToId: a.take('UPTO') ? takeId(a) : undefined }
 }
 
-function parseName(a: Args) {
+interface TenantName {
+  readonly key: string
+  readonly group: string
+  readonly value: string
+}
+
+function parseName(a: Args): TenantName {
   return { key: a.key(), group: a.text(), value: takeName(a, 'XTENANT') }
 }
 

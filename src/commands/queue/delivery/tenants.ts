@@ -22,7 +22,14 @@ const VALUE_BYTES_MAX = 256
 /** By the values of Limit. */
 const LIMIT_NAMES = [null, 'maxpendingper', 'rateper', 'pause'] as const
 
-function parseTenants(a: Args) {
+interface TenantQuery {
+  readonly key: string
+  readonly group: string
+  by: 'size' | 'age'
+  count: number
+}
+
+function parseTenants(a: Args): TenantQuery {
   const query = { key: a.key(), group: a.text(), by: 'size' as 'size' | 'age', count: COUNT_DEFAULT }
   while (a.remaining > 0) {
     if (a.take('COUNT')) query.count = takeInRange(a, 'COUNT', 1, COUNT_MAX)

@@ -38,7 +38,15 @@ const IDS_MAX = 256
 const OLDER_MAX = 1000
 
 type Kind = 'retry' | 'promote' | 'whole' | 'letters'
-type Action = ReturnType<typeof parseAction>
+interface Action {
+  readonly key: string
+  readonly kind: 'retry' | 'promote' | 'whole' | 'letters'
+  readonly token: string | undefined
+  readonly ids: ReadonlySet<string> | undefined
+  /** Empty with IDs. */
+  readonly cursor: string
+  readonly filter: JobFilter | undefined
+}
 
 /** The states of the jobs that an action can change. */
 const STATES: Readonly<Record<Kind, readonly JobState[]>> = {
@@ -48,7 +56,7 @@ const STATES: Readonly<Record<Kind, readonly JobState[]>> = {
   letters: ['dead'],
 }
 
-function parseAction(a: Args, given?: Kind) {
+function parseAction(a: Args, given?: Kind): Action {
   const [key, token] = [a.key(), takeOnceToken(a)]
   const kind = given ?? (a.take('LETTERS') ? 'letters' : 'whole')
   const length = a.take('IDS') ? takeInRange(a, 'numids', 1, IDS_MAX) : 0
@@ -114,7 +122,7 @@ function actOnStep(ctx: CommandContext, target: JobStream, action: Action): Resu
   const scan = new JobScan(ctx, target, filter!, cursor)
   // A cursor from the middle of a list goes on in the order of that list.
   const isByEntry = kind === 'retry' && isRetryPosition(scan.position)
-  const read = ({ job }: JobStatus, position: string) => {
+  const read = ({ job }: JobStatus, position: string): { job: JobRecord; position: string } => {
     // The data counts against the step's budget.
     if (kind !== 'promote') scan.fields(job)
     return { job, position }

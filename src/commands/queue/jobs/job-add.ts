@@ -21,6 +21,7 @@ import { EFFECT_FRAMING_BYTES } from '../policy/policies.js'
 import { scheduleEntry, takeScheduledFields } from '../schedule/schedule.js'
 import { takeOnceToken } from './job-arguments.js'
 import { countDuplicates, lookUpArrival, requestedId } from './job-arrival.js'
+import type { JobRequest } from './job-arrival.js'
 import { jobsNeeded } from './job-config.js'
 import { FOREIGN_TOKEN } from './job-once.js'
 import { inJobBatch, storeReceipt } from './job-store.js'
@@ -31,9 +32,13 @@ const MAX_DELIVER_MAX = 2 ** 31 - 1
 /** In a receipt, which has one character for each job: this, or the job's reply. */
 const REFUSED = '-'
 
-type NewJob = ReturnType<typeof takeJob>
+interface NewJob extends JobRequest {
+  readonly delayMs: number
+  /** Of a delayed job. */
+  readonly fields: Buffer | undefined
+}
 
-function takeJob(a: Args, isBatch: boolean) {
+function takeJob(a: Args, isBatch: boolean): NewJob {
   const reuses = isBatch && a.take('REUSE')
   const maxDeliver = isBatch && a.take('MAXDELIVER') ? takeInRange(a, 'MAXDELIVER', 1, MAX_DELIVER_MAX) : 0
   const delayMs = takeInRange(a, 'the delay', 0, TIME_MS_MAX)
@@ -44,9 +49,14 @@ function takeJob(a: Args, isBatch: boolean) {
   return { from, to: (a.at = from + words), reuses, maxDeliver, delayMs, fields }
 }
 
-type Adds = ReturnType<typeof parseAdds>
+interface Adds {
+  readonly key: string
+  readonly token: string | undefined
+  readonly isBatch: boolean
+  readonly list: readonly NewJob[]
+}
 
-function parseAdds(a: Args) {
+function parseAdds(a: Args): Adds {
   const key = a.key()
   const token = takeOnceToken(a)
   const isBatch = a.take('JOBS')

@@ -21,6 +21,7 @@ import { catchUp } from './job-catch-up.js'
 import { jobsNeeded } from './job-config.js'
 import { failuresOf } from './job-data.js'
 import { FILTER_SYNTAX, takeFilter } from './job-filter.js'
+import type { JobFilter } from './job-filter.js'
 import { statusFields } from './job-read.js'
 import type { StatusField } from './job-read.js'
 import { JobReader, JobScan, takeCursor } from './job-scan.js'
@@ -121,7 +122,15 @@ export const xjobdetails = defineQueueCommand({
   },
 })
 
-function parseScan(a: Args) {
+interface ScanOptions {
+  readonly count?: number
+  readonly form?: 'DETAILS' | 'TALLY'
+  readonly key: string
+  readonly cursor: string
+  readonly filter: JobFilter
+}
+
+function parseScan(a: Args): ScanOptions {
   const [key, cursor] = [a.key(), takeCursor(a)]
   const options: { count?: number; form?: 'DETAILS' | 'TALLY' } = {}
   const filter = takeFilter(a, () => {

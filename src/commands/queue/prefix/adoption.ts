@@ -55,7 +55,12 @@ export function nextPolicyOf(ctx: CommandContext, key: string, stream: StreamVal
 }
 
 /** The group's settings from the key's prefixes, even if the stream is not adopted yet or IDLETTL has deleted it. */
-export function prefixPolicyOf({ db }: CommandContext, key: string, group: string, stream?: StreamValue) {
+export function prefixPolicyOf(
+  { db }: CommandContext,
+  key: string,
+  group: string,
+  stream?: StreamValue,
+): GroupPolicy | undefined {
   const { prefixes } = queuesOf(db)
   return prefixes?.profiles.of(key, stream && letterOriginsOf(stream))?.groups.get(group)
 }

@@ -16,9 +16,14 @@ import { PrefixTurns } from './prefix-turns.js'
 
 const QUANTUM_MAX = 1000
 
-type PrefixRead = ReturnType<typeof parseRead>
+interface PrefixRead {
+  readonly prefix: string
+  readonly options: ReadOptions
+  /** QUANTUM: the entries that a stream may deliver in its turn, however many other streams are ready. */
+  readonly quantum: number
+}
 
-function parseRead(a: Args) {
+function parseRead(a: Args): PrefixRead {
   const prefix = takeName(a, 'prefix')
   const options = defaultReadOptions(takeName(a, 'group'), takeName(a, 'consumer'))
   // The entries that a stream may deliver in its turn, however many other streams are ready.

@@ -27,9 +27,15 @@ const PAGE_BYTES = 4 << 20
 /** Longer fields fill most of their page. */
 const COPIED_BYTES_MAX = 4096
 
-type ListOptions = ReturnType<typeof parseList>
+interface ListOptions {
+  readonly key: string
+  readonly name: Buffer | undefined
+  readonly byName: boolean
+  readonly from: Buffer | undefined
+  readonly count: number
+}
 
-function parseList(a: Args) {
+function parseList(a: Args): ListOptions {
   const key = a.key()
   const name = a.take('NAME') ? takeName(a) : undefined
   if (name !== undefined) a.end()

@@ -32,9 +32,13 @@ const PRELOADED_MIN = 128
 const NEXT_STEP_MS = 1
 const LOADING_RETRY_MS = 50
 
-type Options = ReturnType<typeof parseOptions>
+interface Options {
+  count: number
+  sizeMax: number
+  blockMs: number
+}
 
-function parseOptions(a: Args) {
+function parseOptions(a: Args): Options {
   const options = { count: COUNT_DEFAULT, sizeMax: SIZE_DEFAULT, blockMs: BLOCK_NOT }
   while (a.remaining > 1) {
     if (a.take('COUNT')) options.count = takeCount(a) || COUNT_ALL

@@ -38,7 +38,17 @@ import { CLAIMED_ROW_BYTES, deliveredBytesMax } from './delivery-bound.js'
 import { DeliveryPlan } from './delivery-plan.js'
 import { firstIds, openGroup } from './preload.js'
 
-type AutoClaimOptions = ReturnType<typeof parseAutoClaim>
+interface AutoClaimOptions {
+  key: string
+  group: string
+  consumer: string
+  minIdleMs: number
+  start: StreamId
+  count: number
+  justId: boolean
+  rowsSeen: number
+  findings: Findings | undefined
+}
 
 const AUTO_CLAIM_COUNT_DEFAULT = 100
 /** Redis' bound, which leaves room for ten times as many rows in 63 bits. */
@@ -54,7 +64,7 @@ const PRELOADED_MAX = 10_000
 /** A search that opens more pages than this in vain claims what it has found, or goes on in another step. */
 const STEP_PAGES = 256
 
-function parseAutoClaim(a: Args) {
+function parseAutoClaim(a: Args): AutoClaimOptions {
   const options = {
     key: a.key(),
     group: a.text(),

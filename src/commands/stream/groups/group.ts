@@ -153,7 +153,13 @@ const destroy = defineStreamCommand({
   },
 })
 
-function parseConsumer(a: Args) {
+interface ConsumerOptions {
+  key: string
+  group: string
+  consumer: string
+}
+
+function parseConsumer(a: Args): ConsumerOptions {
   return { key: a.key(), group: a.text(), consumer: a.text() }
 }
 
@@ -212,7 +218,7 @@ function firstOwned(consumer: GroupConsumer | undefined, max: number): StreamId[
 }
 
 /** False if the consumer has entries left for a further step. @param deletion counts those of the earlier steps */
-function deleteSome(ctx: CommandContext, deletion: ReturnType<typeof parseConsumer> & { dropped: number }): boolean {
+function deleteSome(ctx: CommandContext, deletion: ConsumerOptions & { dropped: number }): boolean {
   const { key, group, consumer, dropped } = deletion
   const found = groupNeeded(ctx, key, group)
   const target = { key, stream: found.stream, group: found }

@@ -28,7 +28,14 @@ export const xlen = defineStreamCommand<string>({
   },
 })
 
-function parseRange(a: Args, reverse: boolean) {
+interface RangeOptions {
+  key: string
+  start: StreamId
+  end: StreamId
+  count: number
+}
+
+function parseRange(a: Args, reverse: boolean): RangeOptions {
   const key = a.key()
   const start = startAt(a.request, reverse ? a.at + 1 : a.at)
   const end = endAt(a.request, reverse ? a.at : a.at + 1)

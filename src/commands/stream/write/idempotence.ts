@@ -6,6 +6,7 @@ import { TIMESTAMP_MIN_MS } from 'millrace-shared/clock'
 import { ReplyError, replyErrors } from '../../../base/errors.js'
 import { streamErrors } from '../../../base/stream-errors.js'
 import { compareIds, formatId } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
 import { xxh3 } from '../../../base/xxh3.js'
 import type { Request } from '../../../resp/request.js'
 import { windowRoom } from '../../../types/stream/packed/packed-idempotence.js'
@@ -101,9 +102,14 @@ export function streamNeeded(ctx: CommandContext, key: string): Stream {
   return stream
 }
 
-type RecordOptions = ReturnType<typeof parseRecord>
+interface RecordOptions {
+  readonly key: string
+  readonly producer: string
+  readonly idempotentId: Buffer
+  readonly id: StreamId
+}
 
-function parseRecord(a: Args) {
+function parseRecord(a: Args): RecordOptions {
   const options = { key: a.key(), producer: a.text(), idempotentId: a.bytes(), id: takeId(a) }
   if (options.producer === '') throw new ReplyError(streamErrors.recordProducerEmpty)
   if (options.idempotentId.length === 0) throw new ReplyError(streamErrors.recordIdEmpty)

@@ -28,8 +28,21 @@ function runningCount(jobs: JobRecords, group: StreamGroup): number {
   return running
 }
 
+export interface JobCounts {
+  readonly scheduled: number
+  readonly waiting: number
+  readonly running: number
+  readonly done: number
+  readonly dead: number
+  readonly cancelled: number
+  readonly isPaused: boolean
+  /** Totals of successes and of failed attempts. */
+  readonly succeeded: number
+  readonly failed: number
+}
+
 /** @throws PageMiss */
-export function countsOf(stream: StreamValue, jobs: JobRecords, nowMs: number) {
+export function countsOf(stream: StreamValue, jobs: JobRecords, nowMs: number): JobCounts {
   const { policy, enteredCount } = jobs
   const group = stream.group(jobs.group)
   const running = group === undefined ? 0 : runningCount(jobs, group)

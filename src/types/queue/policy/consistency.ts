@@ -60,7 +60,7 @@ export function isConsistent(stream: StreamValue, areFields: (bytes: Buffer) => 
 }
 
 function hasValidCounters({ state }: PolicyRecord): boolean {
-  const isValid = (name: string, value: number) =>
+  const isValid = (name: string, value: number): boolean =>
     value >= 0 && (name === RATE_USED ? Number.isFinite : Number.isInteger)(value)
   return Object.entries(state).every(([name, value]) => typeof value === 'string' || isValid(name, value))
 }

@@ -4,6 +4,7 @@
 //
 // Invariants: (1) the buckets ascend, and none is empty; (2) a bucket has at most one timer of a target.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import { assert } from '../../../base/assert.js'
 
 const BUCKET_MS = 64
@@ -29,7 +30,7 @@ interface Bucket {
 }
 
 export class NearTimers {
-  count = 0
+  readonly count: number = 0
   readonly #buckets: Bucket[] = []
   #nameBytes = 0
 
@@ -38,7 +39,7 @@ export class NearTimers {
   }
 
   /** False if the bucket has a timer of this target already. */
-  add({ streamId, groupId, groupName }: TimerTarget, dueMs: number): boolean {
+  add(this: Mutable<NearTimers>, { streamId, groupId, groupName }: TimerTarget, dueMs: number): boolean {
     const number = bucketOf(dueMs)
     const at = this.#rank(number)
     if (this.#buckets.at(at)?.number !== number) this.#buckets.splice(at, 0, { number, timers: new Map() })
@@ -55,7 +56,7 @@ export class NearTimers {
     return this.#buckets.at(this.#rank(bucketOf(dueMs)))?.timers.get(idOf(target))?.dueMs === dueMs
   }
 
-  delete(target: TimerTarget, dueMs: number): boolean {
+  delete(this: Mutable<NearTimers>, target: TimerTarget, dueMs: number): boolean {
     const at = this.#rank(bucketOf(dueMs))
     const timers = this.#buckets.at(at)?.timers
     const timer = timers?.get(idOf(target))

@@ -1,6 +1,7 @@
 // The settings that packed streams have of their own. Equal ones are stored once, and the streams have their number.
 // See docs/format/prefixes.md.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import { CorruptionError } from '../../../base/errors.js'
 import type { GroupPolicy } from '../delivery/group-policy.js'
 import { sorted } from '../prefix/catalog.js'
@@ -61,7 +62,7 @@ export class OwnPolicy {
 }
 
 export class OwnPolicies {
-  sharedBytes = 0
+  readonly sharedBytes: number = 0
   readonly #markDirty: () => void
   readonly #shared: OwnPolicy[] = []
   readonly #numbers = new Map<string, number>()
@@ -129,7 +130,7 @@ export class OwnPolicies {
     else this.#streams.delete(generation)
   }
 
-  #share(policy: OwnPolicy): number {
+  #share(this: Mutable<OwnPolicies>, policy: OwnPolicy): number {
     this.sharedBytes += policy.text.length
     this.#numbers.set(policy.text, this.#shared.length)
     return this.#shared.push(policy) - 1

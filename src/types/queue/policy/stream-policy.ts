@@ -1,6 +1,7 @@
 // The policy record of a stream: its typed settings, and the timer and sync that a write to the stream calls for. A
 // stream also has one when only its groups have policies, because their timers find the key through it.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Compression } from '../../../native/row-codec.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
@@ -86,8 +87,8 @@ export class StreamPolicy extends PolicyRecord implements PagedExtension, WriteO
   limitingGroups: Set<string> | undefined
   /** Defined while more groups are scheduling than one command may visit. */
   crowd: Crowd | undefined = undefined
-  /** Of a stream in pages. Only setMembership() changes it. */
-  membership: Membership | undefined
+  /** Of a stream in pages. */
+  readonly membership: Membership | undefined
   readonly #stream: TreeOwner
   readonly #dueAfterWrite: DueAfterWrite | undefined
   #written = false
@@ -108,7 +109,7 @@ export class StreamPolicy extends PolicyRecord implements PagedExtension, WriteO
   setMembership(membership: Membership | undefined): void {
     // Not the stream's markDirty(): this is no write to it.
     this.#stream.rows.markDirty(this.#stream as PolicyOwner)
-    this.membership = membership
+    ;(this as Mutable<StreamPolicy>).membership = membership
     this.storedMembership = membership && encodeMembership(membership)
   }
 

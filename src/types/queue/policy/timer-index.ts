@@ -7,6 +7,7 @@
 // a checkpoint, and replay sets the timers that came later. The index is derived, so a corrupt index is emptied and
 // rebuilt.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import { assert } from '../../../base/assert.js'
 import { CorruptionError, unlessCorrupt } from '../../../base/errors.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
@@ -80,11 +81,11 @@ export class TimerIndex extends Row {
   /** How often it was emptied. */
   resets = 0
   /** Timers are missing until every stream has registered again. */
-  incomplete = false
+  readonly incomplete: boolean = false
   /** While it is incomplete: the ids of the streams that have registered without the timers of their many groups. */
   readonly crowdedStreams = new Set<number>()
   /** The latest Unix ms at which a deadline may have been set. A clock that shows less has stepped back. */
-  latestMs = 0
+  readonly latestMs: number = 0
   #timers = new ItemTree(this)
   #locations = new ItemTree(this)
   #near = new NearTimers()
@@ -111,13 +112,13 @@ export class TimerIndex extends Row {
   }
 
   /** False when none is stored. */
-  load(): boolean {
+  load(this: Mutable<TimerIndex>): boolean {
     const isStored = unlessCorrupt(() => this.#read(), undefined)
     if (isStored === undefined) this.incomplete = true
     return isStored ?? true
   }
 
-  #read(): boolean {
+  #read(this: Mutable<TimerIndex>): boolean {
     const bytes = this.rows.read(Table.Server, RECORD_KEY)
     if (bytes === undefined) return false
     const [version, fixedBytes] = bytes[0] === 1 ? [1, LATEST_MS_AT] : [VERSION, FIXED_BYTES]
@@ -154,18 +155,18 @@ export class TimerIndex extends Row {
     if (nowMs < this.latestMs) this.#setLatest(nowMs)
   }
 
-  #setLatest(unixMs: number): void {
+  #setLatest(this: Mutable<TimerIndex>, unixMs: number): void {
     this.markDirty()
     this.latestMs = Math.min(unixMs, TIME_MS_MAX)
   }
 
-  markComplete(): void {
+  markComplete(this: Mutable<TimerIndex>): void {
     this.markDirty()
     this.incomplete = false
   }
 
   /** Empties it and asks for a rebuild. */
-  reset(): void {
+  reset(this: Mutable<TimerIndex>): void {
     this.markDirty()
     this.#timers.clear()
     this.#locations.clear()

@@ -1,5 +1,6 @@
 // What adoption has yet to do in one database: the streams and prefixes that wait, and how far its passes have come.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import { PassPause } from '../policy/pass-pause.js'
 import { commonPrefix, overlap } from './letter-origins.js'
 import { withOrder } from './orders.js'
@@ -58,7 +59,7 @@ export class AdoptionState {
   /** All that is left to adopt would take disk space. */
   needsRoom = false
   /** Prefixes under which this server's tickets and timers may be late, since options have changed in place. */
-  unchecked: readonly string[] = []
+  readonly unchecked: readonly string[] = []
   /** Those that a stream under a changed prefix may not have been through. */
   orders: readonly Order[] = []
   /** The stream in which an order is being carried out. Its lookups must not begin another adoption. */
@@ -77,7 +78,10 @@ export class AdoptionState {
     this.#isUnderPrefix = isUnderPrefix
   }
 
-  load([changed, unadopted, hasLostTrack, unchecked = [], orders = []]: StoredAdoption): void {
+  load(
+    this: Mutable<AdoptionState>,
+    [changed, unadopted, hasLostTrack, unchecked = [], orders = []]: StoredAdoption,
+  ): void {
     for (const key of unadopted) this.unadopted.add(key)
     this.#changed = this.#unvisited = changed
     this.#hasLostTrack = hasLostTrack
@@ -122,7 +126,7 @@ export class AdoptionState {
     return this.#hasLostTrack && this.#isUnderPrefix(key)
   }
 
-  endRecheck({ prefixes, unreadable }: Recheck, nowMs: number): void {
+  endRecheck(this: Mutable<AdoptionState>, { prefixes, unreadable }: Recheck, nowMs: number): void {
     this.#owner.markDirty()
     this.recheck = undefined
     if (prefixes !== this.unchecked) return
@@ -173,7 +177,7 @@ export class AdoptionState {
   }
 
   /** Options under the prefix have changed in place. */
-  noteUpdate(prefix: string): void {
+  noteUpdate(this: Mutable<AdoptionState>, prefix: string): void {
     this.unchecked = withPrefix(this.unchecked, prefix)
     this.recheckPause.reset()
   }

@@ -3,6 +3,7 @@
 // Invariant: a stream is counted and has a profile with the content that its key gives, unless it is a stray or under a
 // changed prefix.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import { AdoptionState } from './adoption-state.js'
 import type { AdoptionOwner, StoredAdoption } from './adoption-state.js'
 import { decodeCatalog, EMPTY_CATALOG, encodeCatalog, encodeDefinition, haveSameShape } from './catalog.js'
@@ -34,7 +35,7 @@ export class PrefixSpace {
   readonly profiles: Profiles
   readonly totals: Totals
   /** Only setCatalog() changes it. */
-  catalog = EMPTY_CATALOG
+  readonly catalog = EMPTY_CATALOG
   readonly #owner: SpaceOwner
   #definitions = new Map<string, Definition>()
   /** Of the prefixes, descending. */
@@ -194,7 +195,12 @@ export class PrefixSpace {
     this.#owner.queues.delete(queue.id)
   }
 
-  #index(catalog: Catalog, stored?: Iterator<StoredQueue, undefined>, totals?: readonly StoredTotal[]): void {
+  #index(
+    this: Mutable<PrefixSpace>,
+    catalog: Catalog,
+    stored?: Iterator<StoredQueue, undefined>,
+    totals?: readonly StoredTotal[],
+  ): void {
     const owner = this.#owner
     const { definitions } = (this.catalog = catalog)
     this.#definitions = new Map(definitions.map(definition => [definition.prefix, definition]))

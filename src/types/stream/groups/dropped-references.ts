@@ -11,6 +11,7 @@
 // offset  size  field                          offset  size  field
 //      0    16  first ID                           16    16  last ID
 
+import type { Mutable } from 'millrace-shared/mutable'
 import { CorruptionError, unlessCorrupt } from '../../../base/errors.js'
 import { compareIds, equalIds, getId, ID_MIN, nextId, putId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
@@ -36,7 +37,7 @@ export class DroppedReferences {
   epoch = 0
   #inherited = false
   /** In the order in which they were noted. */
-  ranges: DroppedRange[] = []
+  readonly ranges: DroppedRange[] = []
   /** A round over all groups, and what each has seen when it is over. */
   #round: { numbers: number[]; epoch: number } | undefined
 
@@ -88,7 +89,7 @@ export class DroppedReferences {
    * corrupt group is passed over.
    * @param onForget called before
    */
-  goRound(groups: RoundOfGroups, max: number, onForget: () => void): void {
+  goRound(this: Mutable<DroppedReferences>, groups: RoundOfGroups, max: number, onForget: () => void): void {
     for (let left = max; left > 0 && this.ranges.length > 0; left--) {
       const round = (this.#round ??= { numbers: groups.numbers().reverse(), epoch: this.epoch })
       const number = round.numbers.pop()

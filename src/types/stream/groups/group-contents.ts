@@ -1,6 +1,7 @@
 // What a consumer group holds: its consumers and its PEL, both opened on the first use. They belong to the group's own
 // object in the store, so they stay what they are when another group takes over.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import { CorruptionError, unlessCorrupt } from '../../../base/errors.js'
 import { ID_MIN } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
@@ -41,7 +42,7 @@ export class GroupContents implements ConsumerParent {
   readonly #consumers: Consumers
   /** The number of the next consumer. onChange() precedes its change. */
   nextConsumer: number
-  pelIfOpen: Pel | undefined = undefined
+  readonly pelIfOpen: Pel | undefined = undefined
   /** Root of the PEL as it was stored; undefined when there is none, or the PEL is open. */
   pelRoot: Buffer | undefined
   #observer: PelObserver | undefined
@@ -129,7 +130,7 @@ export class GroupContents implements ConsumerParent {
     if (this.pelIfOpen !== undefined) this.pelIfOpen.observer = observer
   }
 
-  #openPel(consumers: Consumers): Pel {
+  #openPel(this: Mutable<GroupContents>, consumers: Consumers): Pel {
     const pel = new Pel(this, consumers, this.releases, () => this.onChange(), this.pelRoot)
     if (pel.count !== this.#pendingStored) {
       pel.release()

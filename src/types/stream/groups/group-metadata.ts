@@ -1,5 +1,6 @@
 // The record of a consumer group in pages: how far it has read, its extension, and the way to what it holds.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import { assert } from '../../../base/assert.js'
 import { compareIds, ID_MAX, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
@@ -21,9 +22,9 @@ export const GROUP_BYTES = 750
 
 export abstract class GroupMetadata extends Row {
   // markDirty() precedes every change of these three.
-  lastDeliveredId: StreamId
-  entriesRead: Count | undefined
-  position: Count | undefined
+  readonly lastDeliveredId: StreamId
+  readonly entriesRead: Count | undefined
+  readonly position: Count | undefined
   /** In memory only: a delivery has counted the position, and nothing has set it since. */
   protected isPositionVerified = false
   /** See held. */
@@ -33,7 +34,7 @@ export abstract class GroupMetadata extends Row {
   protected droppedSeen = 0
   /** What countPendingLeft() has found. It is void once the group has caught up. */
   #counted: { readonly epoch: number; readonly pending: number } | undefined = undefined
-  dropped = false
+  readonly dropped: boolean = false
 
   constructor(
     readonly stream: GroupStream,
@@ -240,7 +241,7 @@ export abstract class GroupMetadata extends Row {
   }
 
   /** Leaves the last delivered ID as it is. */
-  setPosition(position: Count | undefined): void {
+  setPosition(this: Mutable<GroupMetadata>, position: Count | undefined): void {
     this.markDirty()
     this.isPositionVerified = false
     this.position = atMost(position, this.stream.entriesAdded)
@@ -275,7 +276,7 @@ export abstract class GroupMetadata extends Row {
     this.ownExtension?.rewind()
   }
 
-  passTo(id: StreamId, entriesRead: Count | undefined): void {
+  passTo(this: Mutable<GroupMetadata>, id: StreamId, entriesRead: Count | undefined): void {
     this.markDirty()
     this.lastDeliveredId = id
     this.entriesRead = entriesRead
@@ -283,7 +284,7 @@ export abstract class GroupMetadata extends Row {
     this.isPositionVerified = false
   }
 
-  raiseLastDeliveredId(id: StreamId): void {
+  raiseLastDeliveredId(this: Mutable<GroupMetadata>, id: StreamId): void {
     this.markDirty()
     this.lastDeliveredId = id
     this.isPositionVerified = false

@@ -1,6 +1,7 @@
 // The life of a consumer group in pages: creating, loading, copying, checking and dropping it. A group is an object of
 // the store of its own, so that it can be dropped as a whole with all its trees.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import { CorruptionError } from '../../../base/errors.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
@@ -41,7 +42,13 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup, GroupFig
     const row = decodeGroupRow(value, `group row ${key.toString('hex')}`)
     const object = new StoreObject(getU48(key, PART_PREFIX_BYTES), stream.object)
     const contents = new GroupContents(stream.rows, object, row)
-    const group = new ConsumerGroup(stream, contents, row.name, row.lastDeliveredId, row.entriesRead)
+    const group: Mutable<ConsumerGroup> = new ConsumerGroup(
+      stream,
+      contents,
+      row.name,
+      row.lastDeliveredId,
+      row.entriesRead,
+    )
     // A row of version 1 has no position of its own, so the stream bounds it: see the constructor.
     if (value[GROUP.VERSION] > 1) group.position = row.position
     if (row.extension !== undefined) group.extend(extensionType().openGroup(group, row.extension))
@@ -65,7 +72,7 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup, GroupFig
     return heir
   }
 
-  #leave(): void {
+  #leave(this: Mutable<ConsumerGroup>): void {
     this.extensionRecord?.drop()
     this.extend(undefined)
     this.dropped = true
@@ -121,7 +128,7 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup, GroupFig
     return { position: this.position, nextConsumer: this.held.nextConsumer, nextRelease: this.held.releases.next }
   }
 
-  restoreCounters(counters: GroupCounters): void {
+  restoreCounters(this: Mutable<ConsumerGroup>, counters: GroupCounters): void {
     this.contentsToRestore().restoreCounters(counters)
     this.position = counters.position
   }

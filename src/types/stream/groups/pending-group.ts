@@ -1,5 +1,6 @@
 // The consumers and pending entries of a consumer group in pages. See StreamGroup.
 
+import type { Mutable } from 'millrace-shared/mutable'
 import { compareIds, getId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { StreamIdList } from '../../../base/stream-id-list.js'
@@ -155,7 +156,7 @@ export abstract class PendingGroup extends GroupMetadata {
     positionAfter(this.stream, this.position, this.lastDeliveredId, { lastId, entries: 0 }, this.isPositionVerified)
   }
 
-  #advance(delivery: Delivery): void {
+  #advance(this: Mutable<PendingGroup>, delivery: Delivery): void {
     const { stream } = this
     const readCount = entriesReadAfter(stream, this.entriesRead, delivery)
     const position = positionAfter(stream, this.position, this.lastDeliveredId, delivery, this.isPositionVerified)

@@ -62,14 +62,20 @@ export function lagOf(
 }
 
 /** A run of entries handed to a group. */
-export type Delivery = ReturnType<typeof describeDelivery>
+export interface Delivery {
+  readonly firstId: StreamId
+  readonly lastId: StreamId
+  readonly entries: number
+  /** Those at or below the stream's maxDeletedId. */
+  readonly entriesInHoles: number
+}
 
 export function describeDelivery(
   stream: StreamCounters & { countRange(start: StreamId, end: StreamId): number },
   firstId: StreamId,
   lastId: StreamId,
   entries: number,
-) {
+): Delivery {
   const { maxDeletedId } = stream
   const holed = compareIds(maxDeletedId, firstId) >= 0
   return {
