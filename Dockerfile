@@ -1,5 +1,5 @@
 # Both stages use one Node release, so that the server starts from the packed bytecode.
-ARG BASE=node:26-bookworm-slim
+ARG BASE=node:26-trixie-slim
 
 FROM ${BASE} AS build
 RUN apt-get update && apt-get install -y --no-install-recommends g++ make python3 libluajit-5.1-dev libzstd-dev

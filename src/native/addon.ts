@@ -95,7 +95,7 @@ function hasGlibc(): boolean {
 function refusal(reason: string): string {
   if (process.platform === 'win32') return `The server needs Linux. Use WSL 2, or run ${CONTAINER}.`
   if (process.platform !== 'linux') return `The server needs Linux. Run ${CONTAINER}.`
-  if (!hasGlibc()) return `The server needs glibc, which Alpine lacks. Use node:26-bookworm-slim, or run ${CONTAINER}.`
+  if (!hasGlibc()) return `The server needs glibc, which Alpine lacks. Use node:26-trixie-slim, or run ${CONTAINER}.`
   const script = fileURLToPath(new URL('../../scripts/install.mjs', import.meta.url))
   const command = existsSync(script) ? `node ${script}` : 'npm install'
   return `The native addon cannot be loaded; run "${command}" to build it. (${reason})`

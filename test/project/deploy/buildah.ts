@@ -67,12 +67,12 @@ export class Image {
     return run([...this.#buildah, ...args])
   }
 
-  /** Like node:26-bookworm-slim, it has Node with its headers and npm, but no compiler. */
+  /** Like node:26-trixie-slim, it has Node with its headers and npm, but no compiler. */
   async #makeBase(): Promise<void> {
     const container = await this.#call('from', 'scratch')
     const root = await this.#call('mount', container)
     const node = join(this.#dir, 'node')
-    await run(['debootstrap', '--variant=minbase', 'bookworm', root])
+    await run(['debootstrap', '--variant=minbase', 'trixie', root])
     await run(['micromamba', 'create', '--yes', '--prefix', node, '--channel', 'conda-forge', 'nodejs=26'])
     await run(['cp', '--archive', node, join(root, 'opt/node')])
     for (const dir of [node, join(root, 'var/cache/apt/archives')]) rmSync(dir, { recursive: true })
