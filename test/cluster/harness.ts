@@ -3,6 +3,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { hashSlot } from 'millrace-shared/hash-slot'
+import type { Mutable } from 'millrace-shared/mutable'
 import { millraceCommand } from '../../bench/harness/programs.js'
 import { UsageError } from '../../src/base/errors.js'
 import { clusterTool } from '../../src/cli/cluster/cluster-tool.js'
@@ -194,7 +195,8 @@ class EmbeddedNode extends ClusterNode {
     // A fault at a chosen point needs a running server to end before this call returns.
     const server = this.#running ?? (await this.#server?.catch(() => undefined))
     this.#server = this.#running = undefined
-    if (server !== undefined) this.closed = signal === 'SIGKILL' ? server.crash() : server.stop()
+    if (server !== undefined)
+      (this as Mutable<EmbeddedNode>).closed = signal === 'SIGKILL' ? server.crash() : server.stop()
     await super.kill(signal)
   }
 
