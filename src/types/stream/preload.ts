@@ -6,6 +6,7 @@ import { compareIds, ID_MAX, ID_MIN, nextId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { StreamIdList } from '../../base/stream-id-list.js'
 import type { Position } from '../../storage/btree/page-tree.js'
+import type { PageMiss } from '../../storage/cache/page-misses.js'
 import { Requests } from '../../storage/cache/requests.js'
 import type { RecordPage } from '../../storage/pages/record-page.js'
 import type { Rows } from '../../storage/rows.js'
@@ -72,6 +73,26 @@ export function rangeAhead({ stream, lastDeliveredId }: StreamGroup, count: numb
   const start = nextId(lastDeliveredId)!
   const bytesMax = Math.min(BYTES_MAX, stream.rows.windows?.rangeBytesMax ?? BYTES_MAX)
   return stream.range(start, ID_MAX, stream.countFitting(start, count, bytesMax), 'queue')
+}
+
+/**
+ * Reads the group's next `count` entries, or suspends the command if they are cold. Gives them, unless they are too
+ * many to be read ahead or cheaper to be read by the plan. Corrupt data is left to the plan.
+ */
+export function fetchNext(group: StreamGroup, count: number): readonly WireSlice[] | 'suspended' | undefined {
+  let runs: readonly WireSlice[] | undefined
+  const fetch = (): PageMiss | undefined => {
+    let run = group.prefetched?.(count)
+    const miss = run === undefined ? group.prefetch?.(count) : undefined
+    if (miss !== undefined) return miss
+    run ??= group.prefetched?.(count)
+    const range = run === undefined && group.stream.mayBeCold ? rangeAhead(group, count) : undefined
+    const rangeMiss = range?.fetch()
+    if (run !== undefined) runs = [run]
+    else if (rangeMiss === undefined && range?.count === count) runs = range.read()
+    return rangeMiss
+  }
+  return group.stream.rows.misses.waitsFor(() => fetch()?.at(group)) ? 'suspended' : runs
 }
 
 /** An upper bound on what the group can deliver. It reads nothing, so only a packed stream's count is exact. */

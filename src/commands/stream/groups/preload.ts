@@ -4,16 +4,15 @@
 import { nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import {
+  fetchNext,
   ownedFrom,
   preloadBytes,
   preloadClaims,
   preloadDelivery,
-  rangeAhead,
   requestEntries,
 } from '../../../types/stream/preload.js'
 import type { Pending, StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
 import type { Database } from '../../../keyspace/keyspace.js'
-import type { PageMiss } from '../../../storage/cache/page-misses.js'
 import { streamOf } from '../lookup.js'
 import type { FoundGroup, ReadTarget } from '../target.js'
 import { claimable } from './claim-read.js'
@@ -41,23 +40,12 @@ export function fetchUnread(
   { stream, group, id }: ReadTarget,
   options: ReadOptions,
 ): readonly WireSlice[] | 'suspended' | undefined {
-  const { misses } = stream.rows
-  if (id !== ID_NEW || options.claimIdleMs !== undefined || !misses.armed) return undefined
+  if (id !== ID_NEW || options.claimIdleMs !== undefined || !stream.rows.misses.armed) return undefined
   if (!stream.mayBeCold && stream.entryBytes <= SHORT_STREAM_BYTES) return undefined
-  let runs: readonly WireSlice[] | undefined
-  const fetch = (): PageMiss | undefined => {
-    if (group.isIndexed && !group.extension!.isAllPlain) return undefined
-    const count = likelyCount(stream, options)
-    let run = group.prefetched?.(count)
-    const miss = run === undefined ? group.prefetch?.(count) : undefined
-    if (miss !== undefined) return miss.at(group)
-    run ??= group.prefetched?.(count)
-    const range = run === undefined && stream.mayBeCold ? rangeAhead(group, count) : undefined
-    const rangeMiss = range?.fetch()
-    if (rangeMiss === undefined && (run?.entries ?? range?.count) === options.count) runs = run ? [run] : range!.read()
-    return rangeMiss?.at(group)
-  }
-  return misses.waitsFor(fetch) ? 'suspended' : runs
+  if (group.isIndexed && !group.extension!.isAllPlain) return undefined
+  const count = likelyCount(stream, options)
+  const fetched = fetchNext(group, count)
+  return count === options.count || fetched === 'suspended' ? fetched : undefined
 }
 
 /** For one stream of an XREADGROUP. @param id ID_NEW, or where the history begins */

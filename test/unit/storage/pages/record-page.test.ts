@@ -70,7 +70,8 @@ t.test('one record after another grows old and young again, and the page is not 
   const page = codec.empty()
   for (let n = 0; n < 100; n++) write(page, page.insert(idOf(n)), 1_000 + n)
   page.refreshSummary()
-  // What is read shows in how often the page asks for a view of its bytes.
+  // What is read shows in how often the page asks for a view of its bytes. The last page to ask keeps its view.
+  codec.empty().refreshSummary()
   let views = 0
   const { buffer } = page.bytes
   Object.defineProperty(page.bytes, 'buffer', { get: () => (views++, buffer) })
