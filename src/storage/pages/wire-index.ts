@@ -137,6 +137,14 @@ export class WireIndex extends IdSearch {
     this.#end -= entries
   }
 
+  /** Removes entries [from, to), and moves the offsets of those behind them by `delta`. */
+  removeRange(from: number, to: number, delta: number): void {
+    const [slots, first] = [this.#slots, this.#first]
+    slots.copyWithin((first + from) * WORDS, (first + to) * WORDS, this.#end * WORDS)
+    this.#end -= to - from
+    for (let slot = first + from; slot < this.#end; slot++) slots[slot * WORDS + OFFSET] += delta
+  }
+
   /** Moves all offsets by `delta`, since the bytes moved to another buffer. */
   shift(delta: number): void {
     for (let slot = this.#first; slot < this.#end; slot++) this.#slots[slot * WORDS + OFFSET] += delta

@@ -1,8 +1,8 @@
 // A page of stream entries kept as the RESP bytes a reader receives, so that a read is a slice and no work.
 // bytes[start, used) holds the entries; behind `used` is room for more.
-// Invariant, on which replies rest that hold slices of `bytes`: bytes in [0, used) of a buffer never change once they
-// were written. Appends go into the room behind; removal from the front moves `start`; every other change makes a new
-// buffer; removal from the end gives up the room behind.
+// Invariant, on which replies rest that hold slices of `bytes`: bytes in [0, used) of a buffer never change once it was
+// handed out. Appends go into the room behind; removal from the front moves `start`; every other change makes a new
+// buffer first; removal from the end gives up the room behind.
 // A page that was only appended to, trimmed and checkpointed lies in a reusable block of the arena. Whatever else is
 // asked of it moves it to a buffer of its own first.
 
@@ -55,6 +55,8 @@ export class WirePage implements Page<StreamId> {
   #limit: number
   count: number
   #index: WireIndex | undefined = undefined
+  /** The page has made its buffer and its index itself, and has handed out neither since. */
+  #isPrivate = false
 
   constructor(bytes: Buffer, count: number) {
     this.#bytes = bytes
@@ -74,6 +76,7 @@ export class WirePage implements Page<StreamId> {
 
   get bytes(): Buffer {
     this.own()
+    this.#isPrivate = false
     return this.#bytes
   }
 
@@ -255,6 +258,7 @@ export class WirePage implements Page<StreamId> {
   }
 
   borrowImage(kind: number): PageImage {
+    this.#isPrivate = false
     return new PageImage(kind, this.count, this.#bytes, this.start, this.used)
   }
 
@@ -292,6 +296,11 @@ export class WirePage implements Page<StreamId> {
     const index = this.index()
     const head = index.offsetAt(from)
     const tail = index.offsetAt(to)
+    if (this.#isPrivate && 2 * (this.bodyBytes - (tail - head)) > this.#bytes.length) {
+      this.#bytes.copyWithin(head, tail, this.used)
+      this.used -= tail - head
+      return index.removeRange(from, to, head - tail)
+    }
     const bytes = Buffer.allocUnsafe(this.bodyBytes - (tail - head))
     const kept = this.#bytes.copy(bytes, 0, this.start, head)
     this.#bytes.copy(bytes, kept, tail, this.used)
@@ -300,12 +309,13 @@ export class WirePage implements Page<StreamId> {
     this.#reset(bytes, rest)
   }
 
-  /** Its entries are all of `bytes` now. */
+  /** Its entries are all of `bytes` now, which are new. */
   #reset(bytes: Buffer, index: WireIndex | undefined): void {
     this.#bytes = bytes
     this.start = 0
     this.used = this.#limit = bytes.length
     this.#index = index
+    this.#isPrivate = true
   }
 
   /** Moves the entries to where there is room for at least `bytes` more. One that was searched will be again. */

@@ -7,7 +7,7 @@
 //      4     4  entries per producer               24     4  number of the next producer
 //      8     8  entries added with an ID, ever     28     4  producer rows
 
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import type { Mutable } from 'millrace-shared/mutable'
 import { CorruptionError } from '../../base/errors.js'
 import type { StreamId } from '../../base/stream-id.js'
@@ -35,9 +35,11 @@ export const IDEMPOTENCE = {
   BYTES: 32,
 } as const
 
+const [GIVEN, AUTOMATIC] = [Buffer.from('m'), Buffer.from('a')]
+
 /** The digest that stands for an idempotent ID as the client gave it. */
 export function digestOfId(id: Uint8Array): string {
-  return shortened(createHash('sha256').update('m').update(id))
+  return digestOf([GIVEN, id])
 }
 
 /** As digestOfId(), worked out of fields and values: their pairs count, not the order of the pairs. */
@@ -46,20 +48,14 @@ export function digestOfPairs(pairs: readonly Uint8Array[]): string {
   for (let i = 0; i < pairs.length; i += 2) {
     const length = Buffer.allocUnsafe(4)
     length.writeUInt32BE(pairs[i].length)
-    digests.push(
-      shortened(
-        createHash('sha256')
-          .update(length)
-          .update(pairs[i])
-          .update(pairs[i + 1]),
-      ),
-    )
+    digests.push(digestOf([length, pairs[i], pairs[i + 1]]))
   }
-  return shortened(createHash('sha256').update('a').update(digests.sort().join(''), 'latin1'))
+  return digestOf([AUTOMATIC, Buffer.from(digests.sort().join(''), 'latin1')])
 }
 
-function shortened(hash: ReturnType<typeof createHash>): string {
-  return hash.digest().toString('latin1', 0, DIGEST_BYTES)
+/** One call costs a third of a Hash object. */
+function digestOf(parts: readonly Uint8Array[]): string {
+  return hash('sha256', Buffer.concat(parts), 'latin1').slice(0, DIGEST_BYTES)
 }
 
 export class Idempotence implements IdempotenceWindow {

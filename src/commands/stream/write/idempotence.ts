@@ -46,7 +46,7 @@ export function takeIdempotence(a: Args, given: IdempotentAdd | undefined): Idem
 export function digestOfAdd(add: IdempotentAdd, request: Request, fieldsFrom: number): string {
   if (add.digest !== undefined) return add.digest
   const pairs: Buffer[] = []
-  for (let i = fieldsFrom; i < request.argc; i++) pairs.push(request.copy(i))
+  for (let i = fieldsFrom; i < request.argc; i++) pairs.push(request.bytes(i))
   return digestOfPairs(pairs)
 }
 

@@ -1,7 +1,7 @@
 // What the fields of an entry say about its delivery: its lane for ORDERBY, and its sub-queue for PRIORITYBY and
 // FAIRBY. Layout: docs/format/delivery.md.
 
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import type { StreamId } from '../../../base/stream-id.js'
 import { FieldFinder } from '../delivery/entry-fields.js'
 import type { GroupPolicy } from '../delivery/group-policy.js'
@@ -29,8 +29,7 @@ const [LANE, TENANT, LEVEL, FILTER] = [0, 1, 2, 3]
 /** No value key is a prefix of another. */
 export function valueKey(bytes: Buffer, from = 0, to: number = bytes.length): string {
   if (to - from < HASH_BYTES) return String.fromCharCode(to - from) + bytes.latin1Slice(from, to)
-  const hash = createHash('sha512').update(bytes.subarray(from, to)).digest()
-  return String.fromCharCode(HASH_BYTES) + hash.latin1Slice(0, HASH_BYTES)
+  return String.fromCharCode(HASH_BYTES) + hash('sha512', bytes.subarray(from, to), 'latin1').slice(0, HASH_BYTES)
 }
 
 export function isValueKey(key: string): boolean {

@@ -76,6 +76,29 @@ t.test('a page and a sorted array agree, and bytes once handed out never change'
   }
 })
 
+t.test('removals from the middle share one copy until its bytes are handed out', async t => {
+  const page = wireCodec.empty()
+  const model = Array.from({ length: 100 }, (_, i) => i + 1)
+  for (const n of model) append(page, n, n)
+  const remove = at => {
+    page.removeRange(at, at + 2)
+    model.splice(at, 2)
+  }
+  remove(50)
+  const { memoryBytes } = page
+  for (const at of [10, 80, 10, 33]) remove(at)
+  append(page, 200, 5)
+  t.equal(page.memoryBytes, memoryBytes)
+  t.same(numbersIn(reloaded(page)), [...model, 200])
+  const [view, before] = [page.view(0, page.count), [...model, 200]]
+  for (const at of [5, 6, 7]) remove(at)
+  t.same(numbersIn(reloaded(view)), before)
+  t.same(numbersIn(view), before)
+  t.same(numbersIn(page), [...model, 200])
+  while (model.length > 10) remove(3)
+  t.ok(page.memoryBytes < memoryBytes / 3, 'a page that has lost most entries gives up their memory')
+})
+
 t.test('removing from the front moves no byte', async t => {
   const page = wireCodec.empty()
   for (let n = 1; n <= 10; n++) append(page, n)

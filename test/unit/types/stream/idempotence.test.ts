@@ -101,6 +101,12 @@ t.test('digests: 16 bytes; an ID never stands for fields', async t => {
   t.equal(digestOfId(Buffer.from('x')).length, 16)
   const pair = digestOfPairs([Buffer.from('f'), Buffer.from('v')])
   t.equal(pair.length, 16)
+  const stored = [digestOfId(Buffer.from('x')), pair].map(digest => Buffer.from(digest, 'latin1').toString('hex'))
+  t.same(
+    stored,
+    ['d7f890c4f72a3d49b69870b2dc2850c6', 'c178c1241573c5cfae8f71ab5d64bacf'],
+    'digests are stored, so they are frozen',
+  )
   t.not(digestOfId(Buffer.from(pair, 'latin1')), pair)
   t.not(digestOfPairs([]), digestOfId(Buffer.alloc(0)))
 })
