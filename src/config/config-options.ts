@@ -194,7 +194,7 @@ const memoryOptions = {
   'runtime-tuning': option(
     yesNo(),
     true,
-    'Whether the allocator, the heap and background threads are [tuned](../internals/execution.md#runtime) for the server.',
+    'Whether the allocator, the heap and background threads are [tuned](../internals/execution.md#runtime).',
     AT_STARTUP,
   ),
 }

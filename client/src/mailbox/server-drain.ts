@@ -1,5 +1,6 @@
 // Has the server copy a log that lies on it, with MBDRAIN and MBWAIT, so that no event passes through the owner.
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import { Connection } from '../common/connection.js'
 import { selectedDb } from '../common/open-client.js'
 import { waitAtMost } from '../common/waiting.js'
@@ -15,6 +16,12 @@ const WAIT_MS = 260
 /** After a wait has failed, the owner polls for this long, so that it does not keep connecting to a full server. */
 const RECONNECT_MS = 1000
 const SILENCE_MS = 5000
+/**
+ * A call costs the server as much as several records. An owner that called as soon as a record came would spend all the
+ * server's spare time on small batches, so one whose log grows faster than this keeps an interval between its calls.
+ */
+const BUSY_RECORDS_PER_MS = 0.5
+const BUSY_INTERVAL_MS = 20
 
 export class ServerDrain implements LogCopier {
   #waiting: Connection | undefined
@@ -23,6 +30,9 @@ export class ServerDrain implements LogCopier {
   /** The position after which the last wait has found a record. */
   #wokenAt: number | undefined
   #nextWaitMs = 0
+  /** When the last call was sent, and whether it found the log busy. */
+  #drainedMs = 0
+  #isBusy = false
 
   constructor(
     private readonly task: CopyTask,
@@ -35,9 +45,12 @@ export class ServerDrain implements LogCopier {
   async step(): Promise<number> {
     const { progress, counts, options } = this.task
     const { position } = progress
+    const startMs = performance.now()
     const reply = this.#isInOneSlot && progress.isUniform ? await this.#drain(position ?? -1) : undefined
     if (reply === undefined) return this.general.step()
     const [stop, records, ...outcomes] = reply
+    this.#isBusy = records > 1 && records >= (startMs - this.#drainedMs) * BUSY_RECORDS_PER_MS
+    this.#drainedMs = startMs
     for (const [i, name] of (['groups', 'duplicates', 'expired', 'replayed'] as const).entries()) {
       counts[name] += outcomes[i]
     }
@@ -65,6 +78,11 @@ export class ServerDrain implements LogCopier {
 
   async wait(): Promise<boolean> {
     if (!this.#isInOneSlot || performance.now() < this.#nextWaitMs) return false
+    if (this.#isBusy) {
+      await sleep(Math.max(this.#drainedMs + BUSY_INTERVAL_MS - performance.now(), 0))
+      // close() has ended the wait.
+      if (!this.#isBusy) return true
+    }
     const { progress } = this.task
     const position = progress.position ?? -1
     try {
@@ -87,6 +105,7 @@ export class ServerDrain implements LogCopier {
   }
 
   close(): void {
+    this.#isBusy = false
     this.#waiting?.close()
     this.#waiting = this.#wokenAt = undefined
   }

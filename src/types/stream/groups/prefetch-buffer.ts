@@ -48,7 +48,7 @@ export class PrefetchBuffer implements Evictable {
 
   /** Whether a copy would serve several deliveries of `count` entries. */
   static suits({ entryBytes, length }: GroupStream, count: number): boolean {
-    return 2 * count * (entryBytes / length + ENTRY_INDEX_BYTES) <= BYTES_MAX
+    return GROWTH * count * (entryBytes / length + ENTRY_INDEX_BYTES) <= BYTES_MAX
   }
 
   /**
