@@ -10,6 +10,8 @@ import { isTuningEnabled } from './tuning-switch.js'
 const PERCENT_MAX = 300
 const PERCENT_STEP = 50
 
+const isSetByUser = process.execArgv.some(arg => /^--heap[-_]growing[-_]percent\b/.test(arg))
+
 let current = 0
 
 /** The growth, in per cent of `heapBytes`, that `roomBytes` allow. 0 leaves the choice to V8. */
@@ -19,7 +21,7 @@ export function growthPercent(heapBytes: number, roomBytes: number): number {
 
 /** Takes effect at the end of the next full collection. */
 export function setHeapGrowth(percent: number): void {
-  if (percent === current || !isTuningEnabled()) return
+  if (percent === current || isSetByUser || !isTuningEnabled()) return
   current = percent
   setFlagsFromString(`--heap-growing-percent=${percent}`)
 }

@@ -27,11 +27,14 @@ const SPY = `
   spy(require(${JSON.stringify(ADDON)}), 'trimHeapEnds')`
 
 /** The kinds of tuning call that a server makes on the way through a script and a checkpoint. */
-async function tuningCalls(t: Test, args: string[]) {
+async function tuningCalls(t: Test, args: string[], nodeArgs: string[] = []) {
   const dir = tempDir(t)
   writeFileSync(join(dir, 'spy.cjs'), SPY)
   writeFileSync(join(dir, 'calls'), '')
-  const server = await startServer({ args, through: [process.execPath, '--require', join(dir, 'spy.cjs')] })
+  const server = await startServer({
+    args,
+    through: [process.execPath, ...nodeArgs, '--require', join(dir, 'spy.cjs')],
+  })
   t.teardown(() => server.stop())
   const client = await RespClient.connect(server.port)
   t.equal(await client.text('EVAL', "return redis.call('SET', 'k', 'v')", '0'), '+OK\r\n')
@@ -50,4 +53,8 @@ t.test('the allocator and the growth of the heap are tuned by default', SLOW, as
 
 t.test('runtime-tuning no turns that off in every thread', SLOW, async t => {
   t.same(await tuningCalls(t, ['--runtime-tuning', 'no']), [])
+})
+
+t.test('a growth of the heap that the process was started with stays', SLOW, async t => {
+  t.same(await tuningCalls(t, [], ['--heap-growing-percent=20']), ['main trimHeapEnds'])
 })
