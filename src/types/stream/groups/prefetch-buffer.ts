@@ -1,6 +1,6 @@
 // A copy of a group's next entries, with their index, in one pooled buffer. A group that takes a few entries at a time
-// then plans one range for many deliveries, and the others need no descriptor, window or tree. Among many streams, each
-// of those would be a miss in the processor's cache.
+// then plans one range for many deliveries. A delivery from the copy needs no descriptor, window or tree, each of which
+// would be a miss in the processor's cache among many streams.
 //
 // Invariant: the copy has no gap from `#after` to its last entry. It is only a cache, so an aborted command has nothing
 // to undo in it.
@@ -19,7 +19,7 @@ import { EntryRun } from '../entries/entry-run.js'
 import type { GroupStream } from './group-stream.js'
 
 const BYTES_MAX = 32 * 1024
-/** Each copy that is used up is followed by one for so many times as many deliveries. */
+/** When a copy is used up, the next copy serves this many times as many deliveries. */
 const GROWTH = 4
 const DELIVERIES_MAX = 256
 /** After entries were copied in vain, five reads take no copy. */
@@ -33,7 +33,7 @@ export class PrefetchBuffer implements Evictable {
   #buffer: PooledBuffer | undefined = undefined
   /** Where the last delivery has ended, and so where the next one probably begins. */
   #next = 0
-  /** These two are as the stream's Entries had them when the copy was last known to be current. */
+  /** The counters `removed` and `emptied` of the stream's Entries, when the copy was last known to be current. */
   #removed = 0
   #emptied = 0
   #after = ID_MIN
