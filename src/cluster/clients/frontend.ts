@@ -68,7 +68,9 @@ export class ClusterFrontend implements Cluster {
     return this.#parts.node.account()
   }
 
-  forgetEvidence(): void {
+  /** On an outdated view the node would keep its evidence, and object to the new records once it reads them. */
+  async forgetEvidence(): Promise<void> {
+    await this.#parts.node.store.refresh()
     this.#parts.node.forgetEvidence()
   }
 

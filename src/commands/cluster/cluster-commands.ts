@@ -67,11 +67,11 @@ function* failover({ reply }: CommandContext, cluster: Cluster, args: Args): Ste
   reply.ok()
 }
 
-function evidence({ reply }: CommandContext, cluster: Cluster, args: Args): void {
+function* evidence({ reply }: CommandContext, cluster: Cluster, args: Args): Steps {
   const forgets = args.take('FORGET')
   args.end()
   if (!forgets) return reply.bulk(Buffer.from(JSON.stringify(cluster.account())))
-  cluster.forgetEvidence()
+  yield* awaited(cluster.forgetEvidence())
   reply.ok()
 }
 

@@ -101,8 +101,8 @@ export interface Cluster {
   info(): Record<string, string | number>
   /** What `millrace cluster recover` needs to know of this node. @throws ReplyError */
   account(): object
-  /** @throws ReplyError */
-  forgetEvidence(): void
+  /** Reads etcd first. @throws ReplyError */
+  forgetEvidence(): Promise<void>
   /** Asks for this replica's promotion. Resolves once etcd has the request. @throws ReplyError */
   failover(force: boolean): Promise<unknown>
 }

@@ -2,6 +2,7 @@
 
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { hashSlot } from 'millrace-shared/hash-slot'
 import type { ToolRun } from '../../../src/base/tool.js'
@@ -19,7 +20,7 @@ async function run(tool: ToolRun, ...args: string[]): Promise<string> {
 }
 
 t.test('backups', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
-  const cluster = await startCluster(t, { shards: 2, replicas: 1, args: PATIENT, light: true })
+  const cluster = await startCluster(t, { shards: 2, replicas: 1, args: PATIENT, light: true, proxied: true })
   const { nodes } = cluster
   const addresses = nodes.map(({ address }) => address)
   const [early, ofSource, ofTarget] = ['early', 'source', 'target'].map(name => join(tempDir(t), name))
@@ -69,7 +70,13 @@ t.test('backups', { ...SLOW, ...needsEtcd, ...LONG }, async t => {
     await restore([ofSource, nodes[0]], [ofTarget, nodes[2]])
     await startAll(nodes)
     for (const node of [nodes[0], nodes[2]]) await shows(node, 'cluster_conflict', 1)
-    await must(cluster, 'recover', '--yes')
+    // The empty nodes read the new records late, and until then show their own shard's epoch, which is high enough.
+    const empty = [nodes[1], nodes[3]]
+    for (const node of empty) await must(cluster, 'failover', '--force', node.address)
+    for (const node of empty) await shows(node, 'cluster_my_epoch', /^[2-9]/)
+    const heal = cluster.network.block(cluster.etcd.members, empty)
+    const served = Promise.all([nodes[0], nodes[2]].map(node => shows(node, 'cluster_conflict', 0)))
+    await Promise.all([must(cluster, 'recover', '--yes'), served.then(() => sleep(1000)).finally(heal)])
     await hasAll(t)
   })
 
