@@ -14,6 +14,7 @@ export const BENCHMARKS: Readonly<Record<string, Entry>> = {
   'cold-due': { summary: 'delayed jobs that become due on disk', load: () => import('../libraries/cold-due.js') },
   backlog: { summary: 'a backlog under each delivery option', load: () => import('../libraries/backlog.js') },
   'beyond-ram': { summary: 'data several times larger than memory', load: () => import('../beyond-ram/main.js') },
+  history: { summary: '30 GB under traffic for an hour, with kills', load: () => import('../history/main.js') },
   piles: { summary: 'the same backlog in few and in many streams', load: () => import('../piles/main.js') },
   consumers: { summary: 'plain consumer groups beside Redis', load: () => import('../consumers/main.js') },
   replayers: { summary: 'many slow replays beside a worker', load: () => import('../consumers/replayers.js') },

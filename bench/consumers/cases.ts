@@ -7,6 +7,7 @@ import { check, connectAll, metered, payload, saturate, scaled, withProbe } from
 import type { Context } from '../harness/load-generator.js'
 import { withMemoryLeft } from '../harness/memory-holder.js'
 import { atRate } from '../harness/open-loop.js'
+import { inPasses } from '../harness/passes.js'
 import { encode, sendInBatches } from '../harness/wire-client.js'
 
 export interface StalledGroup {
@@ -196,9 +197,9 @@ export async function manyGroups(context: Context): Promise<Figures> {
   return figures
 }
 
-/** Leaves every entry pending, restarts the server with a cold file cache, and runs `recover`. */
+/** Leaves every entry pending, makes the server's caches cold, and runs `recover`. */
 async function afterStall(
-  { peer }: Context,
+  { peer, isRepeat }: Context,
   { pending, leaveMib }: StalledGroup,
   recover: (client: Client) => Promise<Figures>,
 ): Promise<Figures> {
@@ -209,11 +210,9 @@ async function afterStall(
     encode('XREADGROUP', 'GROUP', 'g', `w${i % STALLED_CONSUMERS}`, 'COUNT', STALLED_READ_COUNT, 'STREAMS', 'q', '>'),
   ])
   await checkPending(admin, pending)
-  await peer.settle()
-  await peer.end('SIGTERM')
-  peer.dropFileCache()
+  await (isRepeat === true ? peer.dropCaches() : peer.stopCold())
   return withMemoryLeft(leaveMib, async () => {
-    await peer.start()
+    if (isRepeat !== true) await peer.start()
     return recover(await Client.connect(peer.port))
   })
 }
@@ -237,7 +236,7 @@ export function takeOver(context: Context, group: StalledGroup): Promise<Figures
   })
 }
 
-/** Some of the consumers read their own pending entries again, as workers do when they start. */
+/** Some of the consumers read their own pending entries again, as workers do when they start. It makes its own passes. */
 export function reread(context: Context, group: StalledGroup): Promise<Figures> {
   const perConsumer = group.pending / STALLED_CONSUMERS
   const readHistory = async (client: Client, consumer: string): Promise<number> => {
@@ -253,11 +252,13 @@ export function reread(context: Context, group: StalledGroup): Promise<Figures> 
     check(`the number of entries of ${consumer}`, received, perConsumer)
     return received
   }
-  return afterStall(context, group, client =>
-    measure(context, perConsumer * REREADING_CONSUMERS, async () => {
+  const pass = async (client: Client, isRepeat: boolean): Promise<Figures> => {
+    if (isRepeat) await context.peer.dropCaches()
+    return measure(context, perConsumer * REREADING_CONSUMERS, async () => {
       let received = 0
       for (let i = 0; i < REREADING_CONSUMERS; i++) received += await readHistory(client, `w${i}`)
       return received
-    }),
-  )
+    })
+  }
+  return afterStall(context, group, client => inPasses(context.scale, isRepeat => pass(client, isRepeat)))
 }

@@ -10,6 +10,7 @@ import type { Context } from '../harness/load-generator.js'
 import { memInfoMib } from '../harness/memory-holder.js'
 import { executable, onlyOption, option, positive, whole, wholeList } from '../harness/options.js'
 import { formatNumber } from '../harness/output.js'
+import { fromEmpty } from '../harness/passes.js'
 import { Peer } from '../harness/peer.js'
 import { findProgram, referenceProgram } from '../harness/programs.js'
 import { describeConditions, findServers, isValkey } from '../suite/setup.js'
@@ -36,6 +37,7 @@ interface Case {
   readonly isCold?: boolean
   /** No other server runs this case. */
   readonly isMillraceOnly?: boolean
+  readonly makesPasses?: boolean
   run(context: Context): Promise<Figures>
 }
 
@@ -55,7 +57,7 @@ const ENTRY_BYTES_MAX = 2 ** 20
 const XREAD_STREAMS_MAX = 10_000
 /** In a smaller set, the heap's own changes would hide its bytes. */
 const WEIGHED_STREAMS_MIN = 10_000
-const NO_FIGURES: Figures = { cpuUs: NaN, perS: NaN, p99Ms: NaN }
+const NO_FIGURES: Figures = { cpuUs: NaN, steadyCpuUs: NaN, steadyPerS: NaN, p99Ms: NaN }
 
 function casesOf({ bytes, count, followed, pending, leave }: Options): Case[] {
   const sweep = bytes.flatMap(entryBytes =>
@@ -85,7 +87,7 @@ function casesOf({ bytes, count, followed, pending, leave }: Options): Case[] {
     })),
     { name: 'many-groups', run: manyGroups },
     cold('take-over', takeOver),
-    cold('reread', reread),
+    { ...cold('reread', reread), makesPasses: true },
   ]
 }
 
@@ -112,7 +114,10 @@ async function compare(each: Case, servers: readonly Server[], options: Options,
   )
   const medianOf = await alternate(sides, options.rounds, server =>
     peerOf(server, options)
-      .use(peer => each.run({ peer, scale: options.scale, phaseSeconds: Infinity }))
+      .use(peer => {
+        const context = { peer, scale: options.scale, phaseSeconds: Infinity }
+        return each.makesPasses === true ? each.run(context) : fromEmpty(context, each.run)
+      })
       .catch((error: Error) => {
         const text = `${server.label} failed with ${title}: ${error.message}`
         if (server.kind === 'kvrocks') output.paragraph(text)
@@ -122,8 +127,9 @@ async function compare(each: Case, servers: readonly Server[], options: Options,
   )
   const figures = (name: string): number[] => sides.map(side => medianOf(side, name))
   const cell = (name: string): string => sides.map(side => formatNumber(medianOf(side, name))).join(' / ')
-  const [millrace, redis = NaN, kvrocks = NaN] = figures('cpuUs')
-  output.row(title, cell('cpuUs'), redis / millrace, kvrocks / millrace, cell('perS'), cell('p99Ms'))
+  const [millrace, redis = NaN, kvrocks = NaN] = figures('steadyCpuUs')
+  const ratios = [redis / millrace, kvrocks / millrace]
+  output.row(title, cell('steadyCpuUs'), ...ratios, cell('cpuUs'), cell('steadyPerS'), cell('p99Ms'))
   return { ...each, cpuUs: millrace, ratio: redis / millrace, followedBytes: figures('followedBytes')[0] }
 }
 
@@ -158,7 +164,15 @@ export const benchmark: Benchmark<Options> = {
     option('--budget <mib>', 'memory-budget; Kvrocks gets half as its block cache', whole),
     option('--kvrocks <program>', 'the Kvrocks server', executable, findProgram('kvrocks')),
   ],
-  columns: ['Case', 'CPU µs a message', 'Redis ratio', 'Kvrocks ratio', 'Messages/s', "Another client's p99, ms"],
+  columns: [
+    'Case',
+    'CPU µs a message',
+    'Redis ratio',
+    'Kvrocks ratio',
+    'Fresh CPU µs',
+    'Messages/s',
+    "Another client's p99, ms",
+  ],
   async run(options, output) {
     const { kvrocks, leave } = options
     if (options.pending % PENDING_STEP !== 0) throw new UsageError(`--pending must be a multiple of ${PENDING_STEP}`)

@@ -12,6 +12,8 @@ export interface Context {
   readonly scale: number
   /** A phase that takes longer ends early, with `done` below 1. */
   readonly phaseSeconds: number
+  /** The server has run this work before, and must not be restarted. */
+  readonly isRepeat?: boolean
 }
 
 export type Operation = (client: Client, i: number) => Promise<unknown>
@@ -42,32 +44,17 @@ export function connectAll({ port }: Peer, length: number): Promise<Client[]> {
   return Promise.all(Array.from({ length }, () => Client.connect(port)))
 }
 
-/**
- * @param work resolves with the number of operations that it completed. If it reports its progress, the figures
- *   include `steadyCpuUs`, the cost of an operation in the second half.
- */
-export async function metered(
-  peer: Peer,
-  planned: number,
-  work: (progress: (completed: number) => void) => Promise<number>,
-): Promise<Figures> {
+/** @param work resolves with the number of operations that it completed */
+export async function metered(peer: Peer, planned: number, work: () => Promise<number>): Promise<Figures> {
   const [serverCpu, clientCpu, startMs] = [peer.cpuSeconds(), ownCpuSeconds(), performance.now()]
-  let halfway: { completed: number; cpu: number } | undefined
-  const operations = await work(completed => {
-    if (2 * completed >= planned) halfway ??= { completed, cpu: peer.cpuSeconds() }
-  })
+  const operations = await work()
   const seconds = (performance.now() - startMs) / 1000
-  const steady =
-    halfway !== undefined && halfway.completed < operations
-      ? { steadyCpuUs: ((peer.cpuSeconds() - halfway.cpu) * 1e6) / (operations - halfway.completed) }
-      : undefined
   return {
     operations,
     done: operations / planned,
     perS: operations / seconds,
     cpuUs: ((peer.cpuSeconds() - serverCpu) * 1e6) / operations,
     clientCpuShare: (ownCpuSeconds() - clientCpu) / seconds,
-    ...steady,
   }
 }
 
@@ -75,15 +62,14 @@ export async function metered(
 export async function saturate({ peer, phaseSeconds }: Context, count: number, operation: Operation): Promise<Figures> {
   const writers = await connectAll(peer, WRITERS)
   const deadlineMs = performance.now() + phaseSeconds * 1000
-  let [started, completed] = [0, 0]
-  const write = async (client: Client, progress: (completed: number) => void): Promise<void> => {
+  let started = 0
+  const write = async (client: Client): Promise<void> => {
     do {
       const length = Math.min(IN_FLIGHT, count - started)
       await Promise.all(Array.from({ length }, () => operation(client, started++)))
-      progress((completed += length))
     } while (started < count && performance.now() < deadlineMs)
   }
-  return metered(peer, count, progress => Promise.all(writers.map(one => write(one, progress))).then(() => started))
+  return metered(peer, count, () => Promise.all(writers.map(write)).then(() => started))
 }
 
 /** Adds the response times of an unrelated open-loop client. */

@@ -1,15 +1,16 @@
 // A server under measurement, in a process and a directory of its own: Millrace, a peer with the same fsync policy, the
 // floor (floor.cc), or a server that somebody runs elsewhere, whose costs cannot be read.
 
-import { execFileSync, spawn, type ChildProcess } from 'node:child_process'
+import { execFileSync, spawn, spawnSync, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
 import net from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { UsageError } from './benchmark.js'
+import { Client } from './client.js'
 import { childrenOf, cpuSecondsOf, procField, rssAnonBytesOf, unlessGone } from './processes.js'
 import { findProgram, millraceCommand, referenceProgram } from './programs.js'
 
@@ -66,7 +67,7 @@ export class Peer {
     return new Peer('millrace', 'everysec', flags, process.execPath)
   }
 
-  /** The end of what it has printed. */
+  /** The end of what it has printed since its last start. */
   get log(): string {
     return this.#log
   }
@@ -79,14 +80,15 @@ export class Peer {
     return this.#foreign?.host ?? '127.0.0.1'
   }
 
-  /** Starts it on its folder; resolves with the milliseconds until it answered PING. */
-  async start(): Promise<number> {
+  /** Starts it on its folder, by default on a free port; resolves with the milliseconds until it answered PING. */
+  async start(port?: number): Promise<number> {
     const began = performance.now()
     if (this.#foreign !== undefined) {
       await this.#takeForeign(this.#foreign.host, this.#foreign.port)
       return performance.now() - began
     }
-    this.port = await freePort()
+    this.port = port ?? (await freePort())
+    this.#log = ''
     const [program, args] = this.commandLine()
     if (findProgram(program) === undefined)
       throw new UsageError(`${program} was not found; install it, and put it on the PATH`)
@@ -212,11 +214,46 @@ export class Peer {
     return this.#files().reduce((sum, path) => sum + (statSync(path, { throwIfNoEntry: false })?.blocks ?? 0) * 512, 0)
   }
 
-  /** Evicts the data files from the kernel's cache. The server must have exited, since mapped pages stay. */
+  /** Evicts the data files from the kernel's cache, except for the pages that a running server has mapped. */
   dropFileCache(): void {
     for (const path of this.#files()) {
-      execFileSync('dd', [`of=${path}`, 'oflag=nocache', 'conv=notrunc,fdatasync', 'count=0', 'status=none'])
+      const { status } = spawnSync('dd', [`of=${path}`, 'oflag=nocache', 'conv=nocreat,notrunc,fdatasync', 'count=0'])
+      if (status !== 0 && existsSync(path)) throw new Error(`dd could not drop the cache of ${path}`)
     }
+  }
+
+  /** Stops the server in order, so that its next start has a cold file cache. */
+  async stopCold(): Promise<void> {
+    await this.settle()
+    await this.end('SIGTERM')
+    this.dropFileCache()
+  }
+
+  /** Makes the data cold without a restart. Kvrocks keeps its block cache. */
+  async dropCaches(): Promise<void> {
+    if (this.name === 'millrace') {
+      const [, bytes] = await this.call<string[]>('CONFIG', 'GET', 'page-cache-bytes')
+      await this.call('SAVE')
+      await this.call('CONFIG', 'SET', 'page-cache-bytes', 1)
+      await this.settle()
+      await this.call('CONFIG', 'SET', 'page-cache-bytes', bytes)
+    } else await this.settle()
+    this.dropFileCache()
+  }
+
+  /** Closes all clients, deletes all keys, and waits until they are freed. A server without RESP only gets the wait. */
+  async empty(): Promise<void> {
+    if (this.name !== 'rabbitmq' && this.name !== 'postgres') {
+      await this.call('CLIENT', 'KILL', 'TYPE', 'normal')
+      await this.call('FLUSHALL')
+    }
+    await this.settle()
+  }
+
+  /** On a connection of its own. */
+  async call<Reply>(...words: (string | number)[]): Promise<Reply> {
+    const client = await Client.connect(this.port)
+    return client.call<Reply>(...words).finally(() => client.close())
   }
 
   #files(): string[] {

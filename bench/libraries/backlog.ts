@@ -10,6 +10,7 @@ import { check, metered, payload, saturate, scaled, withProbe } from '../harness
 import type { Context } from '../harness/load-generator.js'
 import { withMemoryLeft } from '../harness/memory-holder.js'
 import { onlyOption, option, positive, whole } from '../harness/options.js'
+import { fromEmpty } from '../harness/passes.js'
 import { Peer } from '../harness/peer.js'
 import type { Drain } from './backlog-process.js'
 
@@ -70,17 +71,14 @@ async function measure(context: Context, full: Case, seconds: number, leaveMib?:
   const exited = once(worker, 'exit').then(([code]) => check("the worker's exit code", code, 0))
   const nextMessage = async (): Promise<number> => (await Promise.race([once(worker, 'message'), exited]))![0]
   await nextMessage()
-  if (full.isCold) {
-    await peer.end('SIGTERM')
-    peer.dropFileCache()
-  }
+  if (full.isCold) await (context.isRepeat === true ? peer.dropCaches() : peer.stopCold())
   const source = hasPrefix ? { prefix: 'q:' } : { key: 'q' }
   const drain = (): Promise<number> => {
     worker.send({ port: peer.port, source, jobs, failsEvery, seconds } satisfies Drain)
     return nextMessage()
   }
   const run = async (): Promise<Figures> => {
-    if (full.isCold) await peer.start()
+    if (full.isCold && context.isRepeat !== true) await peer.start()
     const bytesBefore = peer.readBytes()
     const figures = await withProbe(context, () => metered(peer, jobs, drain))
     const amplification = (peer.readBytes() - bytesBefore) / (figures.operations * jobBytes)
@@ -98,18 +96,30 @@ export const benchmark: Benchmark<{ only: string[]; scale: number; seconds: numb
     option('--whole', 'measure until the backlog is empty').conflicts('seconds'),
     option('--leave <mib>', 'after an outage, leave this much memory to the server and the file cache', whole),
   ],
-  columns: ['case', 'jobs/s', 'share of plain', 'server µs', 'bytes read per byte', 'p50 ms', 'p99 ms', 'done'],
+  columns: [
+    'case',
+    'jobs/s',
+    'share of plain',
+    'fresh jobs/s',
+    'server µs',
+    'bytes read per byte',
+    'p50 ms',
+    'p99 ms',
+    'done',
+  ],
   async run(options, output) {
     const rates = new Map<Case, number>()
     const seconds = options.whole ? 0 : options.seconds
     for (const [name, one] of Object.entries(CASES)) {
       if (!options.only.includes(name)) continue
-      const { perS, cpuUs, amplification, p50Ms, p99Ms, done } = await Peer.millrace().use(peer =>
-        measure({ peer, scale: options.scale, phaseSeconds: Infinity }, one, seconds, options.leave),
+      const { steadyPerS, steadyCpuUs, perS, amplification, p50Ms, p99Ms, done } = await Peer.millrace().use(peer =>
+        fromEmpty({ peer, scale: options.scale, phaseSeconds: Infinity }, each =>
+          measure(each, one, seconds, options.leave),
+        ),
       )
-      rates.set(one, perS)
+      rates.set(one, steadyPerS)
       const plain = rates.get(one.isCold && one !== OUTAGE ? OUTAGE : WARM) ?? NaN
-      output.row(name, perS, perS / plain, cpuUs, amplification, p50Ms, p99Ms, done)
+      output.row(name, steadyPerS, steadyPerS / plain, perS, steadyCpuUs, amplification, p50Ms, p99Ms, done)
     }
   },
 }

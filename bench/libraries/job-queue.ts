@@ -4,6 +4,7 @@ import { alternate } from '../harness/alternate.js'
 import type { Benchmark } from '../harness/benchmark.js'
 import type { Figures } from '../harness/figures.js'
 import { executable, onlyOption, option, positive, whole } from '../harness/options.js'
+import { fromEmpty } from '../harness/passes.js'
 import { Peer } from '../harness/peer.js'
 import type { Fsync } from '../harness/peer.js'
 import { PostgresServer } from '../harness/postgres.js'
@@ -39,18 +40,20 @@ function serversByLibrary(fsync: Fsync, postgres?: string): Record<string, () =>
 }
 
 async function measure(peer: Peer, { run, jobs, retries }: Case, scale: number): Promise<Figures> {
-  const figures = await withLibrary(peer, library => run(peer, library, Math.ceil(jobs * scale)), retries)
+  const figures = await fromEmpty({ peer, scale, phaseSeconds: Infinity }, () =>
+    withLibrary(peer, library => run(peer, library, Math.ceil(jobs * scale)), retries),
+  )
   return { ...figures, clientUs: (1e6 * figures.clientCpuShare) / figures.perS }
 }
 
 export const benchmark: Benchmark<{ only: string[]; rounds: number; scale: number; postgres?: string }> = {
   options: [
     onlyOption(Object.keys(CASES)),
-    option('--rounds <n>', 'rounds, of which the median counts', whole, 3),
+    option('--rounds <n>', 'rounds, of which the median counts', whole, 1),
     option('--scale <factor>', 'multiplies the number of jobs', positive, 1),
     option('--postgres <program>', 'the PostgreSQL server, with initdb beside it', executable, findProgram('postgres')),
   ],
-  columns: ['workload', 'library', 'jobs/s', 'server µs', 'client µs', 'rate against BullMQ'],
+  columns: ['workload', 'library', 'jobs/s', 'fresh', 'server µs', 'fresh client µs', 'rate against BullMQ'],
   async run({ only, rounds, scale, postgres }, output) {
     if (only.includes('life-synced') && !postgres) output.paragraph('PostgreSQL is left out: name it with --postgres.')
     for (const name of only) {
@@ -58,8 +61,9 @@ export const benchmark: Benchmark<{ only: string[]; rounds: number; scale: numbe
       const sides = Object.keys(servers)
       const of = await alternate(sides, rounds, side => servers[side]().use(peer => measure(peer, CASES[name], scale)))
       for (const side of sides) {
-        const perS = of(side, 'perS')
-        output.row(name, side, perS, of(side, 'cpuUs'), of(side, 'clientUs'), perS / of('BullMQ', 'perS'))
+        const perS = of(side, 'steadyPerS')
+        const others = ['perS', 'steadyCpuUs', 'clientUs'].map(figure => of(side, figure))
+        output.row(name, side, perS, ...others, perS / of('BullMQ', 'steadyPerS'))
       }
     }
   },

@@ -7,6 +7,7 @@ import type { Figures } from '../harness/figures.js'
 import { check, metered, payload, saturate, scaled } from '../harness/load-generator.js'
 import type { Context } from '../harness/load-generator.js'
 import { formatBytes, formatNumber } from '../harness/output.js'
+import { fromEmpty } from '../harness/passes.js'
 import { measureQueueLibrary } from '../libraries/queue.js'
 import { measureMailboxService } from '../mailbox/service.js'
 import { WORKLOADS } from '../workloads/workloads.js'
@@ -66,6 +67,7 @@ const rate = (title: string, topic?: string): Column => ({ figure: 'perS', title
 const CPU: Column = { figure: 'cpuUs', title: 'Server CPU for each, µs' }
 const P99: Column = { figure: 'p99Ms', title: 'p99, ms', noise: P99_NOISE }
 const OTHERS_P99: Column = { figure: 'p99Ms', title: "Another client's p99, ms" }
+const PASSES = 'A fresh figure is from the first pass in a process, and the others from the later passes.'
 const NO_TRIM = 'Kvrocks lacks XADD with MAXLEN ~.'
 const NO_LIBRARY = 'The library does not support Kvrocks.'
 
@@ -101,7 +103,7 @@ async function liveGroup(context: Context): Promise<Figures> {
 }
 
 function log(entries: string, shape: LogShape): Case {
-  const mib = (figure: string, title: string, topic: string): Column => ({
+  const mib = (figure: string, title: string, topic?: string): Column => ({
     figure,
     title: `${title}, MiB/s`,
     isMoreBetter: true,
@@ -114,12 +116,17 @@ function log(entries: string, shape: LogShape): Case {
       'with a cold file cache, four clients replay it in ranges of up to 1,000 entries or 1 MiB. ' +
       'On Millrace they then search it for one event with XSCAN, again cold; for a peer, the replay stands in. ' +
       'Then they read up to ten entries at random places, again cold. ' +
+      `${PASSES} ` +
       "Redis and Valkey have loaded everything into memory. The p99 is another client's.",
     columns: [
       mib('addMibPerS', 'Adds', 'bulk adds'),
       mib('replayMibPerS', 'Replay', 'cold replay'),
       mib('searchMibPerS', 'Search', 'cold search'),
       mib('seekMibPerS', 'Seeks', 'random reads'),
+      mib('freshAddMibPerS', 'Fresh adds'),
+      mib('freshReplayMibPerS', 'Fresh replay'),
+      mib('freshSearchMibPerS', 'Fresh search'),
+      mib('freshSeekMibPerS', 'Fresh seeks'),
       { figure: 'replayRamMb', title: 'RAM in replay, MB' },
       { figure: 'diskPerByte', title: 'Disk, GB per GB' },
       { figure: 'replayP99Ms', title: 'p99 in replay, ms' },
@@ -136,10 +143,10 @@ function log(entries: string, shape: LogShape): Case {
 }
 
 async function queueLibrary({ peer, scale }: Context): Promise<Figures> {
-  const figures = await measureQueueLibrary(peer, 'work', queueMessagesAt(scale), queueShareAt(scale) / 4)
-  const confirmed = await (await Client.connect(peer.port)).call('ZCARD', '{mq:measured}:q:bench:confirmed')
+  const figures = await measureQueueLibrary(peer, 'work', queueMessagesAt(scale), queueShareAt(scale) / 4, scale)
+  const confirmed = await peer.call('ZCARD', '{mq:measured1}:q:bench:confirmed')
   check('the number of confirmed messages', confirmed, queueMessagesAt(scale))
-  return { ...figures, cpuUs: figures.serverUs }
+  return figures
 }
 
 export const CASES: Readonly<Record<string, Case>> = {
@@ -188,13 +195,13 @@ export const CASES: Readonly<Record<string, Case>> = {
     title: 'Cold reads of one entry',
     describe: scale =>
       `A log has ${formatBytes(logBytesOf(POINT_LOG, scale))} of events of 1 KB. After a restart with a cold file ` +
-      'cache, 64 clients read one entry in every 64 KiB, in a random order. The first half of the reads includes ' +
-      'the warm-up of the process. Redis and Valkey have loaded everything into memory.',
+      'cache, 64 clients read one entry in every 64 KiB, in a random order. ' +
+      `${PASSES} Redis and Valkey have loaded everything into memory.`,
     columns: [
-      { figure: 'freshPerCpuS', title: 'First half, reads for each CPU second', isMoreBetter: true },
+      { figure: 'freshPerCpuS', title: 'Fresh, reads for each CPU second', isMoreBetter: true },
       {
         figure: 'steadyPerCpuS',
-        title: 'Second half, reads for each CPU second',
+        title: 'Steady, reads for each CPU second',
         isMoreBetter: true,
         topic: 'CPU time of a cold read',
       },
@@ -206,10 +213,18 @@ export const CASES: Readonly<Record<string, Case>> = {
     title: 'The take-over of a long pending list',
     describe: scale =>
       'After a restart with a cold file cache, one worker claims and acknowledges ' +
-      `${count(pendingAt(scale))} pending entries.`,
-    columns: [rate('Entries/s', 'claiming pending entries'), CPU, OTHERS_P99],
+      `${count(pendingAt(scale))} pending entries. ${PASSES}`,
+    columns: [
+      rate('Entries/s', 'claiming pending entries'),
+      CPU,
+      { figure: 'freshCpuUs', title: 'Fresh CPU, µs' },
+      OTHERS_P99,
+    ],
     dataBytes: GB,
-    run: context => takeOver(context, { pending: pendingAt(context.scale) }),
+    async run(context) {
+      const figures = await fromEmpty(context, each => takeOver(each, { pending: pendingAt(context.scale) }))
+      return { ...figures, perS: figures.steadyPerS, cpuUs: figures.steadyCpuUs, freshCpuUs: figures.cpuUs }
+    },
   },
   restart: {
     title: 'A restart',

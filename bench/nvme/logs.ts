@@ -1,12 +1,14 @@
 // A long log of events: it is added, and then replayed, searched and read at random places, each with a cold cache.
 
-import { randomInt, randomUUID } from 'node:crypto'
+import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import net from 'node:net'
 import { Client } from '../harness/client.js'
+import { DISTINCT_BYTES, event, EVENT_ID } from '../harness/events.js'
 import type { Figures } from '../harness/figures.js'
 import { check, metered, payload, withProbe } from '../harness/load-generator.js'
 import type { Context } from '../harness/load-generator.js'
+import { fromEmpty, inPasses } from '../harness/passes.js'
 import type { Peer } from '../harness/peer.js'
 
 export interface LogShape {
@@ -27,8 +29,6 @@ interface Exchange {
 const MIB = 2 ** 20
 const WRITERS = 2
 const READERS = 4
-/** Entries repeat only after this much, which is beyond every compression window. */
-const DISTINCT_BYTES = 32 * MIB
 const BATCH = { entries: 200, bytes: MIB / 4 }
 const RANGE = { entries: 1000, bytes: MIB }
 const SEEK = { entries: 10, bytes: MIB / 16 }
@@ -37,22 +37,9 @@ const SEEK_SHARE = 1 / 10
 const SEEKS_MAX = 20_000
 /** Point reads lie so far apart that no two share a page. */
 const POINT_READS = { readers: 64, bytesApart: MIB / 16 }
-const EVENT_ID = { from: 13, to: 49 }
-const STATES = ['queued', 'picked', 'packed', 'dispatched', 'delivered', 'returned']
 
 const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`
 const command = (words: readonly string[], more = 0): string => `*${words.length + more}\r\n${words.map(bulk).join('')}`
-
-/** JSON with fixed names and varying values, cut to length. LZ4 shrinks a page of these to about a third. */
-function event(bytes: number): string {
-  let text = `{"event_id":"${randomUUID()}","time":${Date.now() + randomInt(1e6)},"parcels":[`
-  while (text.length < bytes) {
-    const [status, depot] = [STATES[randomInt(STATES.length)], `depot-${randomInt(40)}`]
-    const parcel = { parcel_number: randomInt(1e12), status, depot, weight_grams: randomInt(30_000) }
-    text += `${JSON.stringify({ ...parcel, needs_signature: randomInt(4) === 0, postal_code: randomInt(1e5) })},`
-  }
-  return text.slice(0, bytes)
-}
 
 /** Replies are counted and not parsed, because a parser would be slower than the servers. */
 async function exchangeAll(peer: Peer, next: () => Exchange | undefined): Promise<void> {
@@ -84,16 +71,6 @@ const lengthOf = ({ bytes, entryBytes, streams }: LogShape, scale: number): numb
 export const logBytesOf = (shape: LogShape, scale: number): number =>
   lengthOf(shape, scale) * shape.streams * shape.entryBytes
 
-/** Returns the bytes that the stopped server's files take. */
-async function restartCold(peer: Peer): Promise<number> {
-  await peer.settle()
-  await peer.end('SIGTERM')
-  peer.dropFileCache()
-  const diskBytes = peer.diskBytes()
-  await peer.start()
-  return diskBytes
-}
-
 async function memoryBudgetOf({ name, port }: Peer): Promise<number> {
   if (name !== 'millrace') return NaN
   const info = await (await Client.connect(port)).call<string>('INFO', 'memory')
@@ -114,8 +91,8 @@ class Log {
     this.#shape = shape
   }
 
-  /** The streams take turns. Each writer has streams of its own, so that their IDs ascend. */
-  async add(): Promise<number> {
+  /** The streams take turns. Each writer has streams of its own, so that their IDs ascend. An operation is a MiB. */
+  async add(): Promise<Figures> {
     const { entryBytes, streams, isRandom = false } = this.#shape
     const total = this.#length * streams
     const values = Array.from({ length: Math.min(Math.ceil(DISTINCT_BYTES / entryBytes), total) }, (_, i) =>
@@ -137,7 +114,7 @@ class Log {
     }
     const { peer } = this.#context
     const write = () => Promise.all(Array.from({ length: WRITERS }, (_, i) => exchangeAll(peer, batchOf(i))))
-    return (await metered(peer, total, () => write().then(() => (total * entryBytes) / MIB))).perS
+    return metered(peer, total, () => write().then(() => (total * entryBytes) / MIB))
   }
 
   replay(): Promise<Figures> {
@@ -181,23 +158,16 @@ class Log {
     return this.#read(seeks, count, () => randomInt(Math.max(this.#length - count, 1)))
   }
 
-  /** Reads single entries in a scattered order, in two halves. Gives the reads for each CPU second of both. */
-  async readPoints(): Promise<{ fresh: number; steady: number }> {
+  /** Reads single entries in a scattered order. */
+  readPoints(): Promise<Figures> {
     const { entryBytes, streams } = this.#shape
     const step = Math.ceil(POINT_READS.bytesApart / entryBytes)
-    const ranks = Array.from({ length: Math.ceil(this.#length / step) }, (_, i) => ({
-      rank: i * step,
+    const offset = randomInt(Math.min(step, this.#length))
+    const ranks = Array.from({ length: Math.ceil((this.#length - offset) / step) }, (_, i) => ({
+      rank: offset + i * step,
       key: Math.random(),
-    }))
-      .sort((a, b) => a.key - b.key)
-      .map(({ rank }) => rank)
-    const readAll = async (some: number[]): Promise<number> => {
-      const rankOf = (i: number): number => some[Math.floor(i / streams)]
-      const { cpuUs } = await this.#read(some.length * streams, 1, rankOf, POINT_READS.readers)
-      return MIB / entryBytes / (cpuUs / 1e6)
-    }
-    const half = Math.ceil(ranks.length / 2)
-    return { fresh: await readAll(ranks.slice(0, half)), steady: await readAll(ranks.slice(-half)) }
+    })).sort((a, b) => a.key - b.key)
+    return this.#read(ranks.length * streams, 1, i => ranks[Math.floor(i / streams)].rank, POINT_READS.readers)
   }
 
   #entriesIn(limit: { entries: number; bytes: number }): number {
@@ -228,47 +198,80 @@ class Log {
   }
 }
 
+/** Returns the bytes that the stopped server's files take. */
+async function restartCold(peer: Peer): Promise<number> {
+  await peer.stopCold()
+  const diskBytes = peer.diskBytes()
+  await peer.start()
+  return diskBytes
+}
+
+/** Redis and Valkey have loaded everything into memory. */
+const isOnDisk = ({ name }: Peer): boolean => name === 'millrace' || name === 'kvrocks'
+
+/** The server has just started, and each later pass begins with cold caches too. */
+function inColdPasses({ peer, scale }: Context, read: () => Promise<Figures>): Promise<Figures> {
+  return inPasses(scale, async isRepeat => {
+    if (isRepeat && isOnDisk(peer)) await peer.dropCaches()
+    const [figures, peakBytes] = await peer.withPeakMemory(read)
+    return { ...figures, peakBytes }
+  })
+}
+
 export async function measurePointReads(context: Context, shape: LogShape): Promise<Figures> {
   const log = new Log(context, shape)
   await log.add()
   await restartCold(context.peer)
-  const { fresh, steady } = await log.readPoints()
-  return { freshPerCpuS: fresh, steadyPerCpuS: steady }
+  const { cpuUs, steadyCpuUs } = await inColdPasses(context, () => log.readPoints())
+  const readsPerMib = MIB / shape.entryBytes
+  return { freshPerCpuS: (1e6 * readsPerMib) / cpuUs, steadyPerCpuS: (1e6 * readsPerMib) / steadyCpuUs }
 }
 
 export async function measureLog(context: Context, shape: LogShape): Promise<Figures> {
   const { peer, scale } = context
   const log = new Log(context, shape)
   const emptyRamBytes = peer.rssAnonBytes()
-  if (shape.isZstd === true && peer.name === 'millrace') {
-    const client = await Client.connect(peer.port)
-    await client.call('XPREFIXSET', 'log:', 'COMPRESSION', 'ZSTD')
-    client.close()
-  }
-  const addMibPerS = await log.add()
-  const diskBytes = await restartCold(peer)
-  const [replay, replayRamBytes] = await peer.withPeakMemory(() => log.replay())
-  // The other servers cannot search, so their client would have to replay the log.
-  const search = peer.name === 'millrace' ? await restartCold(peer).then(() => log.search()) : replay
-  // The other servers have loaded everything into memory.
-  const isOnDisk = peer.name === 'millrace' || peer.name === 'kvrocks'
-  if (isOnDisk) await restartCold(peer)
-  const seek = await log.seek()
+  if (shape.isZstd === true && peer.name === 'millrace') await peer.call('XPREFIXSET', 'log:', 'COMPRESSION', 'ZSTD')
+  let reads: Figures = {}
+  const add = await fromEmpty(context, async ({ isRepeat }) => {
+    const figures = await log.add()
+    // The disk space is that of a server that has held nothing else.
+    if (isRepeat !== true) reads = await measureReads(context, log)
+    return figures
+  })
   return {
-    addMibPerS,
-    replayMibPerS: replay.perS,
-    replayP99Ms: replay.p99Ms,
-    readBytesPerS: isOnDisk ? replay.readBytesPerS : NaN,
-    searchMibPerS: search.perS,
-    searchP99Ms: search.p99Ms,
-    searchCpuUsPerMib: search.cpuUs,
-    seekMibPerS: seek.perS,
-    seekP99Ms: seek.p99Ms,
+    ...reads,
+    addMibPerS: add.steadyPerS,
+    freshAddMibPerS: add.perS,
     logBytes: logBytesOf(shape, scale),
-    diskBytes,
-    diskPerByte: diskBytes / logBytesOf(shape, scale),
+    diskPerByte: reads.diskBytes / logBytesOf(shape, scale),
     emptyRamBytes,
-    replayRamMb: replayRamBytes / 1e6,
     budgetBytes: await memoryBudgetOf(peer),
+  }
+}
+
+async function measureReads(context: Context, log: Log): Promise<Figures> {
+  const { peer } = context
+  const diskBytes = await restartCold(peer)
+  const replay = await inColdPasses(context, () => log.replay())
+  // The other servers cannot search, so their client would have to replay the log.
+  const search =
+    peer.name === 'millrace' ? await restartCold(peer).then(() => inColdPasses(context, () => log.search())) : replay
+  if (isOnDisk(peer)) await restartCold(peer)
+  const seek = await inColdPasses(context, () => log.seek())
+  return {
+    replayMibPerS: replay.steadyPerS,
+    freshReplayMibPerS: replay.perS,
+    replayP99Ms: replay.p99Ms,
+    readBytesPerS: isOnDisk(peer) ? (replay.readBytesPerS * replay.steadyPerS) / replay.perS : NaN,
+    searchMibPerS: search.steadyPerS,
+    freshSearchMibPerS: search.perS,
+    searchP99Ms: search.p99Ms,
+    searchCpuUsPerMib: search.steadyCpuUs,
+    seekMibPerS: seek.steadyPerS,
+    freshSeekMibPerS: seek.perS,
+    seekP99Ms: seek.p99Ms,
+    diskBytes,
+    replayRamMb: replay.peakBytes / 1e6,
   }
 }

@@ -94,7 +94,7 @@ async function runStep(request: StepRequest): Promise<Outcome> {
   const env = { ...process.env, BENCH_DIR: dir }
   const child = fork(STEP_PROGRAM, [JSON.stringify(request)], { env, serialization: 'advanced' })
   const exited = once(child, 'exit')
-  const seconds = Math.ceil(300 + 900 * request.scale)
+  const seconds = Math.ceil(300 + 1500 * request.scale)
   try {
     return await Promise.race([
       once(child, 'message').then(([outcome]) => outcome as Outcome),
@@ -238,7 +238,7 @@ export const benchmark: Benchmark<Options> = {
       'scale',
       'only',
     ]),
-    option('--quick', 'a tenth of each size, in a few minutes instead of twenty'),
+    option('--quick', 'a tenth of each size, in a few minutes instead of an hour'),
     option('--scale <x>', 'multiply the full sizes by this', positive).conflicts('quick'),
     onlyOption(Object.keys(CASES)),
     option('--valkey <program>', 'the Valkey server (default: valkey-server on the PATH)', executable),

@@ -1,25 +1,28 @@
 // npm run bench -- piles: what the same backlog costs in few and in many streams. Each point has a fresh server with
-// its default settings. After the fill, a tenth of the entries is read and acknowledged one at a time.
+// its default settings. After the fill, entries are read and acknowledged one at a time.
 
 import { writeFileSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
 import type { Benchmark } from '../harness/benchmark.js'
 import { Client } from '../harness/client.js'
 import { deviceWrittenBytes, flushFileSystem } from '../harness/device.js'
 import type { Figures } from '../harness/figures.js'
 import { withProbe } from '../harness/load-generator.js'
 import { onlyOption, option, positive, whole, wholeList } from '../harness/options.js'
+import { fromEmpty } from '../harness/passes.js'
 import { Peer } from '../harness/peer.js'
 import { findProgram, referenceProgram } from '../harness/programs.js'
+import { WatchedPeer } from '../harness/watched-peer.js'
 import { LOADS } from './loads.js'
 import type { Pile } from './loads.js'
 import { plotOf } from './plot.js'
 import type { Point } from './plot.js'
 
 const SERVERS = ['millrace', 'kvrocks', 'redis'] as const
+const DRAIN_SECONDS = 10
 const COLUMNS = [
-  ['perS', 'adds/s'],
-  ['cpuUs', 'CPU µs'],
+  ['steadyPerS', 'adds/s'],
+  ['perS', 'fresh adds/s'],
+  ['steadyCpuUs', 'CPU µs'],
   ['amplification', 'bytes written per byte'],
   ['maxMs', 'longest wait ms'],
   ['iterationMs', 'longest iteration ms'],
@@ -38,17 +41,6 @@ interface Options {
   readonly plot?: string
 }
 
-class WatchedMillrace extends Peer {
-  constructor() {
-    super('millrace', 'everysec', [], process.execPath)
-  }
-
-  protected override environment(): NodeJS.ProcessEnv {
-    const watcher = fileURLToPath(new URL('longest-iteration.cjs', import.meta.url))
-    return { ...process.env, NODE_OPTIONS: `--require ${JSON.stringify(watcher)}` }
-  }
-}
-
 /** The bytes written include a last checkpoint, or what a peer compacts or rewrites until it is idle. */
 async function measure(name: string, pile: Pile): Promise<Figures> {
   const [{ peer }, load] = [pile, LOADS[name]]
@@ -60,8 +52,9 @@ async function measure(name: string, pile: Pile): Promise<Figures> {
   else await peer.settle()
   flushFileSystem(peer.dir)
   const amplification = (deviceWrittenBytes(peer.dir) - before) / (fill.operations * pile.entryBytes)
-  const drain = await load.drain?.(pile, Math.ceil(fill.operations / 10))
-  const iterationMs = Number([...peer.log.matchAll(/longest iteration: ([\d.]+)/g)].at(-1)?.[1])
+  const drain =
+    pile.isRepeat === true ? undefined : await load.drain?.({ ...pile, phaseSeconds: DRAIN_SECONDS }, fill.operations)
+  const iterationMs = peer instanceof WatchedPeer ? peer.longestIterationMs : NaN
   return { ...fill, amplification, iterationMs, drainPerS: drain?.perS ?? NaN }
 }
 
@@ -71,7 +64,7 @@ export const benchmark: Benchmark<Options> = {
     option('--keys <list>', 'numbers of streams or other keys', wholeList, [10, 2000, 20_000, 200_000]),
     option('--bytes <n>', 'of one entry', whole, 1000),
     option('--gb <n>', 'of all entries', positive, 1),
-    option('--seconds <n>', 'the longest time for a fill or a drain', positive, 120),
+    option('--seconds <n>', 'the longest time for a fill', positive, 120),
     onlyOption(SERVERS),
     option('--plot <file>', 'write the curves as SVG'),
   ],
@@ -83,10 +76,19 @@ export const benchmark: Benchmark<Options> = {
     const points: Point[] = []
     for (const keys of options.keys) {
       for (const server of options.only.filter(name => !missing.includes(name))) {
-        const peer = server === 'millrace' ? new WatchedMillrace() : new Peer(server, 'everysec')
+        const peer = server === 'millrace' ? WatchedPeer.millrace() : new Peer(server, 'everysec')
         const entries = Math.ceil((options.gb * 1e9) / options.bytes)
-        const pile = { peer, keys, entries, entryBytes: options.bytes, scale: 1, phaseSeconds: options.seconds }
-        const [measured, peakBytes] = await peer.use(() => peer.withPeakMemory(() => measure(options.load, pile)))
+        const pile = {
+          peer,
+          keys,
+          entries,
+          entryBytes: options.bytes,
+          scale: options.gb,
+          phaseSeconds: options.seconds,
+        }
+        const [measured, peakBytes] = await peer.use(() =>
+          peer.withPeakMemory(() => fromEmpty(pile, each => measure(options.load, each))),
+        )
         const figures: Figures = { ...measured, peakMib: peakBytes / 2 ** 20 }
         points.push({ server, keys, figures })
         output.row(server, String(keys), ...COLUMNS.map(([name]) => figures[name]))

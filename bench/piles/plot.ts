@@ -11,7 +11,7 @@ export interface Point {
 
 const COLOURS: Readonly<Record<string, string>> = { millrace: MILLRACE, redis: PEER, kvrocks: '#7f8c8d' }
 const PANELS = [
-  ['perS', 'Adds/s'],
+  ['steadyPerS', 'Adds/s'],
   ['amplification', 'Bytes written for each byte added'],
   ['drainPerS', 'Reads and acknowledgements/s'],
 ] as const

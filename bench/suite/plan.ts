@@ -97,7 +97,7 @@ function allSteps(servers: readonly Server[]): Step[] {
     ...cross('workloads', WORKLOAD_SECONDS, servers).filter(
       ({ name, server }) => name === 'durable' || name === 'retries' || resp.includes(server),
     ),
-    ...cross('latency', { latency: 36 }, [millrace, ...peers]),
+    ...cross('latency', { latency: 60 }, [millrace, ...peers]),
     ...cross('libraries', LIBRARY_SECONDS, reference),
     ...cross('commands', COMMAND_SECONDS, reference),
   ]

@@ -3,6 +3,7 @@
 import { compare, joined } from '../commands/comparison.js'
 import { alternate, PAIR } from '../harness/alternate.js'
 import type { Figures } from '../harness/figures.js'
+import { fromEmpty } from '../harness/passes.js'
 import { Peer } from '../harness/peer.js'
 import { RabbitMq } from '../harness/rabbitmq.js'
 import type { QueueMode } from '../libraries/queue-process.js'
@@ -14,7 +15,7 @@ export interface StepRequest extends Step {
   readonly phaseSeconds: number
 }
 
-const CURVE_SECONDS = 6
+const CURVE_SECONDS = 10
 const QUEUE_MESSAGES = 20_000
 /** The modes with one caller take far longer per message. Those with a work loop have 5,000 messages. */
 const QUEUE_SHARES: Record<QueueMode, number> = {
@@ -60,19 +61,21 @@ async function compareQueueLibrary(): Promise<Figures[]> {
   const mode = name.slice(QUEUE_PREFIX.length) as QueueMode
   const share = QUEUE_SHARES[mode]
   const count = Math.ceil(QUEUE_MESSAGES * share * scale)
-  const of = await alternate(PAIR, scale < 1 ? 1 : 3, side =>
-    new Peer(side, 'everysec').use(peer => measureQueueLibrary(peer, mode, count, warmUp * share)),
+  const of = await alternate(PAIR, 1, side =>
+    new Peer(side, 'everysec').use(peer => measureQueueLibrary(peer, mode, count, warmUp * share, scale)),
   )
-  const ours = { perS: of('millrace', 'perS'), cpuUs: of('millrace', 'serverUs') }
-  return [{ ...ours, peerPerS: of('redis', 'perS'), peerCpuUs: of('redis', 'serverUs') }]
+  const ours = { perS: of('millrace', 'perS'), cpuUs: of('millrace', 'cpuUs') }
+  return [{ ...ours, peerPerS: of('redis', 'perS'), peerCpuUs: of('redis', 'cpuUs') }]
 }
 
 async function compareWorkers(): Promise<Figures[]> {
   const { measureWorker } = await import('../libraries/delivery-worker.js')
-  const measure = (peer: Peer): Promise<Figures> => measureWorker(peer, Number(name.slice(WORKER_PREFIX.length)), scale)
-  const { perS, cpuUs } = await Peer.millrace().use(measure)
+  const concurrency = Number(name.slice(WORKER_PREFIX.length))
+  const measure = (peer: Peer): Promise<Figures> =>
+    fromEmpty({ peer, scale, phaseSeconds }, () => measureWorker(peer, concurrency, scale))
+  const ours = await Peer.millrace().use(measure)
   const peer = await onServer(measure)
-  return [{ perS, cpuUs, peerPerS: peer.perS, peerCpuUs: peer.cpuUs }]
+  return [{ perS: ours.steadyPerS, cpuUs: ours.steadyCpuUs, peerPerS: peer.steadyPerS, peerCpuUs: peer.steadyCpuUs }]
 }
 
 const SECTIONS: Record<Section, () => Promise<Figures[]>> = {

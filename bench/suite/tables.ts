@@ -47,7 +47,7 @@ function workloads(steps: readonly StepResult[]): string[] {
   const deviceBytes = steps.map(({ points }) => points[0].deviceBytes).filter(bytes => bytes !== undefined)
   const blocks = [
     "*CPU ratio* is the best peer's CPU time divided by Millrace's: below 1, Millrace loses." +
-      (hasSteady ? ' *CPU* counts from a cold start, and *Steady* over the second half of the operations.' : ''),
+      (hasSteady ? ' *Steady* is the CPU time in the later passes, and all other figures are of the first.' : ''),
     tabulate(
       names.flatMap(name => steps.filter(step => step.name === name)),
       [
@@ -96,7 +96,7 @@ function latency(steps: readonly StepResult[]): string[] {
 
 function comparisons(steps: readonly StepResult[]): string[] {
   return [
-    'Below a ratio of 1, Millrace loses.',
+    'These are steady figures. Below a ratio of 1, Millrace loses.',
     tabulate(steps, [
       caseName('Case'),
       ['Peer', (_, step) => step.server],

@@ -36,11 +36,10 @@ export async function bullmqJobs(context: Context): Promise<Figures> {
     if (failure !== undefined) throw failure
   }
   const deadlineMs = performance.now() + phaseSeconds * 1000
-  const figures = await metered(peer, count, async progress => {
+  const figures = await metered(peer, count, async () => {
     for (let end = 0; end < count && performance.now() < deadlineMs;) {
       end = Math.min(end + WAVE_JOBS, count)
       await runWave(end)
-      progress(completed)
     }
     return completed
   })

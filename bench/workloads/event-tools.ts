@@ -66,9 +66,9 @@ function measure(side: (typeof PAIR)[number], file: File): Promise<Record<'write
 
 export const benchmark: Benchmark<{ mb: number; sizes: number[]; rounds: number }> = {
   options: [
-    option('--mb <n>', 'the size of the file', positive, 500),
+    option('--mb <n>', 'the size of the file', positive, 1500),
     option('--sizes <bytes,...>', 'the sizes of its lines', wholeList, [1000, 200]),
-    option('--rounds <n>', 'runs, of which the median counts', whole, 3),
+    option('--rounds <n>', 'runs, of which the median counts', whole, 1),
   ],
   columns: ['bytes a line', 'server', 'write MB/s', 'read MB/s'],
   async run({ mb, sizes, rounds }, output) {

@@ -88,10 +88,10 @@ export async function quorumQueue({ peer, phaseSeconds }: Context, rate: number,
     producer.sendToQueue(QUEUE, content, { persistent: true }, onConfirm)
   }
   await Promise.all(connections.slice(1).map(connection => startWorker(connection, onMessage)))
-  const figures = await metered(peer, count, async progress => {
+  const figures = await metered(peer, count, async () => {
     startMs = performance.now()
     const completed = (): number => Math.min(delivered, confirmed)
-    await atRate(rate, count, i => (publish(i), progress(completed())))
+    await atRate(rate, count, publish)
     const deadlineMs = performance.now() + phaseSeconds * 1000
     while (completed() < count && performance.now() < deadlineMs) {
       if (failure !== undefined) throw failure

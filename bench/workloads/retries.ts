@@ -78,13 +78,12 @@ export async function retries(context: Context): Promise<Figures> {
   })
   const nextJob = (): Job => ({ number: state.added, body: payload(state.added++, 300) })
   const deadlineMs = performance.now() + phaseSeconds * 1000
-  const figures = await metered(peer, count, async progress => {
+  const figures = await metered(peer, count, async () => {
     while (state.added < count && performance.now() < deadlineMs) {
       const end = Math.min(state.added + WAVE_JOBS, count)
       while (state.added < end) await queue.add(Array.from({ length: Math.min(BULK_JOBS, end - state.added) }, nextJob))
       while (state.completed < end && state.failure === undefined) await sleep(POLL_MS)
       if (state.failure !== undefined) throw state.failure
-      progress(state.completed)
     }
     return state.completed
   })

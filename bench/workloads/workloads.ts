@@ -18,6 +18,7 @@ import {
 } from '../harness/load-generator.js'
 import type { Context } from '../harness/load-generator.js'
 import { atRate } from '../harness/open-loop.js'
+import { fromEmpty } from '../harness/passes.js'
 import type { Peer } from '../harness/peer.js'
 import { pool } from './prefix-pool.js'
 import { retries } from './retries.js'
@@ -39,7 +40,6 @@ async function requireApproximateTrim(client: Client): Promise<void> {
 /** Reads and acknowledges until the stream is drained; resolves with the number acknowledged. */
 async function consume(
   workers: Client[],
-  progress: (acknowledged: number) => void,
   live?: { isComplete(): boolean; onEntry(entry: Entry): void },
 ): Promise<number> {
   const options = ['COUNT', 100, ...(live === undefined ? [] : ['BLOCK', 100]), 'STREAMS', 'q', '>']
@@ -52,7 +52,7 @@ async function consume(
       if (entries.length > 0) {
         for (const entry of entries) live?.onEntry(entry)
         check('XACK', await client.call('XACK', 'q', 'g', ...entries.map(([id]) => id)), entries.length)
-        progress((acknowledged += entries.length))
+        acknowledged += entries.length
       } else if (wasComplete) return
     }
   }
@@ -90,9 +90,9 @@ async function queueAt(peer: Peer, rate: number, seconds: number, origin: 'sent'
     const stampMs = Number(fields[1])
     if (stampMs >= startMs + (seconds * 1000) / 4) latenciesMs.push(lastDeliveryMs - stampMs)
   }
-  const figures = await metered(peer, count, async progress => {
+  const figures = await metered(peer, count, async () => {
     const live = { isComplete: () => isComplete, onEntry }
-    const [acknowledged] = await Promise.all([consume(workers, progress, live), produce()])
+    const [acknowledged] = await Promise.all([consume(workers, live), produce()])
     return acknowledged
   })
   // The workers' last reads time out, which is no part of the delivery time.
@@ -119,11 +119,15 @@ async function drain(context: Context): Promise<Figures> {
   const count = scaled(1_000_000, context)
   const fill = await saturate(context, count, (client, i) => client.call('XADD', 'q', '*', 'b', payload(i, 1000)))
   await (await Client.connect(peer.port)).call('XGROUP', 'CREATE', 'q', 'g', 0)
-  await peer.crash()
-  peer.dropFileCache()
-  const restartMs = await peer.start()
+  let restartMs = NaN
+  if (context.isRepeat === true) await peer.dropCaches()
+  else {
+    await peer.crash()
+    peer.dropFileCache()
+    restartMs = await peer.start()
+  }
   const workers = await connectAll(peer, 2)
-  const figures = await withProbe(context, () => metered(peer, count, progress => consume(workers, progress)))
+  const figures = await withProbe(context, () => metered(peer, count, () => consume(workers)))
   check('the number of entries after the restart', figures.operations, fill.operations)
   return { ...figures, fillPerS: fill.perS, restartMs }
 }
@@ -261,7 +265,11 @@ export const WORKLOADS = {
 }
 export type WorkloadName = keyof typeof WORKLOADS
 
-export async function measureWorkload(name: WorkloadName, context: Context): Promise<Figures> {
+export function measureWorkload(name: WorkloadName, context: Context): Promise<Figures> {
+  return fromEmpty(context, each => withResources(name, each))
+}
+
+async function withResources(name: WorkloadName, context: Context): Promise<Figures> {
   const { peer } = context
   flushFileSystem(peer.dir)
   const deviceBefore = deviceWrittenBytes(peer.dir)
@@ -269,7 +277,6 @@ export async function measureWorkload(name: WorkloadName, context: Context): Pro
   const writtenBytes = peer.writtenBytes()
   flushFileSystem(peer.dir)
   const deviceBytes = deviceWrittenBytes(peer.dir) - deviceBefore
-  await peer.end('SIGKILL')
   return { ...figures, peakBytes, writtenBytes, deviceBytes, diskBytes: peer.diskBytes() }
 }
 

@@ -8,7 +8,9 @@ import { importsOf } from '../../support/syntax.js'
 
 /** A folder imports only from itself and from those before it. */
 const LAYERS =
-  'harness mailbox libraries workloads commands suite beyond-ram piles consumers nvme cluster cli run.ts'.split(' ')
+  'harness mailbox libraries workloads commands suite beyond-ram history piles consumers nvme cluster cli run.ts'.split(
+    ' ',
+  )
 const FILE_URL = /(?<=new URL\(')[^']+(?=', import\.meta\.url)/g
 
 const sources = filesIn('bench', ['.ts'])

@@ -44,6 +44,12 @@ t.test('the backlog benchmark runs every job of the chosen cases', SLOW, async t
   t.same(stdout.match(/(?<=^\| )\S+(?=.* 1 \|$)/gm), ['failing', 'outage-prefix'])
 })
 
+t.test('a history is kept through kills, and nothing is lost', SLOW, async t => {
+  const { status, stdout, stderr } = bench(...'history --gb 0.003 --streams 20 --minutes 0.01 --rate 100'.split(' '))
+  t.equal(status, 0, 'exit status', { stdout, stderr })
+  t.match(stdout, /\| round 6 .* replica .*Of \d+ events: [1-9]\d* delivered, [1-9].*The check took/s)
+})
+
 t.test('the delayed jobs of cold-due become due and are all run', SLOW, async t => {
   const { status, stdout, stderr } = bench(...'cold-due --scale 0.001 --only delayed'.split(' '))
   t.equal(status, 0, stderr)
