@@ -40,6 +40,23 @@ for (const [key, policy] of [
   }
 }
 
+for (const [who, commands] of [
+  ['the server', FAIL],
+  ['a client', `XADD orders:dead * ${LETTER} dead.job 1-0 n 1`],
+]) {
+  t.test(`a stream that is created before ${who} writes a letter loses the groups that nothing has used`, async t => {
+    const f = await start(t, 'MAXDELIVER 3')
+    await f.run(`${TENANTS}; XPREFIXSET orders: GROUP read; XPREFIXSET orders: GROUP tuned`)
+    await f.run('XGROUP CREATE orders:dead triage 0 MKSTREAM; XGROUP CREATECONSUMER orders:dead read c')
+    await f.run(`XCFGSET orders:dead GROUP tuned MAXDELIVER 9; ${commands}`)
+    await assertLetterStays(f, 'orders:dead')
+    t.same(
+      (await f.run('XINFO GROUPS orders:dead')).map(([, name]) => name),
+      ['read', 'triage', 'tuned'],
+    )
+  })
+}
+
 t.test('letters that a client writes under the default name are no events either', async t => {
   const f = await start(t, 'ACKWAIT 1000')
   await f.run(`${TENANTS}; XADD orders:dead * ${LETTER} dead.job 1-0 n 1`)

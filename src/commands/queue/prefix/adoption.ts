@@ -34,7 +34,14 @@ import { PackedStream } from '../../../types/stream/stream-api.js'
 import type { Stream, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { queuesOf } from '../queues-of.js'
-import { newOrigins, ORIGINS_EFFECT_BYTES, overlookedSources, sourcesOfNewest, storeOrigins } from './letter-targets.js'
+import {
+  newOrigins,
+  ordersForStrayGroups,
+  ORIGINS_EFFECT_BYTES,
+  overlookedSources,
+  sourcesOfNewest,
+  storeOrigins,
+} from './letter-targets.js'
 import { carryOutOrder, ordersFor } from './ordered-changes.js'
 
 export const APPLY_COMMAND = 'XPREFIXAPPLY'
@@ -108,7 +115,9 @@ export function planAdoption(
   const stream = entry.value as StreamValue
   const planFor = (origins: LetterOrigins | undefined): Adoption => {
     const profile = space.profiles.of(key, origins ?? letterOriginsOf(stream))
-    const orders = db === ctx.db ? ordersFor(ctx, space, entry, profile) : []
+    const strays = (): Order[] =>
+      origins === undefined ? [] : ordersForStrayGroups(stream, profileOf(ctx, stream), profile)
+    const orders = db === ctx.db ? [...ordersFor(ctx, space, entry, profile), ...strays()] : []
     return { entry, profile, missing: missingIn(stream, profile), origins, orders }
   }
   const known = [...sources, ...overlookedSources(space, key, stream)]

@@ -2,9 +2,9 @@
 // replayed adoption gives the profile that it gave the first time.
 
 import { unlessCorrupt } from '../../../base/errors.js'
-import { ID_MAX, ID_MIN } from '../../../base/stream-id.js'
+import { ID_MAX, ID_MIN, isZeroId } from '../../../base/stream-id.js'
 import type { Database, KeyEntry } from '../../../keyspace/keyspace.js'
-import { letterOriginsOf, membershipOf, policyRecordOf } from '../../../types/queue/accessors.js'
+import { deliveryOf, letterOriginsOf, membershipOf, policyRecordOf } from '../../../types/queue/accessors.js'
 import { encodePolicy } from '../../../types/queue/policy/policy-codec.js'
 import { PREFIX_BYTES_MAX } from '../../../types/queue/prefix/catalog.js'
 import {
@@ -17,7 +17,10 @@ import {
 } from '../../../types/queue/prefix/letter-origins.js'
 import type { LetterOrigins } from '../../../types/queue/prefix/letter-origins.js'
 import { NO_PROFILE } from '../../../types/queue/prefix/membership.js'
+import type { Profile } from '../../../types/queue/prefix/membership.js'
+import type { Order } from '../../../types/queue/prefix/orders.js'
 import type { PrefixSpace } from '../../../types/queue/prefix/prefix-space.js'
+import { ownSettings } from '../../../types/queue/prefix/resolve.js'
 import type { Stream, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { headersOf } from '../delivery/letter-header.js'
@@ -82,6 +85,29 @@ export function newOrigins(
   const from = closestTo(key, [stored[LETTERS_FROM], ...shared, sources.length > 0 ? expected : undefined])
   if (from === stored[LETTERS_FROM] && expected === stored[LETTERS_EXPECTED_FROM]) return undefined
   return { [LETTERS_FROM]: from, [LETTERS_EXPECTED_FROM]: expected }
+}
+
+/**
+ * The orders that destroy the groups which a stream inherited before it turned out to be for letters, if nothing has
+ * used them. Nobody would read such a group, and it would hold the letters' retention back. @throws PageMiss
+ */
+export function ordersForStrayGroups(
+  stream: StreamValue,
+  before: Profile | undefined,
+  after: Profile | undefined,
+): Order[] {
+  const isUnused = (name: string): boolean => {
+    const group = stream.group(name)
+    if (group === undefined || !isZeroId(group.lastDeliveredId) || group.consumerCount > 0) return false
+    return Object.keys(ownSettings(deliveryOf(group)?.policy)).length === 0
+  }
+  const beginsWithNoJob = (): boolean => {
+    const oldest = stream.range(ID_MIN, ID_MAX, 1).first()
+    return oldest === undefined || headersOf(oldest).length > 0
+  }
+  const names = [...(before?.groups.keys() ?? [])].filter(name => after?.groups.has(name) !== true && isUnused(name))
+  if (names.length === 0 || !unlessCorrupt(beginsWithNoJob, false)) return []
+  return names.map(group => ({ serial: 0, kind: 'destroy', prefix: '', group }))
 }
 
 /** Does what the effect that it journals does. The stream must be adopted afterwards. */
