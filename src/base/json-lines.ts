@@ -11,6 +11,8 @@ import type { WireEntries } from './wire-entries.js'
 export interface ParsedLine {
   /** Only a line in the form that jsonLines() writes has one. */
   readonly id: string | undefined
+  /** The start and the end of such a line's stream, as it is written. */
+  readonly stream: readonly [from: number, to: number] | undefined
   /** For each name and value in turn, its start and its end in the line. */
   readonly spans: number[]
 }
@@ -237,7 +239,7 @@ export function parseJsonLine(line: Buffer): ParsedLine {
     if (first === Byte.Quote) spans[i + 1] = decodeString(line, spans[i]++, spans[i + 1])
     else if (first === Byte.OpenObject && entry !== undefined) spans[i + 1] = decodeBytes(line, spans[i], spans[i + 1])
   }
-  return { id: entry?.id, spans }
+  return { id: entry?.id, stream: entry?.stream, spans }
 }
 
 function whyNoObject(line: string): string {
@@ -263,14 +265,14 @@ function asEntry(line: Buffer, members: readonly number[]): ParsedLine | undefin
   if (!(2 in values) || members.length === 4) return undefined
   const id = 1 in values ? /^"(\d+-\d+)"$/.exec(latin1Of(line, ...values[1]))?.[1] : undefined
   const spans = 1 in values && id === undefined ? undefined : partsOf(line, ...values[2])
-  if (spans === undefined || line[values[2][0]] === Byte.OpenObject) return spans && { id, spans }
+  if (spans === undefined || line[values[2][0]] === Byte.OpenObject) return spans && { id, stream: values[0], spans }
   const words: number[] = []
   for (let i = 0; i < spans.length; i += 2) {
     const pair = line[spans[i]] === Byte.OpenArray ? partsOf(line, spans[i], spans[i + 1]) : undefined
     if (pair?.length !== 4) return undefined
     words.push(...pair)
   }
-  return { id, spans: words }
+  return { id, stream: values[0], spans: words }
 }
 
 /** Replaces {"base64":"…"} by its bytes, and returns their end. Any other object stays. */

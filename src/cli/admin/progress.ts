@@ -40,7 +40,9 @@ export class Progress {
     const nowUs = this.#clock.monotonicUs()
     if (nowUs - this.#lastUs < PAUSE_US) return
     this.#lastUs = nowUs
-    const percent = this.#total > 0 ? ` (${Math.min(100, Math.floor((done / this.#total) * 100))} %)` : ''
+    // The total may be an estimate.
+    if (done > this.#total) return this.#output.err(`${this.#doing.replace('%', String(done))}\n`)
+    const percent = this.#total > 0 ? ` (${Math.floor((done / this.#total) * 100)} %)` : ''
     this.#output.err(`${this.#doing.replace('%', `${done} of ${this.#total}`)}${percent}\n`)
   }
 }

@@ -45,10 +45,12 @@ export const eraseTool = tool('erase', {
   return Server.use(url, flags, async server => {
     const erase = new Erase(server, selection, filter, flags.yes === true)
     await erase.run(output)
-    if (flags.yes !== true) return output.err(`Found ${erase.totals}. Nothing was erased: that takes --yes.\n`)
-    output.out(`Erased ${erase.totals}.\n`)
-    if (flags.vacuum === true) await vacuum(server, output)
-    else output.err("The server's files keep erased data until a vacuum. See: millrace vacuum --help\n")
+    if (flags.yes === true) {
+      output.out(`Erased ${erase.totals}.\n`)
+      if (flags.vacuum === true) await vacuum(server, output)
+      else output.err("The server's files keep erased data until a vacuum. See: millrace vacuum --help\n")
+    } else output.err(`Found ${erase.totals}. Nothing was erased: that takes --yes.\n`)
+    erase.refuseUnknownKeys()
   })
 })
 
@@ -70,6 +72,7 @@ class Erase {
   #streams = 0
   /** The other streams that the user may not look into. */
   #denied = 0
+  #hasMissingKey = false
 
   constructor(
     private readonly server: Server,
@@ -115,11 +118,17 @@ class Erase {
     }
   }
 
+  /** A misspelt key must not pass for a stream without matches. @throws UsageError */
+  refuseUnknownKeys(): void {
+    if (!this.#hasMissingKey || this.#counts['dead-letter'] > 0) return
+    throw new UsageError('A stream that you named is missing, and no dead letter matched. Check its name.')
+  }
+
   get #total(): number {
     return Object.values(this.#counts).reduce((sum, count) => sum + count)
   }
 
-  /** Before anything is deleted. A stream that is gone may have left dead letters, so it is no error. */
+  /** Before anything is deleted. A stream that is gone may have left dead letters, so the search goes on. */
   async #checkServer(): Promise<void> {
     const { server } = this
     await server
@@ -131,6 +140,7 @@ class Erase {
     for (const keys of batches(this.selection.keys, { items: STREAMS_AT_ONCE })) {
       const infos = await Promise.all(keys.map(key => server.infoOf(key)))
       for (const key of keys.filter((_, i) => infos[i] === undefined)) {
+        this.#hasMissingKey = true
         this.#output.err(`There is no stream ${quoted(key)}.\n`)
       }
     }

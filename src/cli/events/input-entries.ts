@@ -5,6 +5,7 @@ import type { Readable } from 'node:stream'
 import { crc32 } from 'node:zlib'
 import { UsageError } from '../../base/errors.js'
 import { parseJsonLine } from '../../base/json-lines.js'
+import type { ParsedLine } from '../../base/json-lines.js'
 import { BadLine, linesOf } from './input-lines.js'
 import { PackedBatch } from './packed-batch.js'
 
@@ -14,10 +15,20 @@ export const BATCH_BYTES = 512 << 10
 /** Lua passes at most 8,000 arguments to a command. */
 const FIELDS_MAX = 3990
 
-/** A batch never waits for more input. Ends `input`. @throws BadLine after the entries before it */
-export async function* batchesOf(input: Readable, keepsIds: boolean): AsyncGenerator<PackedBatch> {
+/**
+ * A batch never waits for more input. Ends `input`.
+ * @param onOtherStream gets the first line that names another stream than those before it
+ * @throws BadLine after the entries before it
+ */
+export async function* batchesOf(
+  input: Readable,
+  keepsIds: boolean,
+  onOtherStream?: (line: number) => void,
+): AsyncGenerator<PackedBatch> {
   let batch = new PackedBatch(0)
   let checksum = 0
+  let firstStream: Buffer | undefined
+  let tell = onOtherStream
   function* flush(): Generator<PackedBatch> {
     const full = batch
     batch = new PackedBatch(full.before + full.length)
@@ -29,8 +40,15 @@ export async function* batchesOf(input: Readable, keepsIds: boolean): AsyncGener
         const bytes = lines[i]
         if (bytes.length === 0) continue
         checksum = crc32(bytes, checksum)
-        const { id, spans } = parse(bytes, first + i, keepsIds)
-        batch.add(first + i, checksum, id, bytes, spans)
+        const { id, stream, spans } = parse(bytes, first + i, keepsIds)
+        if (stream !== undefined && tell !== undefined) {
+          firstStream ??= Buffer.from(bytes.subarray(...stream))
+          if (firstStream.compare(bytes, ...stream) !== 0) {
+            tell(first + i)
+            tell = undefined
+          }
+        }
+        batch.add(first + i, checksum, keepsIds ? id! : '*', bytes, spans)
         if (batch.length === BATCH_ENTRIES || batch.byteLength >= BATCH_BYTES) yield* flush()
       }
       yield* flush()
@@ -52,13 +70,12 @@ async function* chunksOf(input: Readable): AsyncGenerator<Buffer> {
   }
 }
 
-function parse(bytes: Buffer, line: number, keepsIds: boolean): { id: string; spans: number[] } {
+function parse(bytes: Buffer, line: number, keepsIds: boolean): ParsedLine {
   try {
-    const { id, spans } = parseJsonLine(bytes)
-    if (spans.length > 4 * FIELDS_MAX) throw new UsageError(`it has more than ${FIELDS_MAX} fields`)
-    if (!keepsIds) return { id: '*', spans }
-    if (id === undefined) throw new UsageError('--keep-ids needs "id" and "fields", as millrace read prints them')
-    return { id, spans }
+    const parsed = parseJsonLine(bytes)
+    if (parsed.spans.length > 4 * FIELDS_MAX) throw new UsageError(`it has more than ${FIELDS_MAX} fields`)
+    if (!keepsIds || parsed.id !== undefined) return parsed
+    throw new UsageError('--keep-ids needs "id" and "fields", as millrace read prints them')
   } catch (error) {
     if (!(error instanceof UsageError)) throw error
     throw new BadLine(

@@ -1,8 +1,7 @@
 // Finds the streams that may have dead letters of the streams that `erase` works on.
 
 import type { WireEntry } from 'millrace-client/internal'
-import { takeHeader } from '../../commands/queue/delivery/letter-header.js'
-import { bytesOf, fieldOf, unlessGone } from './server.js'
+import { bytesOf, fieldOf, isLetter, unlessGone } from './server.js'
 import type { Server } from './server.js'
 
 const latin1 = (bytes: Buffer): string => bytes.toString('latin1')
@@ -42,9 +41,5 @@ export async function letterStreamsOf(server: Server, key: string): Promise<Set<
  */
 export async function showsLetters(server: Server, key: string): Promise<boolean | undefined> {
   const info = await unlessGone(server.connection.sendAround<unknown[]>('XINFO', ['STREAM'], bytesOf(key)))
-  const isLetter = (name: string): boolean => {
-    const entry = fieldOf(info!, name) as WireEntry | null
-    return entry !== null && takeHeader(entry[1].values()) !== undefined
-  }
-  return info && (isLetter('first-entry') || isLetter('last-entry'))
+  return info && ['first-entry', 'last-entry'].some(name => isLetter(fieldOf(info, name) as WireEntry | null))
 }

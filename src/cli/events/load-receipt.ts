@@ -59,7 +59,10 @@ export interface Receipt {
 export interface Loaded {
   readonly entries: number
   readonly checksum: number
+  readonly lastId: string
   readonly isFinished: boolean
+  /** The stream certainly lacks some of these entries. */
+  readonly isTrimmed: boolean
 }
 
 export interface Addition {
@@ -98,7 +101,14 @@ export async function loadedBy(
   const [info, last] = [await server.infoOf(stream), positionOf(lastId)]
   if (info === undefined || info.head < last || info.added < Number(entries)) return undefined
   if (info.added === info.length && info.first! > last) return undefined
-  return { entries: Number(entries), checksum: parseInt(checksum!, 16), isFinished: finishedPath !== undefined }
+  const isTrimmed = info.length < Number(entries) || info.first! > last
+  return {
+    entries: Number(entries),
+    checksum: parseInt(checksum!, 16),
+    lastId,
+    isFinished: finishedPath !== undefined,
+    isTrimmed,
+  }
 }
 
 /** Stops at the first entry that the server refuses, so that the stream never has a later line without it. */

@@ -36,16 +36,16 @@ export class PackedBatch implements Disposable {
     return this.#bytes.subarray(this.#starts[0], this.#end)
   }
 
-  get firstId(): string {
-    return this.#bytes.toString('latin1', this.#starts[0] + 2 * HEADER_BYTES, this.#firstIdEnd)
+  idAt(index: number): string {
+    return this.#bytes.toString('latin1', this.#starts[index] + 2 * HEADER_BYTES, this.#idEndOf(index))
   }
 
   get fieldsOfFirst(): Buffer {
-    return this.#bytes.subarray(this.#firstIdEnd, this.#starts[1] ?? this.#end)
+    return this.#bytes.subarray(this.#idEndOf(0), this.#starts[1] ?? this.#end)
   }
 
-  get #firstIdEnd(): number {
-    const at = this.#starts[0] + HEADER_BYTES
+  #idEndOf(index: number): number {
+    const at = this.#starts[index] + HEADER_BYTES
     return at + HEADER_BYTES + this.#view.getUint32(at + 1)
   }
 

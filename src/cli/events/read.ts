@@ -89,6 +89,10 @@ class Read {
       if (follows) server.keepReconnecting(() => this.#output.err(`Waiting for ${server.target.label} to return.\n`))
       const listed = await this.#print(selection.lists(server, GROUP_STREAMS))
       if (listed === 0) this.#output.err(`${selection.absence}\n`)
+      const letters = selection.prefix === undefined ? undefined : this.#streams.letterStream
+      if (letters !== undefined) {
+        this.#output.err(`The prefix includes dead letters, which repeat entries, as in ${quoted(letters)}.\n`)
+      }
     }
     if (follows) await this.#follow(positions)
   }

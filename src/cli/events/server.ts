@@ -5,6 +5,7 @@ import type { Cluster, Redis } from 'ioredis'
 import { Connection, DECODED, positionOf } from 'millrace-client/internal'
 import type { Position, WireEntry } from 'millrace-client/internal'
 import { UsageError } from '../../base/errors.js'
+import { takeHeader } from '../../commands/queue/delivery/letter-header.js'
 import { quoted } from '../../integrity/finding-text.js'
 import type { Flags } from '../admin/tool-arguments.js'
 import { connectToolToAll, serverTarget, TLS_OPTIONS, CONNECTION_OPTIONS } from '../admin/tool-connection.js'
@@ -25,6 +26,7 @@ export interface StreamInfo {
   readonly added: number
   /** Undefined if it is empty. */
   readonly first: Position | undefined
+  readonly beginsWithLetter: boolean
   /** What the first entry takes in memory. */
   readonly sampleBytes: number
   /** The last ID that it has had. */
@@ -106,6 +108,7 @@ export class Server implements Disposable {
       length: fieldOf(reply, 'length') as number,
       added: (fieldOf(reply, 'entries-added') ?? fieldOf(reply, 'length')) as number,
       first: first === null ? undefined : positionOf(first[0].toString()),
+      beginsWithLetter: isLetter(first),
       sampleBytes: first === null ? 0 : DECODED.sizeOf([first]),
       head: positionOf(String(fieldOf(reply, 'last-generated-id'))),
       maxDeleted: positionOf(String(fieldOf(reply, 'max-deleted-entry-id') ?? 0)),
@@ -125,6 +128,10 @@ export function fieldOf(reply: readonly unknown[], name: string): unknown {
     if (word.length === name.length && word.toString('latin1') === name) return reply[i + 1]
   }
   return undefined
+}
+
+export function isLetter(entry: WireEntry | null): boolean {
+  return entry !== null && takeHeader(entry[1].values()) !== undefined
 }
 
 export function bytesOf(key: string): Buffer {

@@ -36,6 +36,8 @@ interface Part {
 export class StreamLines {
   /** How many streams have been read, with a fraction for each that is under way. */
   streamsDone = 0
+  /** The first stream with dead letters that has been read. */
+  letterStream: string | undefined
 
   /**
    * @param positions what earlier rounds of --follow have read
@@ -57,6 +59,7 @@ export class StreamLines {
     const infos = await Promise.all(distinct.map(key => this.server.infoOf(key)))
     const parts = distinct.flatMap((key, i) => {
       const range = this.#unread(key, infos[i])
+      if (range !== undefined && infos[i]!.beginsWithLetter) this.letterStream ??= key
       return range === undefined ? [] : { key, range, sampleBytes: infos[i]!.sampleBytes }
     })
     this.streamsDone += keys.length - parts.length

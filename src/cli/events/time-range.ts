@@ -18,6 +18,7 @@ const UNIX_MS_MIN = 100_000_000_000n
 const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5, w: 6048e5 }
 const AGE_PART = /(\d+(?:\.\d+)?)(ms|[smhdw])/g
 const LIKE_A_DATE = /^20\d\d(-\d\d|\d{4})?$/
+const LIKE_UNIX_SECONDS = /^[12]\d{9}$/
 
 /** @throws UsageError */
 export function rangeOf(
@@ -29,6 +30,8 @@ export function rangeOf(
   const bound = (flag: string, text: string, sequence: bigint): Position => {
     if (!/^\d+(-\d+)?$/.test(text)) return (BigInt(Math.max(msOf(flag, text, nowMs, output), 0)) << 64n) | sequence
     if (LIKE_A_DATE.test(text)) output.err(`${flag} ${text} is taken as an ID. Write a date as 2026-03-14.\n`)
+    if (LIKE_UNIX_SECONDS.test(text))
+      output.err(`${flag} ${text} is taken as an ID. Write Unix seconds as ${text}000.\n`)
     try {
       return positionOf(text) | (text.includes('-') ? 0n : sequence)
     } catch {

@@ -2,6 +2,7 @@
 
 import { createReadStream, fstatSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import type { Readable } from 'node:stream'
+import { positionOf } from 'millrace-client/internal'
 import { systemClock } from 'millrace-shared/clock'
 import { UsageError } from '../../base/errors.js'
 import { orExplain } from '../../base/failures.js'
@@ -17,6 +18,9 @@ import { addEntries, findReceipt, finishReceipt, loadedBy } from './load-receipt
 import type { Loaded, Receipt } from './load-receipt.js'
 import type { PackedBatch } from './packed-batch.js'
 import { counted, fieldOf, keyOf, Server, SERVER_OPTIONS, URL_ARGUMENT } from './server.js'
+
+const NEW_IDS =
+  'An earlier load has added these lines with new IDs. Nothing was added. To keep their IDs, delete the stream first.'
 
 interface Input {
   open(): Readable & { readonly bytesRead: number }
@@ -92,9 +96,15 @@ class Load {
       loaded = await loadedBy(server, stream, this.#receipt, file!.path)
       break
     }
-    if (!(await this.#addAfter(loaded))) {
+    if (!(await this.#addAfter(loaded, output))) {
       if (!loaded!.isFinished) throw this.#changedFile(loaded!)
-      await this.#addAfter(undefined)
+      const before = counted(loaded!.entries, 'entry', 'entries')
+      output.err(`The file has changed since an earlier load added ${before} from it, so all of it is added again.\n`)
+      await this.#addAfter(undefined, output)
+    } else if (loaded?.isTrimmed === true) {
+      output.err(
+        'The stream no longer has all that an earlier load added. To add that again, delete the stream first.\n',
+      )
     }
     if (this.#receipt !== undefined) await finishReceipt(server, this.#receipt, file!.path)
     const skipped =
@@ -119,24 +129,29 @@ class Load {
     if (this.#line === 0) return why
     const isCertain = isOurs || (error as Error).name === 'ReplyError'
     const done = `The stream has the lines up to ${this.#line}${isCertain ? '' : ', and perhaps some more'}.`
-    return `${why} ${done}${this.#receipt === undefined ? '' : ' The same command goes on after them.'}`
+    if (this.#receipt === undefined) return `${why} ${done}`
+    return `${why} ${done} ${isCertain ? 'Once the cause is removed, the' : 'The'} same command goes on after them.`
   }
 
-  #batches(): AsyncGenerator<PackedBatch> {
+  #batches(onOtherStream?: (line: number) => void): AsyncGenerator<PackedBatch> {
     const source = this.input.open()
     this.#source = source
-    return batchesOf(source, this.keepsIds)
+    return batchesOf(source, this.keepsIds, onOtherStream)
   }
 
   /** False if the input does not begin with what was loaded. Then nothing has been added. */
-  async #addAfter(loaded: Loaded | undefined): Promise<boolean> {
+  async #addAfter(loaded: Loaded | undefined, output: ToolOutput): Promise<boolean> {
+    const onOtherStream = (line: number): void =>
+      output.err(`Line ${line} is of another stream than the lines before it, but all go to ${quoted(this.stream)}.\n`)
     let toSkip = loaded?.entries ?? 0
     let adding: Promise<void> | undefined
     try {
       // The next batch is made while the server adds this one.
-      for await (const batch of this.#batches()) {
+      for await (const batch of this.#batches(onOtherStream)) {
         if (toSkip > 0 && toSkip <= batch.length) {
           if (batch.checksums[toSkip - 1] !== loaded!.checksum) return false
+          if (this.keepsIds && positionOf(batch.idAt(toSkip - 1)) !== positionOf(loaded!.lastId))
+            throw new UsageError(NEW_IDS)
           ;[this.#skipped, this.#line] = [loaded!.entries, batch.lines[toSkip - 1]]
         }
         const count = Math.min(toSkip, batch.length)
@@ -158,7 +173,7 @@ class Load {
   async #add(batch: PackedBatch): Promise<void> {
     using _ = batch
     const { done, known, refusal } = await addEntries(this.server, this.stream, this.#receipt, batch)
-    this.#firstId ??= batch.firstId
+    this.#firstId ??= batch.idAt(0)
     this.#added += done - known
     this.#skipped += known
     if (done > 0) this.#line = batch.lines[done - 1]

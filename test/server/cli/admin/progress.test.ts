@@ -17,4 +17,7 @@ t.test('a line now and then, none for what is quick', async t => {
   clock.advance(2500)
   progress.update(700)
   t.equal(lines[1], 'read 700 of 1000 pages (70 %)\n')
+  clock.advance(2500)
+  progress.update(1200)
+  t.equal(lines[2], 'read 1200 pages\n', 'a total that was too low is left out')
 })

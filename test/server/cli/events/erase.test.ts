@@ -174,3 +174,12 @@ t.test('more matches than a page holds are all erased, and a job queue forgets i
   const { out } = await rig.erase('q', '--where', 'tenant=t0', '--yes')
   t.equal(out, 'Erased 450 entries, 350 dead letters, 250 redriven copies and 600 scheduled entries.\n')
 })
+
+t.test('a misspelt key ends with a failure, after the other streams are erased', async t => {
+  const rig = await Rig.start(t)
+  await rig.run('XADD s 1 user bob')
+  for (const flags of [[], ['--yes']]) {
+    await t.rejects(rig.erase('s', 'typo', '--where', 'user=bob', ...flags), /^A stream that you named is missing/)
+    t.equal(await rig.run('XLEN s'), 1 - flags.length)
+  }
+})

@@ -244,3 +244,15 @@ t.test('on Redis it follows a prefix, and refuses what needs XSCAN', NEEDS_REDIS
   await t.rejects(rig.read('p:a', '--contains', '1'), /needs the command XSCAN/)
   await t.rejects(rig.erase('p:a', '--contains', '1'), /needs the command XSCAN/)
 })
+
+t.test('dead letters under a prefix, and Unix seconds, get a notice', async t => {
+  const rig = await Rig.start(t)
+  await rig.run('XPREFIXSET p: GROUP g MAXDELIVER 1; XADD p:7 1 user bob')
+  t.equal((await rig.read('--prefix', 'p:')).err, '')
+  await rig.run('XREADPREFIX p: g w; XNACK p:7 g FAIL IDS 1 1')
+  t.match((await rig.read('--prefix', 'p:')).err, /^The prefix includes dead letters, .* "p:7:dead"\.\n$/)
+  t.equal((await rig.read('p:7:dead')).err, '')
+  t.match((await rig.read('p:7', '--until', '1800000000')).err, /taken as an ID\. Write Unix seconds as 1800000000000/)
+  await rig.run(`XADD day ${new Date(2026, 2, 15) - 1} n 1; XADD day ${+new Date(2026, 2, 15)} n 2`)
+  t.match((await rig.read('day', '--since', '2026-03-14', '--until', '2026-03-14T23:59:59.999')).out, /^.*"1"\}\}\n$/)
+})

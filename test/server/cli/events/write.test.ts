@@ -3,6 +3,7 @@
 import { Readable } from 'node:stream'
 import t from 'tap'
 import { linesOf } from '../../../../src/cli/events/input-lines.js'
+import { writeTool } from '../../../../src/cli/events/write.js'
 import { findRedisServer, startRedisServer } from '../../../support/redis-server.js'
 import { numbered, Rig } from './rig.js'
 
@@ -83,7 +84,7 @@ t.test('a load goes on after the line that stopped it, also from a corrected cop
   const rig = await Rig.start(t)
   await rig.run('XGROUP CREATE s g 0 MKSTREAM; XCFGSET s MAXBACKLOG 1500')
   const file = rig.file(`${numbered(2200)}oops\n${numbered(99, 2202)}`)
-  await t.rejects(rig.write('s', file), /^Line 1501 cannot be added: BACKLOG.* up to 1500\. The same command goes on/)
+  await t.rejects(rig.write('s', file), /^Line 1501 cannot be added: BACKLOG.* up to 1500\. Once the cause/)
   await rig.run('XCFGSET s MAXBACKLOG NONE')
   await t.rejects(rig.write('s', file), /^Line 2201 /)
   const changed = rig.file(numbered(2300).replace('"n":7}', '"n":0}'), 'changed')
@@ -130,4 +131,31 @@ t.test('of two loads of one file at the same time, no entry comes twice', async 
   for (const result of results) if (result.status === 'rejected') t.match(result.reason.message, 'another load')
   await rig.write('s', file)
   t.same(await rig.entries('s'), upTo(3000))
+})
+
+t.test('a repeated load says why it adds nothing, or everything', async t => {
+  const rig = await Rig.start(t)
+  const lines = (...values) => values.map((n, i) => `{"id":"${i + 1}-0","fields":{"n":"${n}"}}\n`).join('')
+  const file = rig.file(lines(1, 2))
+  await rig.write('s', file)
+  await t.rejects(rig.write('s', file, '--keep-ids'), /^An earlier load has added these lines with new IDs/)
+  t.equal((await rig.write('s', file)).err, '')
+  await rig.run('XTRIM s MAXLEN 1')
+  t.match(await rig.write('s', file), { out: /^Added 0 /, err: /^The stream no longer has all .* delete the stream/ })
+  await rig.run('DEL s')
+  t.match(await rig.write('s', file, '--keep-ids'), { out: /^Added 2 /, err: /^$/ })
+  t.match(await rig.write('s', file, '--keep-ids'), { out: /^Added 0 /, err: /^$/ })
+  t.match(await rig.write('s', rig.file(lines(1, 3))), { out: /^Added 2 /, err: /^The file has changed since/ })
+})
+
+t.test('lines of several streams get one notice, also if they are then refused', async t => {
+  const rig = await Rig.start(t)
+  await rig.run('XADD a:1 4 n 1; XADD a:1 5 n 2; XADD a:10 5 n 3; XADD a:2 6 n 4')
+  const file = rig.file((await rig.read('--prefix', 'a:')).out)
+  const notice = /^Line [23] is of another stream than the lines before it, but all go to "\w+"\.\n$/
+  t.match(await rig.write('merged', file), { out: /^Added 4 /, err: notice })
+  const { said, ended } = rig.start(writeTool, ['copy', file, '--keep-ids'])
+  await t.rejects(ended, /^Line 3 cannot be added: .* Once the cause is removed, the same command goes on/)
+  t.match(said.err, notice)
+  t.equal((await rig.write('one', rig.file((await rig.read('a:1')).out))).err, '')
 })
