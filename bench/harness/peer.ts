@@ -234,7 +234,7 @@ export class Peer {
     if (this.name === 'millrace') {
       const [, bytes] = await this.call<string[]>('CONFIG', 'GET', 'page-cache-bytes')
       await this.call('SAVE')
-      await this.call('CONFIG', 'SET', 'page-cache-bytes', 1)
+      await this.call('CONFIG', 'SET', 'page-cache-bytes', '1mb')
       await this.settle()
       await this.call('CONFIG', 'SET', 'page-cache-bytes', bytes)
     } else await this.settle()

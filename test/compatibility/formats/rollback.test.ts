@@ -72,7 +72,7 @@ t.test('a single server', { skip, ...LONG }, async t => {
     await t.rejects(old.start(), new RegExp(`has format version ${DATA_FORMAT_VERSION}`))
     await t.rejects(
       oldTool('restore', archive, join(tempDir(t), 'refused'), '--until', String(upgradeMs)),
-      new RegExp(`has data directory version ${DATA_FORMAT_VERSION}`),
+      new RegExp(`has (archive version 2|data directory version ${DATA_FORMAT_VERSION})`),
     )
   }
 

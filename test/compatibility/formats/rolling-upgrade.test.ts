@@ -1,6 +1,7 @@
 // A cluster of an earlier release is upgraded node by node under writes. RELEASE_MAIN names the program of that
 // release, which scripts/build-release.sh builds.
 
+import { createRequire } from 'node:module'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { hashSlot } from 'millrace-shared/hash-slot'
@@ -71,3 +72,81 @@ for (const first of ['replicas', 'primaries']) {
     }
   })
 }
+
+t.test('the libraries of the earlier release work throughout', { skip }, async t => {
+  const require = createRequire(release!)
+  const [{ JobQueue, StreamGateway }, mail] = ['millrace-client', 'millrace-client/mailbox'].map(name => require(name))
+  const cluster = await startCluster(t, { shards: 2, replicas: 1, release })
+  await cluster.healthy()
+  const seeds = cluster.nodes.map(({ port }) => ({ host: '127.0.0.1', port }))
+  const redis = new (require('ioredis').Cluster)(seeds, { maxRedirections: 1000 }).on('error', () => undefined)
+  // The libraries need the nodes in order to close, and a teardown would come after that of an upgraded node.
+  await using clients = new AsyncDisposableStack()
+  clients.defer(() => redis.disconnect())
+  const seen = { jobs: new Set(), entries: [], mail: [] }
+  const errors = []
+
+  const queue = new JobQueue('jobs', { redis, ackWaitMs: 3000, backoff: { minMs: 10, maxMs: 100 } })
+  queue.on('error', () => undefined)
+  await queue.work(({ data, attempt }) => {
+    if (data % 5 === 0 && attempt === 1) throw new Error('the first attempt fails')
+    seen.jobs.add(data)
+  })
+  const gateway = new StreamGateway({ redis })
+  gateway.follow('feed', '0', {
+    onEntries: entries => void seen.entries.push(...entries.map(({ id }) => parseInt(id))),
+    onError: error => errors.push(error),
+  })
+  const clock = mail.systemClock
+  const mailbox = mail.millraceMailbox(redis, { clock, retentionS: 7 * mail.DAY_S, keyPrefix: 'mail:' })
+  const log = new mail.StreamDispatchLog(redis, 'mail:')
+  const owner = new mail.Materializer(mailbox, log, { shard: 0, owner: 'o', clock, retriesMax: 1000 })
+  await owner.open()
+  const stop = new AbortController()
+  const owning = owner.run(stop.signal).catch(error => errors.push(error))
+  const reader = new mail.MailboxReader(mailbox, new mail.CursorSigner([Buffer.from('a key that signs the tokens')]))
+  const inboxes = reader.gateway()
+  inboxes.follow('ann', await reader.begin('ann', 0), {
+    onEvents: events => void seen.mail.push(...events.map(({ messageId }) => Number(messageId))),
+    onError: error => errors.push(error),
+  })
+  clients.defer(async () => {
+    stop.abort()
+    inboxes.close()
+    await Promise.all([owning, gateway.close(), queue.close({ graceMs: 0 })])
+  })
+
+  let [sent, isRunning] = [0, true]
+  const send = (n: number): Promise<unknown> => {
+    const events = [{ ordinal: 0, messageId: String(n), payload: Buffer.from('text') }]
+    const dispatch = { dispatchId: `d${n}`, committedAtMs: Date.now(), recipients: [{ user: 'ann', events }] }
+    const isKnown = (error: Error) => error.message.includes('equal or smaller') || Promise.reject(error)
+    return Promise.all([
+      until('the job is added', () => queue.add(n, { id: `j${n}`, delayMs: n % 3 })),
+      until('the entry is added', () => redis.xadd('feed', n, 'f', 'v').catch(isKnown)),
+      until('the dispatch is appended', () => log.append({ partition: 0 }, dispatch).then(() => true)),
+    ])
+  }
+  const load = (async () => {
+    for (; isRunning; await sleep(10)) await send(++sent)
+  })()
+  const goesOn = (before = sent) => until('the load goes on', () => sent > before + 20)
+  for (const shard of (await cluster.topology()).shards.values()) {
+    for (const node of cluster.nodesOf(shard).toReversed()) {
+      await goesOn()
+      await node.kill('SIGTERM')
+      await cluster.upgrade(node)
+      await cluster.healthy()
+    }
+  }
+  await goesOn()
+  isRunning = false
+  await load
+  const all = Array.from({ length: sent }, (_, i) => i + 1)
+  await until('all has arrived', () => Math.min(seen.jobs.size, seen.entries.length, seen.mail.length) >= sent)
+  t.same(
+    [seen.entries, seen.mail, [...seen.jobs].sort((a, b) => a - b), errors],
+    [all, all, all, []],
+    `${sent} of each`,
+  )
+})

@@ -110,7 +110,11 @@ t.test('the verdict says where Millrace is ahead, behind and level, and what a G
 
 t.test('the verdict claims nothing about what was not measured', async t => {
   const alone = textOf(runOf([resultOf('synced-one', 'millrace', { perS: 900 })]))
-  for (const part of ['Only 1 of the 14 cases', 'No speed was compared', 'RAM and disk: Not measured'])
+  for (const part of [
+    `Only 1 of the ${Object.keys(CASES).length} cases`,
+    'No speed was compared',
+    'RAM and disk: Not measured',
+  ])
     t.match(alone, part)
   const results = [
     resultOf('log-1k', 'millrace', { ...LOG, replayRamMb: 200, diskPerByte: 0.4 }),
