@@ -4,7 +4,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Clock } from 'millrace-shared/clock'
 import { BackgroundRun } from '../storage/cache/step-run.js'
-import { nextSlice } from '../base/task.js'
+import { Task } from '../base/task.js'
+import type { IsOver, SliceLimits } from '../base/task.js'
+import type { RowRef } from '../storage/cache/page-misses.js'
 import { BackgroundReads } from '../keyspace/background-reads.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import { ValuePurge } from '../keyspace/value-purge.js'
@@ -22,7 +24,8 @@ export interface PurgeHost {
   checkpoint(): Promise<void>
 }
 
-const SLICE_US = 1000
+/** A full sync waits for the purge, so busy clients must not starve it. */
+const SLICES: SliceLimits = { minUs: 1000, catchUp: { share: 1 / 2, maxUs: 5000 } }
 const POLL_MS = 10
 const CLOSED_POLL_MS = 200
 const WAIT_US_MAX = 30_000_000
@@ -30,6 +33,9 @@ const WAIT_US_MAX = 30_000_000
 const DIRTY_BYTES_MAX = 8 << 20
 const DISK_SHARE = 1 / 4
 const FREED_PER_STEP = 32
+const STOPPING = new Error('the server is stopping')
+
+type Missed = readonly RowRef[] | undefined
 
 export class Purge {
   /** What it is waiting for, as a phrase; empty while it works. */
@@ -98,25 +104,13 @@ export class Purge {
 
   /** Runs background work to its end. */
   async drive(steps: Steps<unknown>): Promise<void> {
-    const { clock, store } = this.#host
-    const dirtyBytesMax = (): number => Math.min(DIRTY_BYTES_MAX, store.disk.checkpointBytes * DISK_SHARE)
+    const { store } = this.#host
     let wake: (() => void) | undefined
     // A store that is closed drops the fetches in flight.
     using _timer = setInterval(() => store.closed && wake?.(), CLOSED_POLL_MS)
     using run = new BackgroundRun(steps, store.attempt)
     for (;;) {
-      const isOver = await nextSlice(clock, SLICE_US)
-      this.throwIfEnded()
-      const before = store.dirtyBytes - this.#dirtyBytes
-      const isFull = (): boolean => isOver() || store.dirtyBytes - before > dirtyBytesMax()
-      let slice: Promise<ReturnType<typeof run.runSlice>> | undefined
-      // An error that left the slice would stop the server.
-      this.#host.background(() => {
-        slice = Promise.try(() => run.runSlice(isFull))
-      })
-      if (slice === undefined) throw new Error('the server is stopping')
-      this.#dirtyBytes = store.dirtyBytes - before
-      const rows = await slice
+      const rows = await this.#runSlices(run)
       if (run.isDone) return
       if (rows !== undefined) {
         const fetched = Promise.withResolvers<void>()
@@ -124,8 +118,52 @@ export class Purge {
         void store.fetch(rows).then(wake)
         await fetched.promise
       }
-      if (this.#dirtyBytes > dirtyBytesMax() || store.congested) await this.checkpoint()
+      if (this.#needsCheckpoint) await this.checkpoint()
     }
+  }
+
+  get #dirtyBytesMax(): number {
+    return Math.min(DIRTY_BYTES_MAX, this.#host.store.disk.checkpointBytes * DISK_SHARE)
+  }
+
+  get #needsCheckpoint(): boolean {
+    return this.#dirtyBytes > this.#dirtyBytesMax || this.#host.store.congested
+  }
+
+  /** Until the work is done, needs a checkpoint, or has missed the rows that it resolves with. */
+  #runSlices(run: BackgroundRun<unknown>): Promise<Missed> {
+    const { promise, resolve, reject } = Promise.withResolvers<Missed>()
+    new Task(this.#host.clock, SLICES, isOver => {
+      try {
+        const rows = this.#runSlice(run, isOver)
+        if (rows === undefined && !run.isDone && !this.#needsCheckpoint) return 0
+        resolve(rows)
+      } catch (error) {
+        reject(error)
+      }
+      return undefined
+    }).wake()
+    return promise
+  }
+
+  #runSlice(run: BackgroundRun<unknown>, isOver: IsOver): Missed {
+    const { store } = this.#host
+    this.throwIfEnded()
+    const before = store.dirtyBytes - this.#dirtyBytes
+    let rows: Missed
+    let failure: { error: unknown } | undefined = { error: STOPPING }
+    this.#host.background(() => {
+      // An error that left the slice would stop the server.
+      try {
+        rows = run.runSlice(() => isOver() || store.dirtyBytes - before > this.#dirtyBytesMax)
+        failure = undefined
+      } catch (error) {
+        failure = { error }
+      }
+    })
+    if (failure !== undefined) throw failure.error
+    this.#dirtyBytes = store.dirtyBytes - before
+    return rows
   }
 
   /** Waits until `obstacle` names nothing any more, and rejects if that takes too long. */

@@ -115,6 +115,7 @@ export class ValuePurge {
       const closed = cold.map(ref => records.name(ref))
       const names = wanted.map(ref => records.name(ref))
       yield* step(() => misses.gather(closed.length, i => void this.#find(generation, closed[i])?.value))
+      yield* step(() => misses.gather(names.length, i => this.#find(generation, names[i])?.value.preloadPurge?.()))
       for (const name of names) yield* this.#purge(() => ({ generation, name }))
       // They would displace the working set.
       for (const name of closed) {

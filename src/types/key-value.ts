@@ -49,6 +49,8 @@ export interface KeyValue {
    * at once. Any other gives steps, during which it must stay pinned and not be dropped.
    */
   purge?(): Steps | undefined
+  /** Reads what a purge at once would read, so that the misses of many values can be fetched together. */
+  preloadPurge?(): void
   /** A deep copy under a new object id, for COPY. */
   copy(): KeyValue
   /** Bytes of the value, in memory and on disk together, for MEMORY USAGE; an estimate from descriptors. */

@@ -86,6 +86,21 @@ for (const [length, others] of [
   })
 }
 
+t.test('the purge before a copy waits for the first chunks of many trimmed streams together', SLOW, async t => {
+  const node = await startNode(t)
+  const keys = range(1, 128).map(k => `q${k}`)
+  await node.say(...keys.flatMap(key => adds(key, 1, 70)), 'SAVE')
+  await node.say(...keys.map(key => `XTRIM ${key} MINID 2`), 'SAVE')
+  await unloadEverything(node.server)
+  const [before, device] = [storedChunks(node), emptyKernelCache(t)]
+  const fetches = t.capture(storeOf(node), 'fetch', storeOf(node).fetch)
+  await node.server.dataset.purgeForCopy(new AbortController().signal)
+  const waits = fetches().length
+  t.ok(waits > 0 && waits < keys.length / 4, `${waits} waits`)
+  t.same(device.blocking, [])
+  t.equal(new Set(before).difference(new Set(storedChunks(node))).size, keys.length, 'each is rewritten')
+})
+
 t.test('a promotion neither reads nor copies stored chunks, and the pages free them later', async t => {
   const node = await withChunks(t)
   await node.say('XTRIM q MINID 3', 'DEBUG RELOAD', 'XLEN q')

@@ -74,7 +74,14 @@ import {
   planTrim,
   reopenBytes,
 } from './packed-nodes.js'
-import { chunkSpans, compactFirstChunk, deadBytes, deleteChunks, duplicateChunks } from './sealed-entries.js'
+import {
+  chunkSpans,
+  compactFirstChunk,
+  deadBytes,
+  deleteChunks,
+  duplicateChunks,
+  preloadSealed,
+} from './sealed-entries.js'
 import { chunkCount } from './sealed-section.js'
 import { appendEntry, entriesFit, sealIfDue, TAIL_ENTRIES_MAX } from './sealing.js'
 import { tailBytes } from './tail-entries.js'
@@ -457,6 +464,10 @@ export class PackedStream implements StreamValue, GroupsParent {
       void this.extension
       checkChunks(this, inspection)
     })
+  }
+
+  preloadPurge(): void {
+    if (deadBytes(this.record) > 0) preloadSealed(this, 0, 1)
   }
 
   purge(): undefined {
