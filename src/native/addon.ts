@@ -72,6 +72,7 @@ export interface Addon
   listenTcp(ip: Buffer, port: number, backlog: number): number
   listenUnix(path: Buffer, backlog: number): number
   socketPair(fds: Int32Array): number
+  openPipe(fds: Int32Array, bytes: number): number
   sendDatagram(address: Buffer, message: Buffer): number
   tuneSocket(fd: number, keepAliveS: number): void
   socketAddress(fd: number, ofPeer: 0 | 1): string

@@ -126,8 +126,9 @@ export class JournalSender extends Sender {
         const isHole = sendsHoles && length === body.length && isZeros(body)
         this.sendBuffer(sealFrame(this.buffer, isHole ? FrameType.Hole : FrameType.File, isHole ? 0 : length))
         length = 0
-        await this.writable()
+        if (this.parts.session.transport.unsentBytes > 0) await this.writable()
       }
+      await this.writable()
     }
   }
 

@@ -266,7 +266,10 @@ export class Replicas {
     const { diskFreeBytes, diskReserveBytes } = this.#parts.dataset.store.disk.figures()
     const roomBytes = Math.max(this.backlogBytes + diskFreeBytes - diskReserveBytes, 0)
     const keptBytes = Math.min(replBacklogSize, roomBytes / 2)
-    return { keptBytes, heldBytes: keptBytes + (clientOutputBufferLimit.replica.hardBytes || Infinity) }
+    // Otherwise a long full sync under steady writes would be overtaken, and begin again for ever.
+    const copyBytes = this.senders.reduce((max, sender) => Math.max(max, sender.copyBytes), 0)
+    const syncingBytes = Math.min(replBacklogSize + copyBytes, roomBytes / 2)
+    return { keptBytes, heldBytes: syncingBytes + (clientOutputBufferLimit.replica.hardBytes || Infinity) }
   }
 
   #trimBacklog(): void {

@@ -30,6 +30,8 @@ export abstract class Sender {
   state: 'wait_bgsave' | 'send_bulk' | 'online' = 'wait_bgsave'
   acknowledgedOffset = -1
   syncedOffset = -1
+  /** The size of the checkpoint that a full sync sends, until the replica has caught up with the changes since. */
+  copyBytes = 0
   /** False for SYNC clients, which get no keep-alives either. */
   acknowledges = true
   readonly isClosed: boolean = false
@@ -100,6 +102,7 @@ export abstract class Sender {
       stopIfInvariantBroken(error)
       this.close(error as Error)
     }
+    if (this.state === 'online' && chunks < CHUNKS_PER_TURN && transport.unsentBytes === 0) this.copyBytes = 0
     if (chunks === CHUNKS_PER_TURN && this.#resumption === undefined) {
       this.#resumption = setImmediate(() => {
         this.#resumption = undefined
@@ -152,6 +155,7 @@ export abstract class Sender {
   protected async takeSnapshot(): Promise<StoreSnapshot> {
     assert(this.#snapshot === undefined && !this.streaming, 'a link has one snapshot, before any change')
     const snapshot = (this.#snapshot = await this.parts.dataset.store.snapshot())
+    this.copyBytes = snapshot.file.bytes
     if (!this.isClosed) return snapshot
     snapshot.close()
     throw this.signal.reason

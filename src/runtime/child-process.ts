@@ -2,12 +2,19 @@
 // argument, the result its standard output, and warnings or the cause of a failure its standard error.
 
 import { spawn } from 'node:child_process'
-import { writeSync } from 'node:fs'
+import type { ChildProcess } from 'node:child_process'
+import { closeSync, writeSync } from 'node:fs'
+import { Socket } from 'node:net'
+import type { SocketConstructorOpts } from 'node:net'
 import { fileURLToPath } from 'node:url'
 import { hasCode, writeAll } from '../base/durable-file.js'
+import { joinedChunks } from '../base/joined-chunks.js'
 import type { Log } from '../base/log.js'
+import { openPipe } from '../native/unix-socket.js'
 
 const MESSAGE_CHARS_MAX = 8192
+/** One event-loop iteration reads no more than the pipe holds, and a busy server has few iterations. */
+const PIPE_BYTES = 1 << 20
 
 export interface ChildOptions {
   readonly log: Pick<Log, 'warning'>
@@ -41,18 +48,21 @@ export async function* childOutput(
 ): AsyncGenerator<Buffer, void, undefined> {
   signal?.throwIfAborted()
   const args = [...childArguments(program), JSON.stringify(job), String(process.pid)]
-  const child = spawn(process.execPath, args, { env: { ...process.env, NODE_OPTIONS: '' } })
+  const { readFd, writeFd } = openPipe(PIPE_BYTES)
+  const output = new Socket({ fd: readFd, writable: false, highWaterMark: PIPE_BYTES } as SocketConstructorOpts)
+  using _ = { [Symbol.dispose]: () => void output.destroy() }
+  const child = spawnInto(writeFd, args)
   if (child.pid === undefined) await new Promise((_, reject) => child.once('error', reject))
   const closed = new Promise(resolve => child.once('close', resolve))
   const kill = (): void => {
     child.kill('SIGKILL')
-    child.stdout.destroy()
+    output.destroy()
   }
   let messages = ''
-  child.stderr.setEncoding('utf8').on('data', text => (messages = (messages + text).slice(0, MESSAGE_CHARS_MAX)))
+  child.stderr!.setEncoding('utf8').on('data', text => (messages = (messages + text).slice(0, MESSAGE_CHARS_MAX)))
   signal?.addEventListener('abort', kill)
   try {
-    yield* child.stdout
+    yield* joinedChunks(output, PIPE_BYTES)
     if ((await closed) !== 0) {
       const { signalCode, exitCode } = child
       throw new ChildFailure(messages.trim() || `the child process ended with ${signalCode ?? exitCode}`, signalCode)
@@ -62,6 +72,18 @@ export async function* childOutput(
     signal?.removeEventListener('abort', kill)
     kill()
     await closed
+  }
+}
+
+/** Closes `outputFd`, so that the output ends with the child. */
+function spawnInto(outputFd: number, args: readonly string[]): ChildProcess {
+  try {
+    return spawn(process.execPath, args, {
+      env: { ...process.env, NODE_OPTIONS: '' },
+      stdio: ['pipe', outputFd, 'pipe'],
+    })
+  } finally {
+    closeSync(outputFd)
   }
 }
 

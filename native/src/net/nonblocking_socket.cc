@@ -1,6 +1,7 @@
 // Socket calls that never wait, and need neither the event loop nor Node's streams.
 
 #include <arpa/inet.h>
+#include <fcntl.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -103,6 +104,14 @@ int64_t SocketPair(std::span<int> fds) {
   return OrErrno(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, fds.data()));
 }
 
+// A pipe that is closed on exec. It holds `bytes` if the system's limits allow that. Returns 0 or -errno.
+int64_t OpenPipe(std::span<int> fds, int bytes) {
+  if (fds.size() != 2) return -EINVAL;
+  if (pipe2(fds.data(), O_CLOEXEC) != 0) return -errno;
+  fcntl(fds[0], F_SETPIPE_SZ, bytes);
+  return 0;
+}
+
 // Sends one datagram to a Unix socket, whose address is abstract if it begins with a zero byte. Returns 0 or -errno.
 int SendDatagram(Bytes address, Bytes message) {
   sockaddr_un target = {};
@@ -125,7 +134,8 @@ int SendDatagram(Bytes address, Bytes message) {
 const Exports kExports = {{"tryReceive", Bind<TryReceive>}, {"listenTcp", Bind<ListenTcp>},
                           {"listenUnix", Bind<ListenUnix>},
                           {"tuneSocket", Bind<TuneSocket>}, {"socketAddress", Bind<AddressText>},
-                          {"socketPair", Bind<SocketPair>}, {"sendDatagram", Bind<SendDatagram>}};
+                          {"socketPair", Bind<SocketPair>}, {"sendDatagram", Bind<SendDatagram>},
+                          {"openPipe", Bind<OpenPipe>}};
 
 }  // namespace
 }  // namespace millrace

@@ -4,6 +4,7 @@ import { PassThrough, pipeline } from 'node:stream'
 import type { Readable } from 'node:stream'
 import { crc32 } from 'node:zlib'
 import { UsageError } from '../../base/errors.js'
+import { joinedChunks } from '../../base/joined-chunks.js'
 import { parseJsonLine } from '../../base/json-lines.js'
 import type { ParsedLine } from '../../base/json-lines.js'
 import { BadLine, linesOf } from './input-lines.js'
@@ -62,12 +63,9 @@ export async function* batchesOf(
 }
 
 /** All that has arrived, since the small chunks of a pipe would each cost a round trip. */
-async function* chunksOf(input: Readable): AsyncGenerator<Buffer> {
+function chunksOf(input: Readable): AsyncGenerator<Buffer> {
   const ahead = pipeline(input, new PassThrough({ readableHighWaterMark: BATCH_BYTES }), () => undefined)
-  for await (const first of ahead as AsyncIterable<Buffer>) {
-    const isSmall = first.length < BATCH_BYTES && ahead.readableLength > 0
-    yield isSmall ? Buffer.concat([first, ahead.read(ahead.readableLength) as Buffer]) : first
-  }
+  return joinedChunks(ahead, BATCH_BYTES)
 }
 
 function parse(bytes: Buffer, line: number, keepsIds: boolean): ParsedLine {

@@ -62,6 +62,7 @@ export class Proxy {
   /** Alters what the target sends; `at` counts the bytes of the connection. Undefined cuts it. */
   filter: (bytes: Buffer, at: number) => Buffer | undefined = bytes => bytes
   readonly #sockets = new Set<Socket>()
+  #isHeld = false
 
   static async start(t: Teardown, target?: number): Promise<Proxy> {
     const proxy = new Proxy()
@@ -82,6 +83,16 @@ export class Proxy {
     for (const socket of this.#sockets) socket.destroy()
   }
 
+  /** Stops reading from both ends, until the function that it returns is called. */
+  hold(): () => void {
+    this.#isHeld = true
+    for (const socket of this.#sockets) socket.pause()
+    return () => {
+      this.#isHeld = false
+      for (const socket of this.#sockets) socket.resume()
+    }
+  }
+
   #accept(near: Socket): void {
     if (this.target === undefined) return void near.destroy()
     const far = connect({ port: this.target, host: '127.0.0.1', noDelay: true })
@@ -94,7 +105,7 @@ export class Proxy {
         far.destroy()
       })
     }
-    near.on('drain', () => far.resume()).pipe(far)
+    near.on('drain', () => this.#isHeld || far.resume()).pipe(far)
     far.on('data', bytes => {
       const passed = this.filter(bytes, far.bytesRead - far.readableLength - bytes.length)
       if (passed === undefined) far.destroy()

@@ -1,5 +1,6 @@
 // When a replica resumes and when it is copied anew: restarts, the backlog, role changes and chains.
 
+import { randomBytes } from 'node:crypto'
 import { existsSync, readdirSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -129,4 +130,34 @@ t.test('a shutdown waits for the replicas', async t => {
   await b.say('CLIENT UNPAUSE')
   await closed
   t.equal(await b.say('GET k'), 'last')
+})
+
+t.test('the backlog outgrows its limits for a full sync, and shrinks once the replica has caught up', async t => {
+  const [primary, replica] = [await startNode(t), await startNode(t)]
+  const link = await Proxy.start(t, primary.port)
+  const write = async (keys: number): Promise<void> => {
+    for (let i = 0; i < keys; i++) await primary.client.text('SET', `k${i}`, randomBytes(500_000))
+    await primary.say('SAVE')
+    primary.server.replication.replicas.tick()
+  }
+  await primary.say('CONFIG SET repl-backlog-size 1 client-output-buffer-limit "replica 1mb 0 0"')
+  await write(60)
+  const held = Promise.withResolvers<() => void>()
+  link.filter = (bytes, at) => {
+    if (at < 100_000) return bytes
+    link.filter = same => same
+    held.resolve(link.hold())
+    return bytes
+  }
+  await replica.say(`REPLICAOF 127.0.0.1 ${link.port}`)
+  const release = await held.promise
+  await write(10)
+  t.equal((await info(primary.client)).connected_slaves, '1')
+  release()
+  t.equal(await fullSyncs(primary, replica), 1)
+  await until('the replica is online', async () => (await info(primary.client)).slave0.includes('state=online'))
+  await primary.say('SET k0 v', 'WAIT 1 0')
+  link.hold()
+  await write(50)
+  t.equal((await info(primary.client)).connected_slaves, '0')
 })
