@@ -236,7 +236,7 @@ export function takeOver(context: Context, group: StalledGroup): Promise<Figures
   })
 }
 
-/** Some of the consumers read their own pending entries again, as workers do when they start. It makes its own passes. */
+/** Some of the consumers read their own pending entries again, as at a start. It makes its own passes. */
 export function reread(context: Context, group: StalledGroup): Promise<Figures> {
   const perConsumer = group.pending / STALLED_CONSUMERS
   const readHistory = async (client: Client, consumer: string): Promise<number> => {
