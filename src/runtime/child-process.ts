@@ -34,7 +34,10 @@ export class ChildFailure extends Error {
 /** What Node needs to run the program whose built file has this URL. */
 export function childArguments(program: URL): string[] {
   const path = fileURLToPath(program)
-  return import.meta.url.endsWith('.ts') ? ['--import', import.meta.resolve('tsx'), path.replace(/js$/, 'ts')] : [path]
+  const isSource = import.meta.url.endsWith('.ts')
+  // As for the server: V8 would otherwise size the young generation by the machine's memory.
+  const flags = ['--max-semi-space-size=4']
+  return isSource ? [...flags, '--import', import.meta.resolve('tsx'), path.replace(/js$/, 'ts')] : [...flags, path]
 }
 
 /**

@@ -4,7 +4,8 @@
 //
 // A clean block is cached as its bytes, and gets a body only when one of its pages needs a node. The cache may evict
 // the body while a caller still holds one of its nodes. So the block keeps a weak reference to that body, and returns
-// the same nodes while one of the nodes is still referenced.
+// the same nodes while one of the nodes is still referenced. A read-only tree keeps none: the target of a new weak
+// reference lives until the event loop turns, so one synchronous pass would hold the descriptors of all pages.
 
 import { assert } from '../../base/assert.js'
 import { CorruptionError } from '../../base/errors.js'
@@ -179,7 +180,7 @@ export class DescriptorBlock<K, P extends Page<K>> extends Row implements Evicta
       const node = body!.nodeIfAny(i)
       if (node !== undefined && (node.resident !== undefined || node.run !== undefined)) return false
     }
-    if (body !== undefined) {
+    if (body !== undefined && this.tree.isReadOnly !== true) {
       // PageTree.unhide() does not reach an evicted body, so a revived body must have nothing hidden.
       for (const node of body.nodes()) node.visibleSummary = node.summary
       this.#evicted = new WeakRef(body)

@@ -25,6 +25,8 @@ export interface TreeIdentity<K, P extends Page<K>> {
   owner: StoreObject
   /** By page number: the chunk whose last bytes are that page's body, or NO_CHUNK for a page with a row of its own. */
   chunks?: number[] | undefined
+  /** Nothing changes it, so a page may have two nodes at once. */
+  isReadOnly?: boolean
   /** Asked for the codec whenever a page is written. */
   settings?: { readonly compression: Compression } | undefined
 }

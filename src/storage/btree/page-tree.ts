@@ -53,6 +53,7 @@ export abstract class PageTree<K, P extends Page<K>> {
     }
     const decoded = decodeRoot(root, codec, owner)
     this.identity = decoded.tree
+    if (rows.readOnly === true) this.identity.isReadOnly = true
     this.nextPageNo = decoded.nextPageNo
     this.nextBlockNo = decoded.nextBlockNo
     for (const block of decoded.blocks) {

@@ -4,6 +4,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { OrderedPages } from '../../../../src/storage/btree/ordered-pages.js'
 import { itemCodec } from '../../../../src/storage/pages/item-page.js'
+import { ReadRows } from '../../../../src/storage/read-rows.js'
 import { StoreObject } from '../../../../src/storage/row.js'
 import { MemoryRows } from '../../../support/memory-rows.js'
 
@@ -39,4 +40,20 @@ t.test("a batch of keys ends with its page, also if that is a block's last", asy
     KEYS.map((key, at) => tree.countWithin(tree.nodeFor(key)!, KEYS, at)),
     KEYS.map(() => 1),
   )
+})
+
+t.test('a read-only pass holds no evicted block, and a node from before an eviction still leads on', async t => {
+  const written = treeOfBlocks(t)
+  while (written.rows.flushAndEvict() > 0);
+  const rows = new ReadRows(written.rows)
+  rows.cache.bytesMax = 0
+  const tree = new OrderedPages(rows, new StoreObject(1), itemCodec(), () => undefined, written.encodeRoot())
+  const [first, seen] = [tree.first()!, [] as string[]]
+  for (let node = first; node !== undefined; node = tree.next(node)) {
+    for (let i = 0; i < 4; i++) rows.cache.advance()
+    seen.push(String(tree.page(node).keyAt(0)))
+  }
+  t.same(seen, KEYS.map(String))
+  t.same([tree.blocks[0].body, tree.blocks[0].revived()], [undefined, undefined])
+  t.same([tree.page(first).keyAt(0), tree.page(tree.next(first)!).keyAt(0)], KEYS.slice(0, 2))
 })
