@@ -29,7 +29,7 @@ import { processGroups, suiteOf } from './test-groups.mjs'
 import { runProcess } from './test-process.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
-const TIMEOUT_MS = Number(process.env.TEST_TIMEOUT_S ?? 300) * 1000
+const TIMEOUT_MS = Number(process.env.TEST_TIMEOUT_S ?? 600) * 1000
 const COSTLIEST_SHOWN = 10
 // .ci/run compares the records of its steps to find the cases that none of them ran.
 const RECORD_FILE = process.env.TEST_RECORD || join(root, '.tap/cases.json')

@@ -43,8 +43,8 @@ export async function* batchesOf(
         checksum = crc32(bytes, checksum)
         const { id, stream, spans } = parse(bytes, first + i, keepsIds)
         if (stream !== undefined && tell !== undefined) {
-          firstStream ??= Buffer.from(bytes.subarray(...stream))
-          if (firstStream.compare(bytes, ...stream) !== 0) {
+          firstStream ??= Buffer.from(bytes.subarray(stream[0], stream[1]))
+          if (firstStream.compare(bytes, stream[0], stream[1]) !== 0) {
             tell(first + i)
             tell = undefined
           }
